@@ -91,7 +91,7 @@ export class Capabilities implements ProviderService {
   }
 
   reportNotReady(capability: string, reason: NotReadyReason | undefined): void {
-    this.#hosts.get(capability)?.notify({ type: "obstacle", obstacle: reason });
+    this.#hosts.get(capability)?.notify({ type: "notReady", notReady: reason });
   }
 
   reportRefusedResult(lease: string, reason: string): void {

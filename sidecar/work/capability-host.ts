@@ -31,11 +31,11 @@ export type PoolInput = Extract<
   {
     readonly type:
       | "candidates"
-      | "sessionUp"
-      | "sessionDown"
+      | "connectionUp"
+      | "connectionDown"
       | "dialFailed"
       | "rtt"
-      | "obstacle"
+      | "notReady"
       | "resultRefused"
       | "quiesce";
   }
@@ -135,7 +135,7 @@ export class CapabilityHost implements ChannelHandler {
       const call = this.#calls.open((reply) => {
         resolve(settlementResultOf(reply));
       });
-      this.#pump.later({ type: "verb", call, lease, verb: settlement });
+      this.#pump.later({ type: "leaseAction", call, lease, action: settlement });
     });
   }
 
@@ -183,7 +183,7 @@ export class CapabilityHost implements ChannelHandler {
     }
     const decoded = decodeToProvider(message, this.#slabs);
     if (decoded.ok) {
-      this.#pump.later({ type: "message", link: ids.poolId, message: decoded.value });
+      this.#pump.later({ type: "message", channelId: ids.poolId, message: decoded.value });
     } else {
       this.#components.channels.refuse(channel, decoded.reason);
     }
@@ -192,7 +192,7 @@ export class CapabilityHost implements ChannelHandler {
   onLost(channel: ChannelId): void {
     const ids = this.#forget(this.#byTransportId.get(channel));
     if (ids !== undefined) {
-      this.#pump.handle({ type: "linkLost", link: ids.poolId });
+      this.#pump.handle({ type: "channelLost", channelId: ids.poolId });
     }
   }
 
@@ -230,14 +230,14 @@ export class CapabilityHost implements ChannelHandler {
       case "want":
         this.#events.wanted(effect.nodeIds);
         break;
-      case "openLink":
-        this.#open(effect.link, effect.nodeId);
+      case "openChannel":
+        this.#open(effect.channelId, effect.nodeId);
         break;
       case "send":
-        this.#send(effect.link, effect.message);
+        this.#send(effect.channelId, effect.message);
         break;
-      case "closeLink":
-        this.#close(effect.link);
+      case "closeChannel":
+        this.#close(effect.channelId);
         break;
       case "reply":
         this.#reply(effect.call, effect.reply);
@@ -264,7 +264,7 @@ export class CapabilityHost implements ChannelHandler {
    */
   #onFailure(error: unknown, input: CapabilityInput | undefined): void {
     const { channels, logger } = this.#components;
-    const channel = input?.type === "message" ? this.#byPoolId.get(input.link) : undefined;
+    const channel = input?.type === "message" ? this.#byPoolId.get(input.channelId) : undefined;
     if (channel !== undefined) {
       channels.fail(channel.transportId, error);
       return;
@@ -276,7 +276,7 @@ export class CapabilityHost implements ChannelHandler {
   #open(poolId: number, nodeId: string): void {
     const transportId = this.#components.channels.open(nodeId, workService, this);
     if (transportId === undefined) {
-      this.#pump.handle({ type: "linkLost", link: poolId });
+      this.#pump.handle({ type: "channelLost", channelId: poolId });
       return;
     }
     const channel = { poolId, transportId };
@@ -329,7 +329,7 @@ export class CapabilityHost implements ChannelHandler {
     const reason = "the application disconnected before it got the item";
     for (const { lease } of items) {
       const call = this.#calls.open(() => undefined);
-      this.#pump.handle({ type: "verb", call, lease, verb: { verb: "release", reason } });
+      this.#pump.handle({ type: "leaseAction", call, lease, action: { verb: "release", reason } });
     }
   }
 

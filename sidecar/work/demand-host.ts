@@ -13,17 +13,17 @@ import type {
 import { assertNever, type NodeId } from "../../runtime/pure/ports.ts";
 import {
   contractTagOf,
-  type CopyAnswer,
-  type CopyRequest,
+  type ReplicationResponse,
+  type ReplicationRequest,
   type DeadSelection,
   DemandQueue,
   type DemandReply,
   type DemandSnapshot,
   type ItemSnapshot,
   type KnownPods,
-  type LastingEffect,
-  type LastingInput,
-  LastingQueue,
+  type ReplicatedQueueEffect,
+  type ReplicatedQueueInput,
+  ReplicatedQueue,
   type OtherPod,
   type SystemCode,
   type TicketParts,
@@ -56,7 +56,7 @@ export interface DemandHostEvents {
   /** Another pod has the items now, so no outcome will come from this queue. */
   handedOver(): void;
   /** Sends a request to another pod's queue. @returns undefined if it does not respond in time. */
-  requestPod(to: NodeId, request: CopyRequest): Promise<CopyAnswer | undefined>;
+  requestPod(to: NodeId, request: ReplicationRequest): Promise<ReplicationResponse | undefined>;
   /** Notifies the pods that have a replica here that this pod is shutting down. */
   announceShutdown(): void;
   /** The pods that may have the item of a repeated add. */
@@ -75,11 +75,11 @@ export class DemandHost implements ChannelHandler {
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
   readonly #queue: DemandQueue;
-  readonly #replicated: LastingQueue;
-  readonly #pump: BatchPump<LastingInput, LastingEffect>;
+  readonly #replicated: ReplicatedQueue;
+  readonly #pump: BatchPump<ReplicatedQueueInput, ReplicatedQueueEffect>;
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
-  readonly #podCalls = new PendingCalls<CopyAnswer>();
+  readonly #podCalls = new PendingCalls<ReplicationResponse>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
   #onDisk: QueueOnDisk | undefined;
@@ -100,7 +100,7 @@ export class DemandHost implements ChannelHandler {
         random: components.random,
         // Read on each call, because the contract of a running Demand can change.
         results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
-        judgeContracts: compareContracts,
+        compareContracts,
         digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
       },
     );
@@ -109,7 +109,7 @@ export class DemandHost implements ChannelHandler {
       source: this.#queue,
       viewOf: (item) => this.viewOf(item),
     });
-    this.#replicated = new LastingQueue(this.#queue, {
+    this.#replicated = new ReplicatedQueue(this.#queue, {
       ...components,
       pods: () => events.knownPods(),
     });
@@ -182,7 +182,7 @@ export class DemandHost implements ChannelHandler {
         if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
         else resolve({ ok: true, value: { done: reply.sequences.length, left: reply.left } });
       });
-      this.#pump.handle({ type: "deadItems", call, action, which: selection });
+      this.#pump.handle({ type: "deadItems", call, action, selection });
     });
   }
 
@@ -226,7 +226,7 @@ export class DemandHost implements ChannelHandler {
   /** The queue as the API shows it. */
   view(): DemandView {
     const snapshot = this.#queue.snapshot(this.#components.clock.nowMs());
-    const { copy: backup, isRedundant, isStopping } = this.#replicated;
+    const { backup, isRedundant, isStopping } = this.#replicated;
     return {
       ...demandViewOf(snapshot, this.contract.work),
       // `isRedundant` also covers a lost pod's replica that is still waiting here.
@@ -253,7 +253,7 @@ export class DemandHost implements ChannelHandler {
   channelOpened(channel: ChannelId, peer: WorkPeer, rttMs: number | undefined): void {
     const rtt = rttMs === undefined ? {} : { rttMs };
     this.backpressure.channelOpened(channel);
-    this.#pump.later({ type: "linkOpened", link: channel, peer, ...rtt });
+    this.#pump.later({ type: "channelOpened", channelId: channel, peer, ...rtt });
   }
 
   onMessage(channel: ChannelId, message: Uint8Array): void {
@@ -263,7 +263,7 @@ export class DemandHost implements ChannelHandler {
       return;
     }
     if (decoded.value.kind.case === "hello" || this.backpressure.admits(message.length)) {
-      this.#pump.later({ type: "message", link: channel, message: decoded.value });
+      this.#pump.later({ type: "message", channelId: channel, message: decoded.value });
       return;
     }
     // The worker resends its unconfirmed messages on its next channel.
@@ -273,7 +273,7 @@ export class DemandHost implements ChannelHandler {
 
   onLost(channel: ChannelId, clean: boolean): void {
     this.backpressure.channelClosed(channel);
-    this.#pump.later({ type: "linkLost", link: channel, clean });
+    this.#pump.later({ type: "channelLost", channelId: channel, clean });
   }
 
   rtt(nodeId: string, rttMs: number): void {
@@ -300,7 +300,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Whether another pod has the items now. */
   get isHandedOver(): boolean {
-    return this.#replicated.isGiven;
+    return this.#replicated.isGivenAway;
   }
 
   /** Whether items that this queue does not know may be at another pod. */
@@ -308,7 +308,7 @@ export class DemandHost implements ChannelHandler {
     return this.#replicated.hasLostItems;
   }
 
-  /** See `LastingQueue.expectsItems`. */
+  /** See `ReplicatedQueue.expectsItems`. */
   get expectsItems(): boolean {
     return this.#replicated.expectsItems;
   }
@@ -325,19 +325,19 @@ export class DemandHost implements ChannelHandler {
     return !this.expectsItems && this.#queue.origins.covers(ticket);
   }
 
-  /** See `LastingQueue.lostPods`. */
+  /** See `ReplicatedQueue.lostPods`. */
   lostPods(): readonly NodeId[] {
     return this.#replicated.lostPods();
   }
 
   /** Whether another pod could take over all items. Undefined if the Demand wants no backup. */
   get isRedundant(): boolean | undefined {
-    return this.#queue.isCopied ? this.#replicated.isRedundant : undefined;
+    return this.#queue.needsBackup ? this.#replicated.isRedundant : undefined;
   }
 
   /** The replica of the queue at another pod, if there is one. */
   get backup(): BackupStatus | undefined {
-    return this.#replicated.copy;
+    return this.#replicated.backup;
   }
 
   /** What would be lost if this process or its pod ended now. */
@@ -349,12 +349,12 @@ export class DemandHost implements ChannelHandler {
 
   /** The pods that have a replica of the queue. */
   get backupPods(): readonly NodeId[] {
-    return this.#replicated.copyPods;
+    return this.#replicated.backupPods;
   }
 
   /** The sequence of an item that came with this ticket from another pod or an earlier process. */
   adoptedAs(ticket: string): number | undefined {
-    return this.#queue.adoptedAs(ticket);
+    return this.#queue.adoptedSequence(ticket);
   }
 
   /** Updates the list of other pods that have a queue of the Demand. */
@@ -369,7 +369,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Another pod is shutting down. */
   podStopping(nodeId: NodeId): void {
-    this.#pump.handle({ type: "podEnding", nodeId });
+    this.#pump.handle({ type: "podStopping", nodeId });
   }
 
   /** The channel from this pod to another pod was lost. */
@@ -380,14 +380,14 @@ export class DemandHost implements ChannelHandler {
   /** The channel from another pod to this pod was lost. */
   primaryLost(nodeId: NodeId): void {
     // Queued behind that pod's last requests.
-    this.#pump.later({ type: "ownerLost", nodeId });
+    this.#pump.later({ type: "primaryLost", nodeId });
   }
 
   /** Drops the replicas of other pods' queues. @returns whether there were any. */
   dropReplicas(): boolean {
-    const { hasCopies } = this.#replicated;
-    if (hasCopies) this.#pump.handle({ type: "dropCopies" });
-    return hasCopies;
+    const { hasReplicas } = this.#replicated;
+    if (hasReplicas) this.#pump.handle({ type: "dropReplicas" });
+    return hasReplicas;
   }
 
   get bytes(): DemandQueue["bytes"] {
@@ -405,13 +405,16 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** Handles a request of another pod's queue. @returns undefined if this queue is closed. */
-  handlePodRequest(peer: WorkPeer, request: CopyRequest): Promise<CopyAnswer | undefined> {
+  handlePodRequest(
+    peer: WorkPeer,
+    request: ReplicationRequest,
+  ): Promise<ReplicationResponse | undefined> {
     return new Promise((resolve) => {
       const call = this.#podCalls.open((response) => {
         resolve("case" in response ? response : undefined);
       });
       const memory = this.#components.memory?.level ?? "ok";
-      this.#pump.later({ type: "podAsked", peer, call, request, memory });
+      this.#pump.later({ type: "podRequest", peer, call, request, memory });
     });
   }
 
@@ -482,7 +485,7 @@ export class DemandHost implements ChannelHandler {
     logger.info({ demand: this.name, items: items.length }, "continuing a queue from the disk");
     this.#pump.handle({ type: "restored", items });
     for (const { record } of items) {
-      const sequence = this.#queue.recordAdoptedAs(record.ticket);
+      const sequence = this.#queue.adoptedRecordSequence(record.ticket);
       if (sequence !== undefined) this.#disk?.setTicket(sequence, record.ticket);
     }
   }
@@ -495,20 +498,20 @@ export class DemandHost implements ChannelHandler {
     return this.#onDisk;
   }
 
-  #perform(effect: LastingEffect): void {
+  #perform(effect: ReplicatedQueueEffect): void {
     switch (effect.type) {
-      case "keep":
-        void this.#disk?.write(effect).then((isGood) => {
-          this.#pump.later({ type: "written", write: effect.write, isGood });
+      case "writeLog":
+        void this.#disk?.write(effect).then((succeeded) => {
+          this.#pump.later({ type: "written", write: effect.write, succeeded });
         });
         break;
       case "send":
-        this.#components.channels.send(effect.link, encodeToProvider(effect.message));
+        this.#components.channels.send(effect.channelId, encodeToProvider(effect.message));
         break;
-      case "closeLink":
+      case "closeChannel":
         this.#components.logger.debug({ demand: this.name, reason: effect.reason }, "link closed");
-        this.backpressure.channelClosed(effect.link);
-        this.#components.channels.close(effect.link);
+        this.backpressure.channelClosed(effect.channelId);
+        this.#components.channels.close(effect.channelId);
         break;
       case "reply":
         this.#calls.resolve(effect.call, effect.reply);
@@ -527,15 +530,15 @@ export class DemandHost implements ChannelHandler {
         this.#components.onIncompatible({ own: "demand", demand, capability, peer, reason });
         break;
       }
-      case "askPod":
+      case "sendRequest":
         void this.#events.requestPod(effect.to, effect.request).then((response) => {
-          this.#pump.later({ type: "podAnswered", call: effect.call, answer: response });
+          this.#pump.later({ type: "podResponse", call: effect.call, response });
         });
         break;
-      case "answerPod":
-        this.#podCalls.resolve(effect.call, effect.answer);
+      case "sendResponse":
+        this.#podCalls.resolve(effect.call, effect.response);
         break;
-      case "tellEnding":
+      case "announceStopping":
         this.#events.announceShutdown();
         break;
       case "handedOver":
@@ -566,15 +569,15 @@ export class DemandHost implements ChannelHandler {
   /**
    * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
    */
-  #onFailure(error: unknown, input: LastingInput | undefined): void {
+  #onFailure(error: unknown, input: ReplicatedQueueInput | undefined): void {
     const { channels, logger } = this.#components;
     if (input?.type === "message") {
-      channels.fail(input.link, error);
+      channels.fail(input.channelId, error);
       return;
     }
     logger.error({ err: error, demand: this.name, input: input?.type }, "a queue failed");
-    if (input?.type === "podAsked") this.#podCalls.resolve(input.call, { kind: "failed" });
-    else if (input !== undefined && input.type !== "podAnswered" && "call" in input) {
+    if (input?.type === "podRequest") this.#podCalls.resolve(input.call, { kind: "failed" });
+    else if (input !== undefined && input.type !== "podResponse" && "call" in input) {
       this.#calls.resolve(input.call, { kind: "failed" });
     }
   }

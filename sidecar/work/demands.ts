@@ -14,7 +14,7 @@ import type {
   Unsubscribe,
 } from "./work-service.ts";
 import {
-  type CopyRequest,
+  type ReplicationRequest,
   droppedOutcome,
   invalidTicket,
   type KnownPods,
@@ -46,7 +46,7 @@ export interface DemandsComponents extends HostComponents {
   /** See `DemandHostEvents`. */
   readonly requestPod: (
     queue: OtherQueue,
-    request: CopyRequest,
+    request: ReplicationRequest,
   ) => ReturnType<DemandHostEvents["requestPod"]>;
   readonly announceShutdown: (demand: string) => void;
   readonly knownPods: (demand: string) => KnownPods;

@@ -1,5 +1,5 @@
 /** Log messages about items that are lost with their process, or taken over by another pod. */
-import type { LastingEffect, LastingQueue } from "./engine/index.ts";
+import type { ReplicatedQueueEffect, ReplicatedQueue } from "./engine/index.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /** Another pod has usually offered to take the queue within this time. */
@@ -12,7 +12,11 @@ type Components = Pick<HostComponents, "logger" | "timers">;
  * wait is over.
  * @returns a function that cancels the warning.
  */
-export function scheduleLossWarning(demand: string, queue: LastingQueue, components: Components) {
+export function scheduleLossWarning(
+  demand: string,
+  queue: ReplicatedQueue,
+  components: Components,
+) {
   return components.timers.after(warnAfterMs, () => {
     const items = queue.unsavedItems;
     if (items === 0 || queue.hasSuccessor) return;
@@ -25,7 +29,7 @@ export function scheduleLossWarning(demand: string, queue: LastingQueue, compone
 }
 
 /** Logs the items that are lost because the process is exiting. */
-export function logLoss(demand: string, queue: LastingQueue, { logger }: Components): void {
+export function logLoss(demand: string, queue: ReplicatedQueue, { logger }: Components): void {
   const items = queue.unsavedItems;
   const message = "unfinished items are lost: no other pod of the Demand took them over";
   if (items > 0) logger.warn({ demand, items }, message);
@@ -34,7 +38,7 @@ export function logLoss(demand: string, queue: LastingQueue, { logger }: Compone
 /** Logs a failover: items have moved because a pod was lost, or seemed to be. */
 export function logFailover(
   demand: string,
-  { type, ...facts }: Extract<LastingEffect, { readonly type: "tookOver" | "takenOver" }>,
+  { type, ...facts }: Extract<ReplicatedQueueEffect, { readonly type: "tookOver" | "takenOver" }>,
   { logger }: Components,
 ): void {
   logger.warn(
@@ -55,7 +59,7 @@ const backupLossReasons = {
 /** Logs that a queue with durability `Copy` has given up its backup. */
 export function logLostBackup(
   demand: string,
-  { peer, cause }: Extract<LastingEffect, { readonly type: "backupLost" }>,
+  { peer, cause }: Extract<ReplicatedQueueEffect, { readonly type: "backupLost" }>,
   { logger }: Components,
 ): void {
   logger.warn(

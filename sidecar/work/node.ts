@@ -98,7 +98,7 @@ export class Node {
       },
       connectionDown: (nodeId) => {
         this.#forEachPool((pool) => {
-          pool.notify({ type: "sessionDown", nodeId });
+          pool.notify({ type: "connectionDown", nodeId });
         });
       },
       dialFailed: (nodeId) => {
@@ -218,7 +218,7 @@ export class Node {
 
   #initPool(pool: CapabilityHost): void {
     const { nodeId, incarnation } = this.#components.self;
-    pool.notify({ type: "sessionUp", nodeId, incarnation });
+    pool.notify({ type: "connectionUp", nodeId, incarnation });
     for (const connection of this.neighbourhood.connections()) {
       reportConnection(pool, connection);
     }
@@ -248,10 +248,10 @@ export class Node {
     for (const neighbour of this.neighbourhood.neighbours()) {
       const { nodeId, incarnation } = neighbour;
       if (incarnation !== undefined) {
-        const isHearsay = isOnlyAnnounced(neighbour);
+        const isUnverified = isOnlyAnnounced(neighbour);
         for (const demand of neighbour.demands ?? []) {
           if (demand.routeHash !== route) continue;
-          found.push({ ...candidateOf({ nodeId, incarnation }, demand), isHearsay });
+          found.push({ ...candidateOf({ nodeId, incarnation }, demand), isUnverified });
         }
       }
     }
@@ -274,7 +274,7 @@ export class Node {
       );
       const pods = others.map(({ nodeId, incarnation, isNear = false }) => ({
         nodeId,
-        isNear,
+        isSameHost: isNear,
         ...(incarnation !== undefined && { incarnation }),
       }));
       return [name, pods] as const;
@@ -391,7 +391,7 @@ export function createWorkService({ demands, capabilities, sharing }: Node): Wor
 
 function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerConnection): void {
   const { nodeId, incarnation } = peer;
-  pool.notify({ type: "sessionUp", nodeId, incarnation });
+  pool.notify({ type: "connectionUp", nodeId, incarnation });
   if (rttMs !== undefined) {
     pool.notify({ type: "rtt", nodeId, rttMs });
   }

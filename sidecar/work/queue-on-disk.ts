@@ -1,7 +1,7 @@
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import type { LastingEffect, LastingInput, WorkRefusal } from "./engine/index.ts";
+import type { ReplicatedQueueEffect, ReplicatedQueueInput, WorkRefusal } from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
 import { tryDecode } from "./messages/try-decode.ts";
 import { encodeItem } from "./messages/record-codec.ts";
@@ -16,7 +16,7 @@ const volumeUnwritable: WorkRefusal = {
   detail: "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
 };
 
-type WriteEffect = Extract<LastingEffect, { readonly type: "keep" }>;
+type WriteEffect = Extract<ReplicatedQueueEffect, { readonly type: "writeLog" }>;
 
 export interface QueueOnDiskComponents {
   readonly store: QueueStore;
@@ -44,14 +44,14 @@ export class QueueOnDisk {
   }
 
   /** @returns the items that an earlier process left in the log, in any order. */
-  restore(): Extract<LastingInput, { readonly type: "restored" }>["items"] {
+  restore(): Extract<ReplicatedQueueInput, { readonly type: "restored" }>["items"] {
     const { store, clock, wallClock } = this.#components;
     const clockOffsetMs = wallClock.nowEpochMs() - clock.nowMs();
     return [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {
       const record = tryDecode(ItemSchema, bytes.slice());
       // If the wall clock was set back, the time of the write must still not be in the future.
-      const toldAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
-      return record === undefined ? [] : { record, toldAtMs, lease: undefined };
+      const recordedAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
+      return record === undefined ? [] : { record, recordedAtMs, lease: undefined };
     });
   }
 
@@ -80,8 +80,8 @@ export class QueueOnDisk {
   /** Writes changed items, in the order of the calls. @returns whether the write succeeded. */
   async write({
     records,
-    isWhole: isSnapshot,
-  }: Pick<WriteEffect, "records" | "isWhole">): Promise<boolean> {
+    isSnapshot,
+  }: Pick<WriteEffect, "records" | "isSnapshot">): Promise<boolean> {
     const { store, wallClock, logger } = this.#components;
     if (isSnapshot) this.#tickets.clear();
     const deleted: [number, string][] = [];
@@ -111,6 +111,6 @@ export class QueueOnDisk {
 
   /** Deletes all items, because the queue was removed. */
   async clear(): Promise<void> {
-    await this.write({ records: [], isWhole: true });
+    await this.write({ records: [], isSnapshot: true });
   }
 }

@@ -16,7 +16,7 @@ import {
   type CapabilityReply,
   type PulledWork,
   type Tickets,
-  type WorkVerb,
+  type LeaseAction,
 } from "../../sidecar/work/engine/index.ts";
 import { rigContract, rigTickets } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
@@ -114,7 +114,7 @@ export class CapabilityRig {
   /** A known demand with a session, and the Hello that came. */
   meet(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
     this.announce(nodeId, fields);
-    this.handle({ type: "sessionUp", nodeId, incarnation: fields.incarnation ?? 1 });
+    this.handle({ type: "connectionUp", nodeId, incarnation: fields.incarnation ?? 1 });
     return this.lastLink(nodeId);
   }
 
@@ -129,8 +129,8 @@ export class CapabilityRig {
   lastLink(nodeId: string): RigDemand {
     for (let index = this.effects.length - 1; index >= 0; index--) {
       const effect = this.effects[index];
-      if (effect?.type === "openLink" && effect.nodeId === nodeId) {
-        return new RigDemand(this, effect.link, nodeId);
+      if (effect?.type === "openChannel" && effect.nodeId === nodeId) {
+        return new RigDemand(this, effect.channelId, nodeId);
       }
     }
     throw new Error(`no link to ${nodeId} was opened`);
@@ -138,7 +138,7 @@ export class CapabilityRig {
 
   /** Links opened since the start. */
   openedLinks(): number {
-    return this.effects.filter(({ type }) => type === "openLink").length;
+    return this.effects.filter(({ type }) => type === "openChannel").length;
   }
 
   pull(max = 1, waitMs = 1_000, presence?: string): number {
@@ -148,9 +148,9 @@ export class CapabilityRig {
     return call;
   }
 
-  verb(lease: string, verb: WorkVerb): number {
+  verb(lease: string, action: LeaseAction): number {
     this.#call += 1;
-    this.handle({ type: "verb", call: this.#call, lease, verb });
+    this.handle({ type: "leaseAction", call: this.#call, lease, action });
     return this.#call;
   }
 
@@ -189,7 +189,7 @@ export class RigDemand {
 
   say(kind: Kind): CapabilityEffect[] {
     const message = create(ToProviderSchema, { kind });
-    return this.#rig.handle({ type: "message", link: this.link, message });
+    return this.#rig.handle({ type: "message", channelId: this.link, message });
   }
 
   admit(kept: readonly Lease[] = [], incarnation = 1): CapabilityEffect[] {
@@ -248,7 +248,7 @@ export class RigDemand {
   /** Messages of one kind that it got. */
   said<K extends keyof SaidValues>(name: K): SaidValues[K][] {
     return this.#rig.effects.flatMap((effect) =>
-      effect.type === "send" && effect.link === this.link && effect.message.kind.case === name
+      effect.type === "send" && effect.channelId === this.link && effect.message.kind.case === name
         ? [effect.message.kind.value as SaidValues[K]]
         : [],
     );

@@ -12,7 +12,7 @@ import {
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import {
   type AddItemOptions,
-  type ContractJudge,
+  type ContractComparer,
   type DemandEffect,
   type DemandInput,
   DemandQueue,
@@ -60,7 +60,7 @@ export class DemandRig {
       readonly self?: WorkPeer;
       readonly random?: number;
       readonly results?: PayloadCheck;
-      readonly judgeContracts?: ContractJudge;
+      readonly judgeContracts?: ContractComparer;
     } = {},
   ) {
     const { self = { nodeId: "web-0", incarnation: 7 } } = extra;
@@ -72,7 +72,7 @@ export class DemandRig {
         random: { next: () => extra.random ?? 0.5 },
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),
-        judgeContracts:
+        compareContracts:
           extra.judgeContracts ?? (() => ({ difference: "all of it", isVerified: true })),
       },
     );
@@ -157,7 +157,7 @@ export class DemandRig {
   /** Opens a link without a word. */
   open(nodeId: string, incarnation = 1): RigProvider {
     this.#link += 1;
-    this.handle({ type: "linkOpened", link: this.#link, peer: { nodeId, incarnation } });
+    this.handle({ type: "channelOpened", channelId: this.#link, peer: { nodeId, incarnation } });
     return new RigProvider(this, this.#link);
   }
 
@@ -184,7 +184,7 @@ export class RigProvider {
 
   say(kind: Kind): DemandEffect[] {
     const message: ToDemand = create(ToDemandSchema, { kind });
-    return this.#rig.handle({ type: "message", link: this.link, message });
+    return this.#rig.handle({ type: "message", channelId: this.link, message });
   }
 
   hello(
@@ -276,7 +276,7 @@ export class RigProvider {
   }
 
   lost(clean = false): DemandEffect[] {
-    return this.#rig.handle({ type: "linkLost", link: this.link, clean });
+    return this.#rig.handle({ type: "channelLost", channelId: this.link, clean });
   }
 }
 
@@ -294,7 +294,7 @@ export function rigLease(sequence: number, delivery: number): Lease {
 /** Messages to a link among effects. */
 export function sentTo(effects: readonly DemandEffect[], link: number): ToProvider["kind"][] {
   return effects.flatMap((effect) =>
-    effect.type === "send" && effect.link === link ? [effect.message.kind] : [],
+    effect.type === "send" && effect.channelId === link ? [effect.message.kind] : [],
   );
 }
 

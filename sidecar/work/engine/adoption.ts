@@ -9,24 +9,24 @@ import {
 import { MovedSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { Item, ItemLease } from "./item.ts";
-import { itemOfRecord, outcomeOfRecord, readySinceOf } from "./item-record.ts";
+import { itemFromRecord, outcomeFromRecord, readySinceOf } from "./item-record.ts";
 import type { EndState } from "./item-store.ts";
-import { maxDurationMs } from "./option-bound.ts";
-import { leaseOf, maxNamed, toProvider } from "./messages.ts";
+import { maxDurationMs } from "./limits.ts";
+import { leaseOf, maxLeasesPerMessage, toProvider } from "./messages.ts";
 import { addedTicketOf, isReceipt, type Receipts } from "./receipts.ts";
 
 /** An item to adopt: its latest record, and its lease if a provider is working on it. */
-export interface GivenItem {
+export interface AdoptableItem {
   readonly record: ItemRecord;
   /** The time that the record's durations are relative to. */
-  readonly toldAtMs: number;
+  readonly recordedAtMs: number;
   readonly lease: RunningLease | undefined;
 }
 
 const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
 
 /** Sorts the items of one queue for adoption: each is put behind those adopted before it. */
-export function inQueueOrder(items: readonly GivenItem[]): GivenItem[] {
+export function inQueueOrder(items: readonly AdoptableItem[]): AdoptableItem[] {
   return items.toSorted((one, other) => one.record.position - other.record.position);
 }
 
@@ -35,27 +35,27 @@ export function inQueueOrder(items: readonly GivenItem[]): GivenItem[] {
  */
 export function adoptItem(
   state: DemandState,
-  { record, toldAtMs, lease }: GivenItem,
+  { record, recordedAtMs, lease }: AdoptableItem,
   nowMs: number,
 ): Item | undefined {
   const { store, tickets } = state;
-  if (store.adoptedAs(record.ticket) !== undefined) return undefined;
+  if (store.adoptedSequence(record.ticket) !== undefined) return undefined;
   const sequence = tickets.next();
   adoptReceipt(store.receipts, record, sequence, nowMs);
   if (isReceipt(record)) return undefined;
-  const item = itemOfRecord(record, sequence, toldAtMs);
+  const item = itemFromRecord(record, sequence, recordedAtMs);
   const readyInMs = Math.min(record.readyInMs, maxDurationMs);
   // Only the disk records grants, so a replica may show an item as delayed that is leased by now.
-  store.add(item, lease === undefined ? toldAtMs + readyInMs : nowMs, nowMs);
+  store.add(item, lease === undefined ? recordedAtMs + readyInMs : nowMs, nowMs);
   // Priority aging continues from the previous queue.
-  if (item.state === "ready") item.readySinceMs = readySinceOf(record, toldAtMs);
+  if (item.state === "ready") item.readySinceMs = readySinceOf(record, recordedAtMs);
   const end = endStates.find((it) => it === record.state);
-  const outcome = outcomeOfRecord(record.outcome);
+  const outcome = outcomeFromRecord(record.outcome);
   if (end !== undefined && outcome !== undefined) store.end(item, end, outcome, nowMs);
   else if (lease !== undefined && item.state === "ready") {
     // The delivery is counted again below.
     if (record.state === "leased") item.acquired = Math.max(0, item.acquired - 1);
-    resume(state, item, lease, nowMs);
+    resumeLease(state, item, lease, nowMs);
   }
   const wasInFlight = record.state === "leased" || lease !== undefined;
   if (wasInFlight && item.state === "ready") item.interrupted += 1;
@@ -73,8 +73,8 @@ function adoptReceipt(receipts: Receipts, record: ItemRecord, sequence: number, 
 }
 
 /** All live leases, started or not. */
-export function runningLeases({ links }: DemandState, nowMs: number): RunningLease[] {
-  return [...links.providers()].flatMap(({ nodeId, incarnation, capability, leased }) =>
+export function runningLeases({ channels }: DemandState, nowMs: number): RunningLease[] {
+  return [...channels.providers()].flatMap(({ nodeId, incarnation, capability, leased }) =>
     [...leased.values()].flatMap(({ sequence, lease }) => {
       if (lease === undefined) return [];
       const { startedAtMs } = lease;
@@ -89,22 +89,24 @@ export function runningLeases({ links }: DemandState, nowMs: number): RunningLea
 }
 
 /** Sends each provider the new location and identifiers of its leases. */
-export function tellMoved(
+export function sendMoved(
   state: DemandState,
   to: { readonly nodeId: string; readonly incarnation: bigint },
   moved: readonly MovedLease[],
 ): void {
-  const names = new Map(moved.map((it) => [Number(it.fromSequence), it]));
-  for (const link of state.links.all()) {
-    const leases = [...(link.provider?.leased.values() ?? [])].flatMap(({ sequence, lease }) => {
-      const name = names.get(sequence);
-      if (name === undefined || lease?.wire.delivery !== name.fromDelivery) return [];
-      return [{ from: lease.wire, to: leaseOf(Number(name.toSequence), name.toDelivery) }];
+  const movedBySequence = new Map(moved.map((it) => [Number(it.fromSequence), it]));
+  for (const channel of state.channels.all()) {
+    const leases = [...(channel.provider?.leased.values() ?? [])].flatMap(({ sequence, lease }) => {
+      const movedLease = movedBySequence.get(sequence);
+      if (movedLease === undefined || lease?.wire.delivery !== movedLease.fromDelivery) return [];
+      return [
+        { from: lease.wire, to: leaseOf(Number(movedLease.toSequence), movedLease.toDelivery) },
+      ];
     });
-    for (let first = 0; first < leases.length; first += maxNamed) {
-      const some = leases.slice(first, first + maxNamed);
-      const value = create(MovedSchema, { ...to, leases: some });
-      state.send(link.link, toProvider({ case: "moved", value }));
+    for (let first = 0; first < leases.length; first += maxLeasesPerMessage) {
+      const batch = leases.slice(first, first + maxLeasesPerMessage);
+      const value = create(MovedSchema, { ...to, leases: batch });
+      state.send(channel.id, toProvider({ case: "moved", value }));
     }
   }
 }
@@ -112,16 +114,16 @@ export function tellMoved(
 /**
  * Recreates a moved lease. The provider has one lease duration to renew it, as after a disconnect.
  */
-function resume(state: DemandState, item: Item, running: RunningLease, nowMs: number): void {
+function resumeLease(state: DemandState, item: Item, running: RunningLease, nowMs: number): void {
   const { nodeId, capability, runningMs } = running;
   const incarnation = Number(running.incarnation);
-  const provider = state.links.provider({ nodeId, incarnation }, capability);
+  const provider = state.channels.provider({ nodeId, incarnation }, capability);
   if (provider.incarnation !== incarnation) return;
   const { durationMs, maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
   const lease: ItemLease = {
     ...{ wire: leaseOf(item.sequence, item.delivery), provider },
     ...{ isMoved: true, startedAtMs: undefined },
-    link: undefined,
+    channelId: undefined,
     untilMs: nowMs + durationMs,
     ...{ runtimeUntilMs: Infinity, progressUntilMs: Infinity },
     ...{ progress: undefined, end: undefined, previous: undefined },

@@ -4,10 +4,10 @@
  */
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import type { ApplicationObstacle } from "./application-obstacle.ts";
+import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import type { ApplicationErrorFacts, ItemState } from "./item.ts";
+import type { ApplicationErrorInfo, ItemState } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** A demand on the capability's route, as it was announced. */
@@ -24,7 +24,7 @@ export interface Candidate {
   readonly connected: number;
   readonly rttMs?: number;
   /** The node is only known from announcements, so it may not exist. */
-  readonly isHearsay?: boolean;
+  readonly isUnverified?: boolean;
 }
 
 /** An item as the application receives it. */
@@ -41,10 +41,10 @@ export interface PulledWork {
 }
 
 /** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
-export type WorkVerb =
+export type LeaseAction =
   | { readonly verb: "complete"; readonly result: Uint8Array }
-  | { readonly verb: "fail"; readonly error: ApplicationErrorFacts; readonly delayMs?: number }
-  | { readonly verb: "reject"; readonly error: ApplicationErrorFacts }
+  | { readonly verb: "fail"; readonly error: ApplicationErrorInfo; readonly delayMs?: number }
+  | { readonly verb: "reject"; readonly error: ApplicationErrorInfo }
   | {
       readonly verb: "release";
       readonly reason: string;
@@ -60,9 +60,9 @@ export type CapabilityInput =
   /** All known demands on the route, including this node's. Replaces the previous list. */
   | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
   /** A connection to a node is open. The pool's own node is always connected, in process. */
-  | { readonly type: "sessionUp"; readonly nodeId: NodeId; readonly incarnation: Incarnation }
+  | { readonly type: "connectionUp"; readonly nodeId: NodeId; readonly incarnation: Incarnation }
   /** The connection has closed, and all its channels with it. No `channelLost` is needed. */
-  | { readonly type: "sessionDown"; readonly nodeId: NodeId }
+  | { readonly type: "connectionDown"; readonly nodeId: NodeId }
   /**
    * Dialing a wanted node has failed. The dialer retries with its own backoff while it is wanted.
    */
@@ -70,9 +70,9 @@ export type CapabilityInput =
   /**
    * A message on an open channel. The pool retains its bytes, so the caller must not modify them.
    */
-  | { readonly type: "message"; readonly link: number; readonly message: ToProvider }
+  | { readonly type: "message"; readonly channelId: number; readonly message: ToProvider }
   /** The channel has closed, or could not be opened. */
-  | { readonly type: "linkLost"; readonly link: number }
+  | { readonly type: "channelLost"; readonly channelId: number }
   /** A new moving average of the round-trip time to a node. */
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
@@ -96,10 +96,10 @@ export type CapabilityInput =
    * settlement, `settled` only comes after the demand has recorded it.
    */
   | {
-      readonly type: "verb";
+      readonly type: "leaseAction";
       readonly call: number;
       readonly lease: string;
-      readonly verb: WorkVerb;
+      readonly action: LeaseAction;
     }
   /**
    * The host refused a result before it reached the pool. The lease stays valid. `reason` is a
@@ -116,7 +116,7 @@ export type CapabilityInput =
    * demands for their explanations. It affects no decision, because such an application does not
    * pull.
    */
-  | { readonly type: "obstacle"; readonly obstacle: ApplicationObstacle | undefined }
+  | { readonly type: "notReady"; readonly notReady: NotReadyReason | undefined }
   /** The options or the contract have changed. */
   | {
       readonly type: "configure";
@@ -155,14 +155,14 @@ export type CapabilityEffect =
    * unique only within the pool, and is never reused. Report a failure with `channelLost`.
    */
   | {
-      readonly type: "openLink";
-      readonly link: number;
+      readonly type: "openChannel";
+      readonly channelId: number;
       readonly nodeId: NodeId;
       readonly demand: string;
     }
-  | { readonly type: "send"; readonly link: number; readonly message: ToDemand }
+  | { readonly type: "send"; readonly channelId: number; readonly message: ToDemand }
   /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
-  | { readonly type: "closeLink"; readonly link: number; readonly reason: string }
+  | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: CapabilityReply }
   /**
    * The application should stop working on the item (`ctx.signal`). The slot becomes free at its

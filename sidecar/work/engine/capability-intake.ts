@@ -6,30 +6,30 @@ import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import type { CapabilityInput, PulledWork } from "./capability-events.ts";
-import { abandonLink } from "./capability-links.ts";
+import { abandonChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import type { HeldLease, PoolLink } from "./held-lease.ts";
+import type { HeldLease, PoolChannel } from "./held-lease.ts";
 import { outstandingOf } from "./held-lease.ts";
-import { contractTagOf } from "./known-contracts.ts";
+import { contractTagOf } from "./contract-cache.ts";
 import { toDemand } from "./messages.ts";
-import type { WaitingPull } from "./pull-line.ts";
-import { countTry } from "./target.ts";
+import type { WaitingPull } from "./waiting-pulls.ts";
+import { recordAttempt } from "./target.ts";
 
 /** The limits on a pull's number of items and on its waiting time. */
 const maxPull = 1_000;
 const maxWaitMs = 300_000;
 
 /** Parks delivered items. `assign` hands them out at the end of the tick. */
-export function takeDeliveries(
+export function handleDeliveries(
   state: CapabilityState,
-  link: PoolLink,
+  channel: PoolChannel,
   deliveries: readonly Delivery[],
   nowMs: number,
 ): void {
   for (const delivery of deliveries) {
-    if (outstandingOf(link) === 0 || !park(state, link, delivery, nowMs)) {
-      countTry(state, link.target, true, nowMs);
-      abandonLink(state, link, "MALFORMED: a delivery without credit or without a lease");
+    if (outstandingOf(channel) === 0 || !park(state, channel, delivery, nowMs)) {
+      recordAttempt(state, channel.target, true, nowMs);
+      abandonChannel(state, channel, "MALFORMED: a delivery without credit or without a lease");
       return;
     }
   }
@@ -41,12 +41,12 @@ export function assign(state: CapabilityState, nowMs: number): void {
   while (state.parked.length > 0) {
     const pull = state.pulls.first();
     if (pull === undefined) return;
-    answer(state, pull, nowMs);
+    fulfillPull(state, pull, nowMs);
   }
 }
 
 /** Responds to a pull at once if items are parked. Otherwise the pull waits. */
-export function takePull(
+export function handlePull(
   state: CapabilityState,
   input: Extract<CapabilityInput, { readonly type: "pull" }>,
   nowMs: number,
@@ -77,33 +77,38 @@ export function takePull(
   } else {
     const pull: WaitingPull = { call, max, untilMs: nowMs + waitMs, presence, timerIndex: -1 };
     state.lingerSlots = Math.max(0, state.lingerSlots - max);
-    state.pulls.join(pull);
-    if (state.parked.length > 0 && state.pulls.first() === pull) answer(state, pull, nowMs);
+    state.pulls.enqueue(pull);
+    if (state.parked.length > 0 && state.pulls.first() === pull) fulfillPull(state, pull, nowMs);
   }
 }
 
 /** Responds to a pull that has timed out, with no items. */
-export function endPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
-  state.pulls.leave(pull.call);
+export function timeOutPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
+  state.pulls.remove(pull.call);
   linger(state, pull.max, nowMs);
   state.reply(pull.call, { kind: "pulled", items: [] });
 }
 
 /** Releases a parked item. No attempt is counted, because it was never started. */
-export function returnParked(state: CapabilityState, lease: HeldLease, reason: string): void {
+export function releaseParked(state: CapabilityState, lease: HeldLease, reason: string): void {
   const value = { $typeName: "spillway.work.v1.Release", lease: lease.wire, reason } as const;
-  state.say(lease.target, toDemand({ case: "release", value }));
+  state.trySend(lease.target, toDemand({ case: "release", value }));
   state.unpark(lease);
-  state.book.forget(lease);
+  state.leases.remove(lease);
 }
 
-function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs: number): boolean {
+function park(
+  state: CapabilityState,
+  channel: PoolChannel,
+  delivery: Delivery,
+  nowMs: number,
+): boolean {
   if (delivery.lease === undefined) return false;
   const token = state.tokens.write(delivery.ticket, delivery.lease.delivery);
-  if (token === undefined || state.book.get(token) !== undefined) return false;
-  link.received += 1;
-  link.creditAtMs = nowMs;
-  if (rejectUnfit(state, link, delivery)) return true;
+  if (token === undefined || state.leases.get(token) !== undefined) return false;
+  channel.received += 1;
+  channel.creditAtMs = nowMs;
+  if (rejectIfInvalid(state, channel, delivery)) return true;
   // The value becomes an HTTP header. An invalid one would make the item undeliverable.
   const traceparent = validTraceparent(delivery.traceparent);
   const item: PulledWork = {
@@ -118,12 +123,12 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
     token,
     wire: delivery.lease,
     item,
-    target: link.target,
+    target: channel.target,
     phase: "parked",
     presence: undefined,
-    renewed: false,
-    untilMs: nowMs + link.target.leaseDurationMs,
-    verb: undefined,
+    autoRenewed: false,
+    untilMs: nowMs + channel.target.leaseDurationMs,
+    settlement: undefined,
     endReason: undefined,
     endDetail: "",
     resultRefused: false,
@@ -131,7 +136,7 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
     timerIndex: -1,
   };
   state.parked.push(lease);
-  state.book.add(lease);
+  state.leases.add(lease);
   return true;
 }
 
@@ -140,18 +145,22 @@ function park(state: CapabilityState, link: PoolLink, delivery: Delivery, nowMs:
  * items need no new check, because a change of contract drops them with their channels.
  * @returns whether the item was rejected.
  */
-function rejectUnfit(state: CapabilityState, link: PoolLink, delivery: Delivery): boolean {
+function rejectIfInvalid(
+  state: CapabilityState,
+  channel: PoolChannel,
+  delivery: Delivery,
+): boolean {
   if (delivery.contractTag === contractTagOf(state.contract)) return false;
   const message = state.components.requests?.check(delivery.request);
   if (message === undefined) return false;
   const error = { code: "INVALID_PAYLOAD", message, retryable: false };
   const value = create(RejectSchema, { lease: delivery.lease, error });
-  state.send(link, toDemand({ case: "reject", value }));
+  state.send(channel, toDemand({ case: "reject", value }));
   return true;
 }
 
-function answer(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
-  state.pulls.leave(pull.call);
+function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
+  state.pulls.remove(pull.call);
   const leases = state.parked.splice(0, pull.max);
   const items = leases.flatMap(({ item }) => item ?? []);
   for (const lease of leases) start(state, lease, pull.presence, nowMs);
@@ -165,19 +174,19 @@ function start(
   presence: string | undefined,
   nowMs: number,
 ): void {
-  state.book.setPhase(lease, "running");
+  state.leases.setPhase(lease, "running");
   lease.item = undefined;
   lease.presence = presence;
-  lease.renewed = presence !== undefined;
+  lease.autoRenewed = presence !== undefined;
   lease.untilMs = Math.max(lease.untilMs, nowMs);
-  state.book.look(lease, lease.untilMs);
-  state.sayStarted(lease);
+  state.leases.schedule(lease, lease.untilMs);
+  state.sendStarted(lease);
 }
 
 /** Keeps credit on offer for a moment, because an application usually pulls again at once. */
 function linger(state: CapabilityState, slots: number, nowMs: number): void {
   if (slots <= 0 || state.options.lingerMs === 0) return;
-  const still = nowMs < state.lingerUntilMs ? state.lingerSlots : 0;
-  state.lingerSlots = Math.max(still, slots);
+  const lingering = nowMs < state.lingerUntilMs ? state.lingerSlots : 0;
+  state.lingerSlots = Math.max(lingering, slots);
   state.lingerUntilMs = nowMs + state.options.lingerMs;
 }

@@ -1,5 +1,5 @@
 import type { CapabilitySettings } from "../../../resources/settings/index.ts";
-import { largestPayloadBytes } from "./option-bound.ts";
+import { largestPayloadBytes } from "./limits.ts";
 
 /** The settings of a Capability, plus tuning values that users cannot configure. */
 export interface CapabilityOptions extends Pick<CapabilitySettings, "concurrency" | "maxDemands"> {
@@ -17,7 +17,7 @@ export interface CapabilityOptions extends Pick<CapabilitySettings, "concurrency
    */
   readonly lingerMs: number;
   /** How long to wait for the demand to confirm a settlement. */
-  readonly verbTimeoutMs: number;
+  readonly settlementTimeoutMs: number;
   /** The maximum number of waiting pulls. */
   readonly maxPulls: number;
   /** The maximum size of one result. */
@@ -30,7 +30,7 @@ const tuning = {
   joinJitterMs: 50,
   parkMs: 200,
   lingerMs: 50,
-  verbTimeoutMs: 60_000,
+  settlementTimeoutMs: 60_000,
   maxPulls: 20_000,
   maxResultBytes: largestPayloadBytes,
 } as const;

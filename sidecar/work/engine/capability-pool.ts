@@ -5,44 +5,50 @@
  */
 import type { ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
-import { type ApplicationObstacle, sameObstacle } from "./application-obstacle.ts";
+import { type NotReadyReason, sameNotReadyReason } from "./not-ready-reason.ts";
 import type { CapabilityEffect, CapabilityInput } from "./capability-events.ts";
-import { assign, endPull, returnParked, takeDeliveries, takePull } from "./capability-intake.ts";
 import {
-  abandonLink,
+  assign,
+  timeOutPull,
+  releaseParked,
+  handleDeliveries,
+  handlePull,
+} from "./capability-intake.ts";
+import {
+  abandonChannel,
   closeIfIdle,
-  closeLink,
-  dropLink,
-  takeAdmit,
-  takeProviders,
-  takeRefusal,
-} from "./capability-links.ts";
+  closeChannel,
+  dropChannel,
+  handleAdmit,
+  updateProviderCounts,
+  handleRefusal,
+} from "./capability-channels.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CapabilityState } from "./capability-state.ts";
-import { settle, takeSettled, takeVerb } from "./capability-verbs.ts";
+import { settle, handleSettled, handleLeaseAction } from "./capability-settlements.ts";
 import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import { type HeldLease, leaseKey, type PoolLink } from "./held-lease.ts";
-import { keptCreditDeadlineMs, leaveCreditKeepers } from "./kept-credit.ts";
-import { renewLink } from "./lease-renewal.ts";
-import { giveUpVerb, metIncarnation } from "./lost-queue.ts";
+import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
+import { hoardingDeadlineMs, leaveCreditHoarders } from "./credit-hoarding.ts";
+import { renewLeases } from "./lease-renewal.ts";
+import { abandonSettlement, observeIncarnation } from "./lost-queue.ts";
 import {
   leaveSurplus,
   place,
   placementDeadlineMs,
-  takeCandidates,
+  setCandidates,
   wantedNodes,
 } from "./placement.ts";
-import { takeMoved } from "./moved-leases.ts";
+import { handleMoved } from "./moved-leases.ts";
 import type { CapabilityComponents } from "./ports.ts";
 import type { CapabilitySnapshot } from "./snapshot.ts";
-import { countTry } from "./target.ts";
+import { recordAttempt } from "./target.ts";
 
 /**
  * A lost channel with leases is reopened after `afterMs`, unless its pending results exceed
  * `resultBytes`. Those may have caused the loss by exceeding a buffer, and would do so again.
  */
-const heldRetry = { afterMs: 200, resultBytes: 1_048_576 } as const;
+const quickReopen = { afterMs: 200, resultBytes: 1_048_576 } as const;
 
 /**
  * The pool of one Capability. Pass it inputs in time order, and execute its effects in the order
@@ -53,7 +59,7 @@ export class CapabilityPool {
   readonly #state: CapabilityState;
   #wanted = new Set<NodeId>();
   #placeAtMs = Infinity;
-  #drainedSaid = false;
+  #drainedEmitted = false;
 
   constructor(
     spec: {
@@ -83,23 +89,27 @@ export class CapabilityPool {
    */
   begin(nowMs: number): void {
     const state = this.#state;
-    if (state.book.size > 0) state.lastBusyMs = nowMs;
+    if (state.leases.size > 0) state.lastBusyMs = nowMs;
     state.lastBusyMs ??= nowMs;
-    for (let lease = state.book.due(nowMs); lease !== undefined; lease = state.book.due(nowMs)) {
-      this.#doDueLease(lease, nowMs);
+    for (
+      let lease = state.leases.due(nowMs);
+      lease !== undefined;
+      lease = state.leases.due(nowMs)
+    ) {
+      this.#onLeaseTimer(lease, nowMs);
     }
     for (let pull = state.pulls.due(nowMs); pull !== undefined; pull = state.pulls.due(nowMs)) {
-      endPull(state, pull, nowMs);
+      timeOutPull(state, pull, nowMs);
     }
     if (nowMs >= state.lingerUntilMs) state.lingerSlots = 0;
-    leaveCreditKeepers(state, nowMs);
+    leaveCreditHoarders(state, nowMs);
     // No copy: a Map allows deletion during iteration, and this runs on every tick.
-    for (const link of state.links.values()) {
-      if (link.renewAtMs <= nowMs) renewLink(state, link, nowMs);
-      if (link.phase === "asking" && link.askedUntilMs <= nowMs) {
-        link.target.reason = "the demand did not answer";
-        countTry(state, link.target, true, nowMs);
-        abandonLink(state, link, "OPEN_TIMEOUT: no answer to Hello");
+    for (const channel of state.channels.values()) {
+      if (channel.renewAtMs <= nowMs) renewLeases(state, channel, nowMs);
+      if (channel.phase === "asking" && channel.helloDeadlineMs <= nowMs) {
+        channel.target.reason = "the demand did not answer";
+        recordAttempt(state, channel.target, true, nowMs);
+        abandonChannel(state, channel, "OPEN_TIMEOUT: no answer to Hello");
       }
     }
   }
@@ -109,41 +119,41 @@ export class CapabilityPool {
     const state = this.#state;
     switch (input.type) {
       case "candidates":
-        takeCandidates(state, input.candidates);
+        setCandidates(state, input.candidates);
         state.placementDirty = true;
         return;
-      case "sessionUp":
-        this.#sessionUp(input.nodeId, input.incarnation, nowMs);
+      case "connectionUp":
+        this.#connectionUp(input.nodeId, input.incarnation, nowMs);
         return;
-      case "sessionDown":
-        this.#sessionDown(input.nodeId, nowMs);
+      case "connectionDown":
+        this.#connectionDown(input.nodeId, nowMs);
         return;
       case "dialFailed":
         this.#dialFailed(input.nodeId, nowMs);
         return;
       case "message": {
-        const link = state.links.get(input.link);
-        if (link !== undefined) this.#takeMessage(link, input.message, nowMs);
+        const channel = state.channels.get(input.channelId);
+        if (channel !== undefined) this.#handleMessage(channel, input.message, nowMs);
         return;
       }
-      case "linkLost":
-        this.#linkLost(state.links.get(input.link), nowMs);
+      case "channelLost":
+        this.#channelLost(state.channels.get(input.channelId), nowMs);
         return;
       case "rtt":
         // Only for connected nodes, which limits the map. Other nodes are reported again later.
-        if (state.sessions.has(input.nodeId)) state.rtts.set(input.nodeId, input.rttMs);
+        if (state.connections.has(input.nodeId)) state.rtts.set(input.nodeId, input.rttMs);
         return;
       case "pull":
-        takePull(state, input, nowMs);
+        handlePull(state, input, nowMs);
         return;
       case "pullCancelled":
-        state.pulls.leave(input.call);
+        state.pulls.remove(input.call);
         return;
-      case "verb":
-        takeVerb(state, input, nowMs);
+      case "leaseAction":
+        handleLeaseAction(state, input, nowMs);
         return;
       case "resultRefused":
-        state.resultRefused(state.book.get(input.lease), input.reason, nowMs);
+        state.resultRefused(state.leases.get(input.lease), input.reason, nowMs);
         return;
       case "presenceOpened":
         state.presences.add(input.presence);
@@ -151,8 +161,8 @@ export class CapabilityPool {
       case "presenceClosed":
         this.#presenceClosed(input.presence, nowMs);
         return;
-      case "obstacle":
-        this.#obstacle(input.obstacle);
+      case "notReady":
+        this.#setNotReady(input.notReady);
         return;
       case "configure":
         this.#configure(input.contract, input.options);
@@ -174,14 +184,14 @@ export class CapabilityPool {
   /** Ends a tick. Hands out items, runs placement and distributes credit, once for all inputs. */
   finish(nowMs: number): CapabilityEffect[] {
     const state = this.#state;
-    if (state.quiesced) this.#returnAllParked("the capability takes no further items");
+    if (state.quiesced) this.#releaseAllParked("the capability takes no further items");
     assign(state, nowMs);
     if (state.draining) this.#leaveWhenIdle();
     if (state.placementDirty || nowMs >= this.#placeAtMs) {
       state.placementDirty = false;
       place(state, nowMs);
       this.#placeAtMs = placementDeadlineMs(state);
-      this.#tellWanted();
+      this.#emitWanted();
     }
     state.balance(nowMs);
     return state.takeEffects();
@@ -189,11 +199,11 @@ export class CapabilityPool {
 
   /** @returns when `advance` must be called next, or Infinity when idle. */
   nextDeadlineMs(): number {
-    const { book, pulls, links, lingerSlots, lingerUntilMs } = this.#state;
-    let deadlineMs = Math.min(book.nextDeadlineMs(), pulls.nextDeadlineMs(), this.#placeAtMs);
-    deadlineMs = Math.min(deadlineMs, keptCreditDeadlineMs(this.#state));
+    const { leases, pulls, channels, lingerSlots, lingerUntilMs } = this.#state;
+    let deadlineMs = Math.min(leases.nextDeadlineMs(), pulls.nextDeadlineMs(), this.#placeAtMs);
+    deadlineMs = Math.min(deadlineMs, hoardingDeadlineMs(this.#state));
     if (lingerSlots > 0) deadlineMs = Math.min(deadlineMs, lingerUntilMs);
-    for (const link of links.values()) deadlineMs = Math.min(deadlineMs, link.renewAtMs);
+    for (const channel of channels.values()) deadlineMs = Math.min(deadlineMs, channel.renewAtMs);
     return deadlineMs;
   }
 
@@ -207,88 +217,88 @@ export class CapabilityPool {
    * Whether this pool handles calls for the lease. That stays true for a while after it has ended.
    */
   holds(lease: string): boolean {
-    return this.#state.book.get(lease) !== undefined || this.#state.remembered.has(lease);
+    return this.#state.leases.get(lease) !== undefined || this.#state.settlementCache.has(lease);
   }
 
   snapshot(nowMs: number): CapabilitySnapshot {
     return capabilitySnapshot(this.#state, nowMs);
   }
 
-  #takeMessage(link: PoolLink, message: ToProvider, nowMs: number): void {
+  #handleMessage(channel: PoolChannel, message: ToProvider, nowMs: number): void {
     const state = this.#state;
     const { kind } = message;
     switch (kind.case) {
       case undefined:
         return; // a message of a later version
       case "admit":
-        takeAdmit(state, link, kind.value, nowMs);
+        handleAdmit(state, channel, kind.value, nowMs);
         return;
       case "full": {
-        takeProviders(link.target, kind.value.providers);
+        updateProviderCounts(channel.target, kind.value.providers);
         const { retryAfterMs } = kind.value;
-        const reason = `it has its ${String(link.target.max)} providers`;
-        takeRefusal(state, link, { kind: "full", reason, retryAfterMs }, nowMs);
+        const reason = `it has its ${String(channel.target.max)} providers`;
+        handleRefusal(state, channel, { kind: "full", reason, retryAfterMs }, nowMs);
         return;
       }
       case "draining":
-        takeRefusal(state, link, { kind: "draining", reason: kind.value.reason }, nowMs);
+        handleRefusal(state, channel, { kind: "draining", reason: kind.value.reason }, nowMs);
         return;
       case "incompatible":
-        takeRefusal(state, link, { kind: "incompatible", ...kind.value }, nowMs);
+        handleRefusal(state, channel, { kind: "incompatible", ...kind.value }, nowMs);
         return;
       case "deliver":
-        takeDeliveries(state, link, kind.value.items, nowMs);
+        handleDeliveries(state, channel, kind.value.items, nowMs);
         return;
       case "settled":
-        takeSettled(state, link, kind.value, nowMs);
+        handleSettled(state, channel, kind.value, nowMs);
         return;
       case "cancel": {
         const { lease, reason } = kind.value;
-        const held = lease === undefined ? undefined : link.target.leases.get(leaseKey(lease));
+        const held = lease === undefined ? undefined : channel.target.leases.get(leaseKey(lease));
         if (held !== undefined) {
           state.endLease(held, { reason: "CANCELLED", detail: reason }, nowMs);
-          closeIfIdle(state, link);
+          closeIfIdle(state, channel);
         }
         return;
       }
       case "backlog":
-        link.backlog = kind.value.ready;
+        channel.backlog = kind.value.ready;
         return;
       case "creditTaken":
-        if (kind.value.revision === link.revision) link.loweredFrom = undefined;
+        if (kind.value.revision === channel.revision) channel.loweredFrom = undefined;
         return;
       case "providers":
-        takeProviders(link.target, kind.value);
+        updateProviderCounts(channel.target, kind.value);
         return;
       case "moved":
-        takeMoved(state, link, kind.value, nowMs);
+        handleMoved(state, channel, kind.value, nowMs);
         return;
       default:
         assertNever(kind);
     }
   }
 
-  #sessionUp(nodeId: NodeId, incarnation: number, nowMs: number): void {
+  #connectionUp(nodeId: NodeId, incarnation: number, nowMs: number): void {
     const state = this.#state;
-    state.sessions.set(nodeId, incarnation);
+    state.connections.set(nodeId, incarnation);
     state.placementDirty = true;
     for (const target of state.targets.values()) {
       if (target.nodeId !== nodeId) continue;
-      metIncarnation(state, target, incarnation, nowMs);
+      observeIncarnation(state, target, incarnation, nowMs);
       if (target.leases.size > 0) target.retryAtMs = nowMs;
     }
   }
 
-  #sessionDown(nodeId: NodeId, nowMs: number): void {
+  #connectionDown(nodeId: NodeId, nowMs: number): void {
     const state = this.#state;
-    state.sessions.delete(nodeId);
-    for (const link of [...state.links.values()]) {
-      const { target } = link;
+    state.connections.delete(nodeId);
+    for (const channel of [...state.channels.values()]) {
+      const { target } = channel;
       if (target.nodeId !== nodeId) continue;
-      const joined = link.phase === "joined";
+      const joined = channel.phase === "joined";
       target.reason = "the connection to its node was lost";
-      countTry(state, target, true, nowMs);
-      dropLink(state, link);
+      recordAttempt(state, target, true, nowMs);
+      dropChannel(state, channel);
       // Keep a joined demand chosen, and wait for the reconnect instead of choosing another.
       if (!joined) continue;
       target.chosen = true;
@@ -297,27 +307,28 @@ export class CapabilityPool {
     }
   }
 
-  #linkLost(link: PoolLink | undefined, nowMs: number): void {
-    if (link === undefined) return;
-    link.target.reason = "the link was lost";
-    countTry(this.#state, link.target, true, nowMs);
-    dropLink(this.#state, link);
+  #channelLost(channel: PoolChannel | undefined, nowMs: number): void {
+    if (channel === undefined) return;
+    channel.target.reason = "the link was lost";
+    recordAttempt(this.#state, channel.target, true, nowMs);
+    dropChannel(this.#state, channel);
     // Reconnect soon: a queue that is being handed over waits only briefly to send Moved.
-    if (link.phase === "asking" || link.target.leases.size === 0) return;
+    if (channel.phase === "asking" || channel.target.leases.size === 0) return;
     let resultBytes = 0;
-    for (const { verb } of link.target.leases.values()) {
-      const kind = verb?.message.kind;
+    for (const { settlement } of channel.target.leases.values()) {
+      const kind = settlement?.message.kind;
       if (kind?.case === "complete") resultBytes += kind.value.result.length;
     }
-    if (resultBytes <= heldRetry.resultBytes) link.target.retryAtMs = nowMs + heldRetry.afterMs;
+    if (resultBytes <= quickReopen.resultBytes)
+      channel.target.retryAtMs = nowMs + quickReopen.afterMs;
   }
 
   #dialFailed(nodeId: NodeId, nowMs: number): void {
     const state = this.#state;
     for (const target of state.targets.values()) {
-      if (target.nodeId !== nodeId || target.link !== undefined) continue;
+      if (target.nodeId !== nodeId || target.channel !== undefined) continue;
       target.reason = "its node could not be reached";
-      if (target.chosen) countTry(state, target, true, nowMs);
+      if (target.chosen) recordAttempt(state, target, true, nowMs);
     }
   }
 
@@ -325,24 +336,25 @@ export class CapabilityPool {
     const state = this.#state;
     if (!state.presences.delete(presence)) return;
     for (const pull of state.pulls.ofPresence(presence)) {
-      state.pulls.leave(pull.call);
+      state.pulls.remove(pull.call);
       state.reply(pull.call, { kind: "pulled", items: [] });
     }
-    for (const lease of [...state.book.all()]) {
+    for (const lease of [...state.leases.all()]) {
       if (lease.presence !== presence) continue;
-      if (lease.phase === "ended") state.book.forget(lease);
+      if (lease.phase === "ended") state.leases.remove(lease);
       if (lease.phase !== "running") continue;
       const message = "the application's connection closed while it worked on the item";
       const error = { code: "APPLICATION_GONE", message, retryable: true, details: "" };
-      settle(state, lease, { verb: { verb: "fail", error }, calls: [] }, nowMs);
+      settle(state, lease, { settlement: { verb: "fail", error }, calls: [] }, nowMs);
     }
   }
 
-  #obstacle(obstacle: ApplicationObstacle | undefined): void {
+  #setNotReady(notReady: NotReadyReason | undefined): void {
     const state = this.#state;
-    if (sameObstacle(state.obstacle, obstacle)) return;
-    state.obstacle = obstacle;
-    for (const link of state.links.values()) if (link.phase === "joined") state.sendObstacle(link);
+    if (sameNotReadyReason(state.notReady, notReady)) return;
+    state.notReady = notReady;
+    for (const channel of state.channels.values())
+      if (channel.phase === "joined") state.sendNotReady(channel);
   }
 
   /** Closes all channels, so that a new Hello reports the current contract and number of slots. */
@@ -350,8 +362,8 @@ export class CapabilityPool {
     const state = this.#state;
     state.contract = contract;
     state.options = options;
-    for (const link of [...state.links.values()]) {
-      abandonLink(state, link, "the capability was configured anew");
+    for (const channel of [...state.channels.values()]) {
+      abandonChannel(state, channel, "the capability was configured anew");
     }
     for (const target of state.targets.values()) target.retryAtMs = 0;
     leaveSurplus(state);
@@ -362,38 +374,38 @@ export class CapabilityPool {
     const state = this.#state;
     state.draining = true;
     for (let pull = state.pulls.first(); pull !== undefined; pull = state.pulls.first()) {
-      state.pulls.leave(pull.call);
+      state.pulls.remove(pull.call);
       state.reply(pull.call, { kind: "pulled", items: [] });
     }
-    this.#returnAllParked("the capability is draining");
-    for (const target of state.targets.values()) target.chosen = target.link !== undefined;
+    this.#releaseAllParked("the capability is draining");
+    for (const target of state.targets.values()) target.chosen = target.channel !== undefined;
     state.placementDirty = true;
   }
 
-  #returnAllParked(reason: string): void {
-    for (const lease of [...this.#state.parked]) returnParked(this.#state, lease, reason);
+  #releaseAllParked(reason: string): void {
+    for (const lease of [...this.#state.parked]) releaseParked(this.#state, lease, reason);
   }
 
   #close(reason: string, nowMs: number): void {
     const state = this.#state;
     if (!state.draining) this.#drain();
-    for (const lease of [...state.book.all()]) {
+    for (const lease of [...state.leases.all()]) {
       if (lease.phase === "running") {
-        settle(state, lease, { verb: { verb: "release", reason }, calls: [] }, nowMs);
+        settle(state, lease, { settlement: { verb: "release", reason }, calls: [] }, nowMs);
         state.emit({ type: "leaseEnded", lease: lease.token, reason: "DRAINING", detail: reason });
       }
-      if (lease.phase === "settling") giveUpVerb(state, lease, reason);
-      else state.book.forget(lease);
+      if (lease.phase === "settling") abandonSettlement(state, lease, reason);
+      else state.leases.remove(lease);
     }
-    for (const link of [...state.links.values()]) this.#leave(link, reason);
+    for (const channel of [...state.channels.values()]) this.#leave(channel, reason);
   }
 
-  #doDueLease(lease: HeldLease, nowMs: number): void {
+  #onLeaseTimer(lease: HeldLease, nowMs: number): void {
     const state = this.#state;
     const { target } = lease;
     switch (lease.phase) {
       case "parked":
-        returnParked(state, lease, "the application did not ask for it");
+        releaseParked(state, lease, "the application did not ask for it");
         break;
       case "running": {
         const detail = "it was not renewed in time";
@@ -401,36 +413,36 @@ export class CapabilityPool {
         break;
       }
       case "settling":
-        giveUpVerb(state, lease, "it could not be reached in time");
+        abandonSettlement(state, lease, "it could not be reached in time");
         break;
       case "ended":
-        state.forgetEnded(lease);
+        state.removeEnded(lease);
         break;
       default:
         assertNever(lease.phase);
     }
-    if (target.link !== undefined) closeIfIdle(state, target.link);
+    if (target.channel !== undefined) closeIfIdle(state, target.channel);
     state.placementDirty = true;
   }
 
   #leaveWhenIdle(): void {
     const state = this.#state;
-    for (const link of [...state.links.values()]) {
-      if (link.target.leases.size > 0) continue;
-      this.#leave(link, "the capability is draining");
+    for (const channel of [...state.channels.values()]) {
+      if (channel.target.leases.size > 0) continue;
+      this.#leave(channel, "the capability is draining");
     }
-    if (this.#drainedSaid || state.book.size > 0) return;
-    this.#drainedSaid = true;
+    if (this.#drainedEmitted || state.leases.size > 0) return;
+    this.#drainedEmitted = true;
     state.emit({ type: "drained" });
   }
 
   /** Leaves a demand for good. A demand that stayed chosen would be joined again. */
-  #leave(link: PoolLink, reason: string): void {
-    link.target.chosen = false;
-    closeLink(this.#state, link, reason);
+  #leave(channel: PoolChannel, reason: string): void {
+    channel.target.chosen = false;
+    closeChannel(this.#state, channel, reason);
   }
 
-  #tellWanted(): void {
+  #emitWanted(): void {
     const wanted = wantedNodes(this.#state);
     const same =
       wanted.size === this.#wanted.size && [...wanted].every((id) => this.#wanted.has(id));

@@ -1,22 +1,22 @@
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import { type ApplicationObstacle, obstacleMessage } from "./application-obstacle.ts";
+import { type NotReadyReason, notReadyMessage } from "./not-ready-reason.ts";
 import type { CapabilityEffect, CapabilityReply, LeaseEndReason } from "./capability-events.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import { CreditSplit } from "./credit-split.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import {
   type HeldLease,
-  LeaseBook,
+  LeaseRegistry,
   outstandingOf,
-  type PoolLink,
+  type PoolChannel,
   type Target,
-  RememberedVerbs,
+  SettlementCache,
 } from "./held-lease.ts";
-import { countLapse, type Lapses, staleOf, wasTooSlow } from "./lapsed-lease.ts";
-import { credit, maxNamed, toDemand } from "./messages.ts";
+import { countLapse, type Lapses, staleRefusal, wasTooSlow } from "./lapsed-lease.ts";
+import { credit, maxLeasesPerMessage, toDemand } from "./messages.ts";
 import type { CapabilityComponents } from "./ports.ts";
-import { PullLine } from "./pull-line.ts";
+import { WaitingPulls } from "./waiting-pulls.ts";
 import { countRefusedResult, type RefusedResults } from "./refused-result.ts";
 import { LeaseTokenWriter } from "./ticket.ts";
 
@@ -28,14 +28,14 @@ export class CapabilityState {
   readonly name: string;
   readonly components: CapabilityComponents;
   readonly targets = new Map<string, Target>();
-  readonly links = new Map<number, PoolLink>();
-  readonly book = new LeaseBook();
-  readonly pulls = new PullLine();
+  readonly channels = new Map<number, PoolChannel>();
+  readonly leases = new LeaseRegistry();
+  readonly pulls = new WaitingPulls();
   readonly presences = new Set<string>();
   /** The connected nodes and their incarnations. */
-  readonly sessions = new Map<NodeId, Incarnation>();
+  readonly connections = new Map<NodeId, Incarnation>();
   readonly rtts = new Map<NodeId, number>();
-  readonly remembered = new RememberedVerbs();
+  readonly settlementCache = new SettlementCache();
   readonly tokens: LeaseTokenWriter;
   /** Whether something has changed that requires `place` to run. */
   placementDirty = true;
@@ -45,7 +45,7 @@ export class CapabilityState {
   options: CapabilityOptions;
   draining = false;
   /** Why the application cannot accept items, as last reported. */
-  obstacle: ApplicationObstacle | undefined;
+  notReady: NotReadyReason | undefined;
   /** While the operator has quiesced the pool, it gives no credit. */
   quiesced = false;
   /** The last tick at which a lease was held, or else the first tick. Undefined before that. */
@@ -57,12 +57,12 @@ export class CapabilityState {
   lingerSlots = 0;
   lingerUntilMs = 0;
   /** The nodes with a queue that hoarded credit, and until when their queues get credit last. */
-  readonly creditKeepers = new Map<NodeId, number>();
-  readonly #split = new CreditSplit(({ target }) => this.creditKeepers.has(target.nodeId));
-  #lastLink = 0;
+  readonly creditHoarders = new Map<NodeId, number>();
+  readonly #split = new CreditSplit(({ target }) => this.creditHoarders.has(target.nodeId));
+  #lastChannel = 0;
   /** For each channel, the lease list of its latest Started message in this tick. */
-  readonly #started = new Map<PoolLink, Lease[]>();
-  #out: CapabilityEffect[] = [];
+  readonly #started = new Map<PoolChannel, Lease[]>();
+  #effects: CapabilityEffect[] = [];
 
   constructor(
     spec: {
@@ -79,62 +79,62 @@ export class CapabilityState {
     this.tokens = new LeaseTokenWriter(components.self.incarnation);
   }
 
-  nextLink(): number {
-    this.#lastLink += 1;
-    return this.#lastLink;
+  nextChannel(): number {
+    this.#lastChannel += 1;
+    return this.#lastChannel;
   }
 
   emit(effect: CapabilityEffect): void {
-    this.#out.push(effect);
+    this.#effects.push(effect);
   }
 
   reply(call: number, reply: CapabilityReply): void {
-    this.#out.push({ type: "reply", call, reply });
+    this.#effects.push({ type: "reply", call, reply });
   }
 
   /**
    * Sends a message to the demand if it has a channel whose Hello has been answered.
    * @returns whether the message was sent.
    */
-  say(target: Target, message: ToDemand): boolean {
-    const { link } = target;
-    if (link === undefined || link.phase === "asking") return false;
-    this.#out.push({ type: "send", link: link.link, message });
+  trySend(target: Target, message: ToDemand): boolean {
+    const { channel } = target;
+    if (channel === undefined || channel.phase === "asking") return false;
+    this.#effects.push({ type: "send", channelId: channel.id, message });
     return true;
   }
 
-  send(link: PoolLink, message: ToDemand): void {
-    this.#out.push({ type: "send", link: link.link, message });
+  send(channel: PoolChannel, message: ToDemand): void {
+    this.#effects.push({ type: "send", channelId: channel.id, message });
   }
 
   /** Sends Started for a lease, batched with the channel's other starts in this tick. */
-  sayStarted({ target: { link }, wire }: HeldLease): void {
-    if (link === undefined || link.phase === "asking") return;
-    const leases = this.#started.get(link);
-    if (leases !== undefined && leases.length < maxNamed) {
+  sendStarted({ target: { channel }, wire }: HeldLease): void {
+    if (channel === undefined || channel.phase === "asking") return;
+    const leases = this.#started.get(channel);
+    if (leases !== undefined && leases.length < maxLeasesPerMessage) {
       leases.push(wire);
       return;
     }
     const first = [wire];
-    this.#started.set(link, first);
+    this.#started.set(channel, first);
     const value = { $typeName: "spillway.work.v1.Started", leases: first } as const;
-    this.send(link, toDemand({ case: "started", value }));
+    this.send(channel, toDemand({ case: "started", value }));
   }
 
   /** Returns and clears the effects of this tick. */
   takeEffects(): CapabilityEffect[] {
     this.#started.clear();
-    const out = this.#out;
-    this.#out = [];
-    return out;
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
   }
 
   /** How much credit may be outstanding: the free slots that the application is pulling for. */
   freeSlots(nowMs: number): number {
     if (this.draining || this.quiesced) return 0;
     const { concurrency } = this.options;
-    const taken = this.book.occupied;
-    const unconfirmed = this.book.size - taken;
+    const taken = this.leases.occupied;
+    const unconfirmed = this.leases.size - taken;
     if (unconfirmed >= maxUnconfirmed) return 0;
     const lingering = nowMs < this.lingerUntilMs ? this.lingerSlots : 0;
     return Math.max(
@@ -144,29 +144,30 @@ export class CapabilityState {
   }
 
   /** Reports to a demand why the application cannot accept items. */
-  sendObstacle(link: PoolLink): void {
-    this.send(link, obstacleMessage(this.obstacle));
+  sendNotReady(channel: PoolChannel): void {
+    this.send(channel, notReadyMessage(this.notReady));
   }
 
   /** Distributes the free slots over the joined channels. */
   balance(nowMs: number): void {
-    const joined: PoolLink[] = [];
-    for (const link of this.links.values()) if (link.phase === "joined") joined.push(link);
+    const joined: PoolChannel[] = [];
+    for (const channel of this.channels.values())
+      if (channel.phase === "joined") joined.push(channel);
     if (joined.length === 0) return;
-    this.#split.balance(joined, this.freeSlots(nowMs), (link, limit) => {
-      this.setLimit(link, Math.max(limit, 0), nowMs);
+    this.#split.balance(joined, this.freeSlots(nowMs), (channel, limit) => {
+      this.setLimit(channel, Math.max(limit, 0), nowMs);
     });
   }
 
   /** Sends a demand its new cumulative delivery limit. */
-  setLimit(link: PoolLink, limit: number, nowMs: number): void {
-    const isLowered = limit < link.limit;
+  setLimit(channel: PoolChannel, limit: number, nowMs: number): void {
+    const isLowered = limit < channel.limit;
     // More credit does not restart the hoarding timer of a demand that already has some.
-    if (isLowered || outstandingOf(link) === 0) link.creditAtMs = nowMs;
-    if (isLowered) link.loweredFrom = link.limit;
-    link.limit = limit;
-    link.revision += 1;
-    this.send(link, credit(limit, link.revision));
+    if (isLowered || outstandingOf(channel) === 0) channel.creditAtMs = nowMs;
+    if (isLowered) channel.loweredFrom = channel.limit;
+    channel.limit = limit;
+    channel.revision += 1;
+    this.send(channel, credit(limit, channel.revision));
   }
 
   /**
@@ -180,17 +181,17 @@ export class CapabilityState {
   ): void {
     if (lease.phase === "parked") {
       this.unpark(lease);
-      this.book.forget(lease);
+      this.leases.remove(lease);
       return;
     }
     if (lease.phase !== "running") return;
-    this.book.setPhase(lease, "ended");
+    this.leases.setPhase(lease, "ended");
     lease.endReason = end.reason;
     lease.endDetail = end.detail;
-    if (end.reason === "LEASE_LOST" && wasTooSlow(lease, this.options.verbTimeoutMs, nowMs)) {
+    if (end.reason === "LEASE_LOST" && wasTooSlow(lease, this.options.settlementTimeoutMs, nowMs)) {
       this.lapses = countLapse(this.lapses, lease.target.leaseDurationMs, nowMs);
     }
-    this.book.look(lease, nowMs + lease.target.leaseDurationMs);
+    this.leases.schedule(lease, nowMs + lease.target.leaseDurationMs);
     this.emit({ type: "leaseEnded", lease: lease.token, ...end });
   }
 
@@ -205,9 +206,9 @@ export class CapabilityState {
   }
 
   /** Frees the slot of an ended lease. A later settlement still learns why it is stale. */
-  forgetEnded(lease: HeldLease): void {
-    this.remembered.add(lease.token, staleOf(lease));
-    this.book.forget(lease);
+  removeEnded(lease: HeldLease): void {
+    this.settlementCache.add(lease.token, staleRefusal(lease));
+    this.leases.remove(lease);
   }
 
   unpark(lease: HeldLease): void {
@@ -222,8 +223,8 @@ export class CapabilityState {
   /** The outstanding credit of all joined channels. */
   offered(): number {
     let sum = 0;
-    for (const link of this.links.values()) {
-      if (link.phase === "joined") sum += outstandingOf(link);
+    for (const channel of this.channels.values()) {
+      if (channel.phase === "joined") sum += outstandingOf(channel);
     }
     return sum;
   }

@@ -8,18 +8,18 @@
  * Channels whose demand has a backlog are served first, round-robin. If there are none, the credit
  * goes to idle channels, and is withdrawn from them when a backlog appears elsewhere.
  */
-import { outstandingOf, type PoolLink } from "./held-lease.ts";
+import { outstandingOf, type PoolChannel } from "./held-lease.ts";
 
 /** Sends a channel its new limit. */
-export type SetLimit = (link: PoolLink, limit: number) => void;
+export type SetLimit = (channel: PoolChannel, limit: number) => void;
 
 export class CreditSplit {
-  readonly #isLast: (link: PoolLink) => boolean;
-  #turn = 0;
+  readonly #isPenalized: (channel: PoolChannel) => boolean;
+  #cursor = 0;
 
   /** @param isPenalized selects channels that get credit only while no other has a backlog. */
-  constructor(isLast: (link: PoolLink) => boolean = () => false) {
-    this.#isLast = isLast;
+  constructor(isPenalized: (channel: PoolChannel) => boolean = () => false) {
+    this.#isPenalized = isPenalized;
   }
 
   /**
@@ -27,33 +27,38 @@ export class CreditSplit {
    * @param joined the channels that may have credit.
    * @param free the number of slots that may be filled, 0 or more.
    */
-  balance(joined: readonly PoolLink[], free: number, setLimit: SetLimit): void {
+  balance(joined: readonly PoolChannel[], free: number, setLimit: SetLimit): void {
     let offered = 0;
-    let coming = 0;
-    for (const link of joined) {
-      offered += outstandingOf(link);
-      if (link.loweredFrom !== undefined) coming += outstandingOf(link) - keptOf(link);
+    let withdrawing = 0;
+    for (const channel of joined) {
+      offered += outstandingOf(channel);
+      if (channel.loweredFrom !== undefined)
+        withdrawing += outstandingOf(channel) - remainingCreditOf(channel);
     }
-    const excess = offered - coming - free;
-    if (excess > 0) this.#takeBack(joined, excess, setLimit);
+    const excess = offered - withdrawing - free;
+    if (excess > 0) this.#withdraw(joined, excess, setLimit);
     const headroom = free - offered;
     if (headroom > 0) this.#give(joined, headroom, setLimit);
-    else this.#moveIdle(joined, coming, setLimit);
+    else this.#withdrawIdle(joined, withdrawing, setLimit);
   }
 
   /** Lowers limits by `count` in total, starting with the channels that have no backlog. */
-  #takeBack(joined: readonly PoolLink[], count: number, setLimit: SetLimit): void {
+  #withdraw(joined: readonly PoolChannel[], count: number, setLimit: SetLimit): void {
     let left = count;
     for (const idleFirst of [true, false]) {
-      for (const link of joined) {
+      for (const channel of joined) {
         if (left <= 0) return;
-        const mine = outstandingOf(link);
-        if (link.loweredFrom !== undefined || mine === 0 || (link.backlog === 0) !== idleFirst) {
+        const outstanding = outstandingOf(channel);
+        if (
+          channel.loweredFrom !== undefined ||
+          outstanding === 0 ||
+          (channel.backlog === 0) !== idleFirst
+        ) {
           continue;
         }
-        const taken = Math.min(mine, left);
+        const taken = Math.min(outstanding, left);
         left -= taken;
-        setLimit(link, link.limit - taken);
+        setLimit(channel, channel.limit - taken);
       }
     }
   }
@@ -61,42 +66,42 @@ export class CreditSplit {
   /**
    * Raises limits by `count` in total: round-robin over the channels with a backlog, or else all.
    */
-  #give(joined: readonly PoolLink[], count: number, setLimit: SetLimit): void {
-    const open = joined.filter((link) => link.loweredFrom === undefined);
-    const waiting = open.filter((link) => link.backlog > 0);
-    const first = waiting.filter((link) => !this.#isLast(link));
-    const takers = [first, waiting, open].find((it) => it.length > 0) ?? [];
-    if (takers.length === 0) return;
-    const share = Math.floor(count / takers.length);
-    const extra = count % takers.length;
-    this.#turn %= takers.length;
-    for (const [index, link] of takers.entries()) {
-      const place = (index - this.#turn + takers.length) % takers.length;
-      const given = share + (place < extra ? 1 : 0);
+  #give(joined: readonly PoolChannel[], count: number, setLimit: SetLimit): void {
+    const open = joined.filter((channel) => channel.loweredFrom === undefined);
+    const waiting = open.filter((channel) => channel.backlog > 0);
+    const first = waiting.filter((channel) => !this.#isPenalized(channel));
+    const recipients = [first, waiting, open].find((it) => it.length > 0) ?? [];
+    if (recipients.length === 0) return;
+    const share = Math.floor(count / recipients.length);
+    const extra = count % recipients.length;
+    this.#cursor %= recipients.length;
+    for (const [index, channel] of recipients.entries()) {
+      const rank = (index - this.#cursor + recipients.length) % recipients.length;
+      const given = share + (rank < extra ? 1 : 0);
       // Deliveries in flight may have exceeded a lowered limit, so count from what was received.
-      if (given > 0) setLimit(link, Math.max(link.limit, link.received) + given);
+      if (given > 0) setLimit(channel, Math.max(channel.limit, channel.received) + given);
     }
-    this.#turn = (this.#turn + extra) % takers.length;
+    this.#cursor = (this.#cursor + extra) % recipients.length;
   }
 
   /** Withdraws idle credit when a channel with a backlog has none. */
-  #moveIdle(joined: readonly PoolLink[], coming: number, setLimit: SetLimit): void {
-    let needed = -coming;
-    for (const link of joined) {
-      if (link.backlog > 0 && outstandingOf(link) === 0) needed += link.backlog;
+  #withdrawIdle(joined: readonly PoolChannel[], withdrawing: number, setLimit: SetLimit): void {
+    let needed = -withdrawing;
+    for (const channel of joined) {
+      if (channel.backlog > 0 && outstandingOf(channel) === 0) needed += channel.backlog;
     }
-    for (const link of joined) {
+    for (const channel of joined) {
       if (needed <= 0) return;
-      const idle = outstandingOf(link);
-      if (link.backlog > 0 || link.loweredFrom !== undefined || idle === 0) continue;
+      const idle = outstandingOf(channel);
+      if (channel.backlog > 0 || channel.loweredFrom !== undefined || idle === 0) continue;
       const taken = Math.min(idle, needed);
       needed -= taken;
-      setLimit(link, link.limit - taken);
+      setLimit(channel, channel.limit - taken);
     }
   }
 }
 
 /** The credit that remains once the channel's lowered limit is confirmed. */
-function keptOf(link: PoolLink): number {
-  return Math.max(0, link.limit - link.received);
+function remainingCreditOf(channel: PoolChannel): number {
+  return Math.max(0, channel.limit - channel.received);
 }

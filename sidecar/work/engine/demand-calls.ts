@@ -1,9 +1,9 @@
-import { AddLine, type WaitingAdd } from "./add-line.ts";
+import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
 import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
-import { fillText, memoryAdvice } from "./lack-of-room.ts";
-import { defaultPriority, refuseItem } from "./item-admission.ts";
-import { EndedItem, type KnownItem, Item, type ItemFacts } from "./item.ts";
+import { formatUsage, memoryAdvice } from "./queue-full.ts";
+import { defaultPriority, validateItem } from "./item-validation.ts";
+import { EndedItem, type KnownItem, Item, type ItemInit } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
@@ -16,40 +16,40 @@ const fullRetryMs = 1_000;
  * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
  * others.
  */
-const whileShort = { maxItems: 100, maxBytes: 1_048_576 } as const;
+const lowMemoryLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
 /** Handles the producer's calls to a queue: add, cancel and redrive. */
 export class DemandCalls {
   readonly #state: DemandState;
-  readonly #line = new AddLine();
+  readonly #waiting = new WaitingAdds();
 
   constructor(state: DemandState) {
     this.#state = state;
   }
 
   get waiters(): number {
-    return this.#line.size;
+    return this.#waiting.size;
   }
 
   add(input: Call<"add">, nowMs: number): void {
     const { call, request, options, contractTag = 0 } = input;
-    if (options.origin !== undefined && this.#answerRepeat(call, options.origin)) return;
+    if (options.origin !== undefined && this.#replyToRepeat(call, options.origin)) return;
     const { queue } = this.#state.options;
-    const refusal = input.refusal ?? this.#refusesAll() ?? refuseItem(request, options, queue);
+    const refusal = input.refusal ?? this.#closedRefusal() ?? validateItem(request, options, queue);
     if (refusal !== undefined) {
       this.#refuse(call, refusal);
       return;
     }
-    const add: WaitingAdd = { calls: [call], request, options, contractTag, askedAtMs: nowMs };
-    if (this.#answerCopy(add, nowMs)) return;
-    if (this.#line.size === 0 && this.#canAdd(request.length)) {
+    const add: WaitingAdd = { calls: [call], request, options, contractTag, receivedAtMs: nowMs };
+    if (this.#replyToDuplicate(add, nowMs)) return;
+    if (this.#waiting.size === 0 && this.#canAdd(request.length)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse") {
       this.#refuseFull(call, this.#queueFull(), nowMs);
-    } else if (!this.#line.join(add, queue)) {
-      this.#refuseFull(call, this.#lineFull(), nowMs);
+    } else if (!this.#waiting.enqueue(add, queue)) {
+      this.#refuseFull(call, this.#tooManyWaiters(), nowMs);
     }
   }
 
@@ -59,7 +59,7 @@ export class DemandCalls {
     const ticket = store.receipts.find(id)?.ticket;
     if (ticket === undefined) return undefined;
     const own = tickets.resolve(ticket);
-    const item = store.get(store.adoptedAs(ticket) ?? (own.ok ? own.value : 0));
+    const item = store.get(store.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
     const { sequence = 0, state = "ready" } = item ?? {};
     return { kind: "added", ticket, sequence, state, created: false };
   }
@@ -73,29 +73,29 @@ export class DemandCalls {
 
   /** Called when the caller of a waiting add has gone. */
   abandon(call: number): void {
-    this.#line.abandon(call);
+    this.#waiting.abandon(call);
   }
 
   /** Accepts waiting adds, in order, while there is capacity. */
   admitWaiting(nowMs: number): void {
     for (;;) {
-      const add = this.#line.first();
+      const add = this.#waiting.first();
       if (add === undefined) return;
-      if (this.#answerCopy(add, nowMs)) {
-        this.#line.leave(add);
+      if (this.#replyToDuplicate(add, nowMs)) {
+        this.#waiting.remove(add);
         continue;
       }
       if (!this.#canAdd(add.request.length)) return;
-      this.#line.leave(add);
+      this.#waiting.remove(add);
       this.#accept(add, nowMs);
     }
   }
 
   /** Refuses all waiting adds, because the queue is draining, removed or closed. */
   refuseWaiting(): void {
-    for (let add = this.#line.first(); add !== undefined; add = this.#line.first()) {
-      this.#line.leave(add);
-      for (const call of add.calls) this.#refuse(call, this.#refusesAll() ?? this.#queueFull());
+    for (let add = this.#waiting.first(); add !== undefined; add = this.#waiting.first()) {
+      this.#waiting.remove(add);
+      for (const call of add.calls) this.#refuse(call, this.#closedRefusal() ?? this.#queueFull());
     }
   }
 
@@ -109,10 +109,10 @@ export class DemandCalls {
     if (item instanceof Item && item.outcome === undefined) {
       const lease = item.state === "leased" ? item.lease : undefined;
       const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
-      this.#state.settlement.withdraw(item, "cancelled", system, nowMs);
+      this.#state.settler.withdraw(item, "cancelled", system, nowMs);
       if (lease !== undefined) {
-        this.#state.tellCancelled(item, system.message);
-        this.#state.links.release(lease.provider);
+        this.#state.notifyCancelled(item, system.message);
+        this.#state.channels.release(lease.provider);
       }
     }
     if (item.state === "cancelled") {
@@ -126,7 +126,7 @@ export class DemandCalls {
   redrive(input: Call<"redrive">, nowMs: number): void {
     const { call, sequence } = input;
     const item = this.#state.store.get(sequence);
-    const closed = this.#refusesAll();
+    const closed = this.#closedRefusal();
     if (item === undefined) {
       this.#refuse(call, droppedOutcome());
     } else if (item instanceof EndedItem || item.state !== "dead") {
@@ -134,7 +134,7 @@ export class DemandCalls {
       this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
     } else if (closed !== undefined) {
       this.#refuse(call, closed);
-    } else if (!this.#hasRoom(item.request.length)) {
+    } else if (!this.#hasCapacity(item.request.length)) {
       this.#refuseFull(call, this.#queueFull(), nowMs);
     } else {
       this.#state.store.redrive(item, nowMs);
@@ -143,18 +143,18 @@ export class DemandCalls {
   }
 
   /** Redrives nothing while adds wait for capacity, because they came first. */
-  deadItems({ call, action, which }: Call<"deadItems">, nowMs: number): void {
+  deadItems({ call, action, selection }: Call<"deadItems">, nowMs: number): void {
     const { store } = this.#state;
-    const closed = this.#refusesAll();
+    const closed = this.#closedRefusal();
     if (action === "redrive" && closed !== undefined) {
       this.#refuse(call, closed);
       return;
     }
-    const found = store.deadBy(nowMs - (which.olderThanMs ?? 0)).filter(isOneOf(which));
+    const found = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
     const sequences: number[] = [];
-    for (const item of found.slice(0, which.limit)) {
+    for (const item of found.slice(0, selection.limit)) {
       if (action === "discard") store.discard(item);
-      else if (this.#line.size === 0 && this.#hasRoom(item.request.length)) {
+      else if (this.#waiting.size === 0 && this.#hasCapacity(item.request.length)) {
         store.redrive(item, nowMs);
       } else break;
       sequences.push(item.sequence);
@@ -165,15 +165,15 @@ export class DemandCalls {
 
   #accept(add: WaitingAdd, nowMs: number): void {
     const { options } = add;
-    const { deadlineMs: usualMs = Infinity } = this.#state.options.queue;
-    const { delayMs = 0, deadlineMs = delayMs + usualMs } = options;
+    const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
+    const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
     const sequence = this.#state.tickets.next();
-    const facts: ItemFacts = {
+    const init: ItemInit = {
       sequence,
       ticket: this.#state.tickets.write(sequence),
       priority: options.priority ?? defaultPriority,
-      createdAtMs: Math.round(add.askedAtMs),
-      deadlineAtMs: add.askedAtMs + deadlineMs,
+      createdAtMs: Math.round(add.receivedAtMs),
+      deadlineAtMs: add.receivedAtMs + deadlineMs,
       lifetimeMs: deadlineMs,
       orderingKey: options.orderingKey,
       idempotencyKey: options.idempotencyKey,
@@ -182,8 +182,8 @@ export class DemandCalls {
       contractTag: add.contractTag,
       submitter: options.submitter,
     };
-    const item = new Item(facts, add.request);
-    this.#state.store.add(item, add.askedAtMs + delayMs, nowMs);
+    const item = new Item(init, add.request);
+    this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);
     if (options.origin !== undefined) {
       const slot = { sequence, key: undefined };
       this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
@@ -195,10 +195,10 @@ export class DemandCalls {
   }
 
   /** @returns true if the original add was already accepted, or is waiting for capacity. */
-  #answerRepeat(call: number, origin: AddOrigin): boolean {
+  #replyToRepeat(call: number, origin: AddOrigin): boolean {
     const reply = this.findAdd(origin);
     this.#state.store.receipts.confirm(origin.producerId, origin.confirmedThrough);
-    if (reply === undefined) return origin.isRepeat && this.#line.joinFirst(call, origin);
+    if (reply === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
     this.#reply(call, reply);
     return true;
   }
@@ -208,7 +208,7 @@ export class DemandCalls {
    * its request differs.
    * @returns true if a reply was sent.
    */
-  #answerCopy(add: WaitingAdd, nowMs: number): boolean {
+  #replyToDuplicate(add: WaitingAdd, nowMs: number): boolean {
     const { idempotencyKey: key, origin } = add.options;
     const item = key === undefined ? undefined : this.#state.store.byKey(key);
     if (item === undefined) return false;
@@ -233,19 +233,20 @@ export class DemandCalls {
 
   /** A new item also needs memory. A redriven item does not, because it is already stored. */
   #canAdd(sizeBytes: number): boolean {
-    const hasMemory = !this.#state.store.isShortOfMemory || this.#hasRoom(sizeBytes, whileShort);
-    return hasMemory && this.#hasRoom(sizeBytes);
+    const hasMemory =
+      !this.#state.store.isShortOfMemory || this.#hasCapacity(sizeBytes, lowMemoryLimits);
+    return hasMemory && this.#hasCapacity(sizeBytes);
   }
 
-  #hasRoom(
+  #hasCapacity(
     sizeBytes: number,
-    bounds: { readonly maxItems: number; readonly maxBytes: number } = this.#state.options.queue,
+    limits: { readonly maxItems: number; readonly maxBytes: number } = this.#state.options.queue,
   ): boolean {
     const { pendingItems, pendingBytes } = this.#state.store;
-    return pendingItems < bounds.maxItems && pendingBytes + sizeBytes <= bounds.maxBytes;
+    return pendingItems < limits.maxItems && pendingBytes + sizeBytes <= limits.maxBytes;
   }
 
-  #refusesAll(): WorkRefusal | undefined {
+  #closedRefusal(): WorkRefusal | undefined {
     const { draining, closed, removed, name } = this.#state;
     if (removed) {
       const detail =
@@ -260,27 +261,27 @@ export class DemandCalls {
   #queueFull(): WorkRefusal {
     const { store, options } = this.#state;
     const { isShortOfMemory } = store;
-    const { maxItems, maxBytes } = isShortOfMemory ? whileShort : options.queue;
+    const { maxItems, maxBytes } = isShortOfMemory ? lowMemoryLimits : options.queue;
     const next = isShortOfMemory ? memoryAdvice : "Try again later, or add providers";
     const byCount = store.pendingItems >= maxItems;
     return {
       code: "QUEUE_FULL",
-      detail: `The queue ${fillText(this.#state)}. ${next}.`,
+      detail: `The queue ${formatUsage(this.#state)}. ${next}.`,
       bound: byCount ? maxItems : maxBytes,
       value: byCount ? store.pendingItems : store.pendingBytes,
       retryAfterMs: fullRetryMs,
     };
   }
 
-  #lineFull(): WorkRefusal {
+  #tooManyWaiters(): WorkRefusal {
     const { maxWaiters, maxWaitingBytes } = this.#state.options.queue;
     return {
       code: "TOO_MANY_WAITERS",
       detail:
-        `${String(this.#line.size)} calls already wait for room in the queue. Allowed are ` +
+        `${String(this.#waiting.size)} calls already wait for room in the queue. Allowed are ` +
         `${String(maxWaiters)} calls and ${String(maxWaitingBytes)} bytes. Try again later.`,
       bound: maxWaiters,
-      value: this.#line.size,
+      value: this.#waiting.size,
       retryAfterMs: fullRetryMs,
     };
   }
@@ -309,7 +310,7 @@ export class DemandCalls {
   }
 }
 
-function isOneOf({ sequences, code }: DeadSelection): (item: Item) => boolean {
+function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {
   return (item) =>
     (sequences === undefined || sequences.has(item.sequence)) &&
     (code === undefined || code === codeOf(item));

@@ -92,28 +92,28 @@ export type DemandInput =
       readonly type: "deadItems";
       readonly call: number;
       readonly action: "redrive" | "discard";
-      readonly which: DeadSelection;
+      readonly selection: DeadSelection;
     }
   /**
    * A peer has opened a channel with a Hello for this demand. That Hello follows as a `message`.
    * The caller chooses the channel's id and never reuses it.
    */
   | {
-      readonly type: "linkOpened";
-      readonly link: number;
+      readonly type: "channelOpened";
+      readonly channelId: number;
       readonly peer: WorkPeer;
       readonly rttMs?: number;
     }
   /**
    * A message on an open channel. The queue retains its bytes, so the caller must not modify them.
    */
-  | { readonly type: "message"; readonly link: number; readonly message: ToDemand }
+  | { readonly type: "message"; readonly channelId: number; readonly message: ToDemand }
   /**
    * The channel or its connection has closed. `clean` means that the peer announced its shutdown
    * (close code SHUTDOWN or DRAINING), so its leases end at once. It is false for all other codes,
    * including DUPLICATE_SESSION and SUPERSEDED, where the leases continue on the next connection.
    */
-  | { readonly type: "linkLost"; readonly link: number; readonly clean: boolean }
+  | { readonly type: "channelLost"; readonly channelId: number; readonly clean: boolean }
   /** A new moving average of the round-trip time to a node. Only used in snapshots. */
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
@@ -167,9 +167,9 @@ export type DemandReply =
 
 /** An effect of a DemandQueue. The host must execute effects in the order given. */
 export type DemandEffect =
-  | { readonly type: "send"; readonly link: number; readonly message: ToProvider }
+  | { readonly type: "send"; readonly channelId: number; readonly message: ToProvider }
   /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
-  | { readonly type: "closeLink"; readonly link: number; readonly reason: string }
+  | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: DemandReply }
   /**
    * A run of an item has ended, and `queue.item(sequence)` shows its outcome. This effect precedes

@@ -1,15 +1,15 @@
 import type { DemandSettings } from "../../../resources/settings/index.ts";
-import { largestPayloadBytes } from "./option-bound.ts";
+import { largestPayloadBytes } from "./limits.ts";
 
 /** The settings of a Demand, plus limits that users cannot configure. */
 export interface DemandOptions extends DemandSettings {
-  readonly queue: DemandSettings["queue"] & typeof waitingBounds;
-  readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterBounds;
+  readonly queue: DemandSettings["queue"] & typeof waitingLimits;
+  readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
 }
 
 const mebibyte = 1_048_576;
 
-const waitingBounds: {
+const waitingLimits: {
   /** The maximum number of adds that wait for capacity. */
   readonly maxWaiters: number;
   /** The maximum total size of their requests. */
@@ -23,18 +23,18 @@ const waitingBounds: {
 };
 
 /** Dead items retain their requests, so they need a byte limit. */
-const deadLetterBounds: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
+const deadLetterLimits: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
 
 /** Adds the fixed limits and the defaults to a Demand's settings. */
 export function demandOptions(settings: DemandSettings): DemandOptions {
   return {
     ...settings,
-    queue: { ...settings.queue, ...waitingBounds },
+    queue: { ...settings.queue, ...waitingLimits },
     deadLetter: {
       ...settings.deadLetter,
       // If an outage fails a whole queue, every item must remain available for a redrive.
       maxItems: settings.deadLetter.maxItems ?? settings.queue.maxItems,
-      ...deadLetterBounds,
+      ...deadLetterLimits,
     },
   };
 }

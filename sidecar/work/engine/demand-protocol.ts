@@ -14,132 +14,133 @@ import type {
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import { obstacleOf } from "./application-obstacle.ts";
-import { breakLink, loseLink, takeHello } from "./provider-admission.ts";
-import type { DemandLink } from "./demand-links.ts";
+import { readNotReadyReason } from "./not-ready-reason.ts";
+import { closeMalformed, removeChannel, handleHello } from "./provider-admission.ts";
+import type { DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
   EndedItem,
-  type ApplicationErrorFacts,
+  type ApplicationErrorInfo,
   type DemandProvider,
   Item,
   type ItemLease,
   type LeaseEnd,
 } from "./item.ts";
-import { contractTagOf } from "./known-contracts.ts";
-import { maxNamed, toProvider } from "./messages.ts";
-import { maxDurationMs } from "./option-bound.ts";
+import { contractTagOf } from "./contract-cache.ts";
+import { maxLeasesPerMessage, toProvider } from "./messages.ts";
+import { maxDurationMs } from "./limits.ts";
 import { progressOf } from "./progress.ts";
 
 /** The channel that a message arrived on, and when. */
 interface Arrival {
-  readonly link: DemandLink;
+  readonly channel: DemandChannel;
   readonly nowMs: number;
 }
 
-export function takeMessage(
+export function handleMessage(
   state: DemandState,
-  link: DemandLink,
+  channel: DemandChannel,
   message: ToDemand,
   nowMs: number,
 ): void {
   const { kind } = message;
-  const from: Arrival = { link, nowMs };
+  const from: Arrival = { channel, nowMs };
   // Ignore messages from a newer version.
   if (kind.case === undefined) return;
   if (kind.case === "hello") {
-    takeHello(state, link, kind.value, nowMs);
+    handleHello(state, channel, kind.value, nowMs);
     return;
   }
-  if (link.phase === "opened") {
-    breakLink(state, link, `${kind.case} before Hello`, nowMs);
+  if (channel.phase === "opened") {
+    closeMalformed(state, channel, `${kind.case} before Hello`, nowMs);
     return;
   }
   switch (kind.case) {
     case "credit":
-      takeCredit(state, from, kind.value);
+      handleCredit(state, from, kind.value);
       return;
     case "started":
-      takeStarted(state, from, kind.value);
+      handleStarted(state, from, kind.value);
       return;
     case "complete":
-      takeVerb(state, from, completeVerb(state, from, kind.value));
+      handleSettlement(state, from, completeSettlement(state, from, kind.value));
       return;
     case "fail":
-      takeVerb(state, from, failVerb(state, from, kind.value));
+      handleSettlement(state, from, failSettlement(state, from, kind.value));
       return;
     case "reject":
-      takeVerb(state, from, {
+      handleSettlement(state, from, {
         lease: kind.value.lease,
         end: "reject",
         apply: (item, lease) => {
-          state.settlement.reject(item, lease, factsOf(kind.value.error, false), nowMs);
+          state.settler.reject(item, lease, errorInfoOf(kind.value.error, false), nowMs);
           return SettledStatus.ACCEPTED;
         },
       });
       return;
     case "release":
-      takeVerb(state, from, {
+      handleSettlement(state, from, {
         lease: kind.value.lease,
         end: "release",
         apply: (item, lease) => {
           const delayMs = Math.min(kind.value.delayMs ?? 0, maxDurationMs);
-          state.settlement.release(item, lease, { nowMs, delayMs });
+          state.settler.release(item, lease, { nowMs, delayMs });
           return SettledStatus.ACCEPTED;
         },
       });
       return;
     case "renew":
-      takeRenew(state, from, kind.value);
+      handleRenew(state, from, kind.value);
       return;
     case "obstacle":
       // Only used in explanations. Grants depend on credit alone.
-      if (link.provider !== undefined) link.provider.obstacle = obstacleOf(kind.value);
+      if (channel.provider !== undefined)
+        channel.provider.notReady = readNotReadyReason(kind.value);
       return;
     case "leave":
-      state.closeLink(link.link, "the provider left");
-      loseLink(state, link, true, nowMs);
+      state.closeChannel(channel.id, "the provider left");
+      removeChannel(state, channel, true, nowMs);
       return;
     default:
       assertNever(kind);
   }
 }
 
-function takeCredit(state: DemandState, from: Arrival, credit: Credit): void {
-  const { link } = from;
-  if (credit.revision <= link.revision) {
-    breakLink(state, link, "a Credit revision that does not grow", from.nowMs);
+function handleCredit(state: DemandState, from: Arrival, credit: Credit): void {
+  const { channel } = from;
+  if (credit.revision <= channel.revision) {
+    closeMalformed(state, channel, "a Credit revision that does not grow", from.nowMs);
     return;
   }
-  link.revision = credit.revision;
+  channel.revision = credit.revision;
   // This Credit crossed the message that revoked the admission. A guest gets no items.
-  if (link.phase !== "admitted") return;
+  if (channel.phase !== "admitted") return;
   const limit = Number(credit.limit);
-  const lowered = limit < link.limit;
-  state.links.setLimit(link, limit);
-  state.credited.push(link);
+  const lowered = limit < channel.limit;
+  state.channels.setLimit(channel, limit);
+  state.credited.push(channel);
   if (!lowered) return;
   state.send(
-    link.link,
+    channel.id,
     toProvider({
       case: "creditTaken",
       value: {
         $typeName: "spillway.work.v1.CreditTaken",
         revision: credit.revision,
-        delivered: BigInt(link.delivered),
+        delivered: BigInt(channel.delivered),
       },
     }),
   );
 }
 
-function takeStarted(state: DemandState, { link, nowMs }: Arrival, { leases }: Started): void {
-  if (leases.length > maxNamed) {
-    breakLink(state, link, "a Started of more than 1,000 leases", nowMs);
+function handleStarted(state: DemandState, { channel, nowMs }: Arrival, { leases }: Started): void {
+  if (leases.length > maxLeasesPerMessage) {
+    closeMalformed(state, channel, "a Started of more than 1,000 leases", nowMs);
     return;
   }
   const { maxRuntimeMs, progressTimeoutMs } = state.options.lease;
-  for (const each of leases) {
-    const item = heldItem(state, link, each);
+  for (const wire of leases) {
+    const item = heldItem(state, channel, wire);
     const lease = item?.lease;
     if (item === undefined || lease === undefined || lease.startedAtMs !== undefined) continue;
     state.store.start(item, lease, nowMs);
@@ -149,19 +150,19 @@ function takeStarted(state: DemandState, { link, nowMs }: Arrival, { leases }: S
   }
 }
 
-function takeRenew(state: DemandState, from: Arrival, renew: Renew): void {
-  const { link, nowMs } = from;
-  if (renew.leases.length > maxNamed) {
-    breakLink(state, link, "a Renew of more than 1,000 leases", nowMs);
+function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
+  const { channel, nowMs } = from;
+  if (renew.leases.length > maxLeasesPerMessage) {
+    closeMalformed(state, channel, "a Renew of more than 1,000 leases", nowMs);
     return;
   }
   const { durationMs, progressTimeoutMs } = state.options.lease;
   const progress = progressOf(renew, nowMs);
   for (const lease of renew.leases) {
-    const item = heldItem(state, link, lease);
+    const item = heldItem(state, channel, lease);
     if (item?.lease === undefined) {
       const known = state.store.get(Number(lease.sequence));
-      state.tellSettled(link.link, lease, SettledStatus.LEASE_LOST, known?.state ?? "");
+      state.notifySettled(channel.id, lease, SettledStatus.LEASE_LOST, known?.state ?? "");
       continue;
     }
     item.lease.untilMs = nowMs + durationMs;
@@ -173,7 +174,7 @@ function takeRenew(state: DemandState, from: Arrival, renew: Renew): void {
 }
 
 /** A provider's settlement of one lease. */
-interface Verb {
+interface Settlement {
   readonly lease: Lease | undefined;
   readonly end: LeaseEnd;
   /** Ends the lease. */
@@ -185,30 +186,30 @@ interface Verb {
  * again, and any other settlement is stale and changes nothing. The exception is a late Complete,
  * which is accepted while the item waits for its next grant.
  */
-function takeVerb(state: DemandState, from: Arrival, verb: Verb): void {
-  const { link } = from;
-  if (verb.lease === undefined) {
-    breakLink(state, link, `a ${verb.end} without a lease`, from.nowMs);
+function handleSettlement(state: DemandState, from: Arrival, settlement: Settlement): void {
+  const { channel } = from;
+  if (settlement.lease === undefined) {
+    closeMalformed(state, channel, `a ${settlement.end} without a lease`, from.nowMs);
     return;
   }
-  const item = state.store.get(Number(verb.lease.sequence));
-  const lease = item instanceof Item ? leaseOfLink(item, link, verb.lease) : undefined;
+  const item = state.store.get(Number(settlement.lease.sequence));
+  const lease = item instanceof Item ? leaseOfChannel(item, channel, settlement.lease) : undefined;
   if (!(item instanceof Item) || lease === undefined) {
-    const copy = item instanceof EndedItem && isCopy(item, link, verb);
-    const status = copy ? SettledStatus.ACCEPTED : SettledStatus.STALE_LEASE;
-    state.tellSettled(link.link, verb.lease, status, item?.state ?? "");
+    const duplicate = item instanceof EndedItem && isDuplicate(item, channel, settlement);
+    const status = duplicate ? SettledStatus.ACCEPTED : SettledStatus.STALE_LEASE;
+    state.notifySettled(channel.id, settlement.lease, status, item?.state ?? "");
     return;
   }
   let status: SettledStatus = SettledStatus.STALE_LEASE;
   if (lease.end === undefined) {
-    status = verb.apply(item, lease);
-  } else if (lease.end === verb.end) {
+    status = settlement.apply(item, lease);
+  } else if (lease.end === settlement.end) {
     status = SettledStatus.ACCEPTED;
-  } else if (isLateComplete(item, lease, verb.end)) {
-    status = verb.apply(item, lease);
+  } else if (isLateComplete(item, lease, settlement.end)) {
+    status = settlement.apply(item, lease);
     if (status === SettledStatus.ACCEPTED) state.counters.lateCompletes += 1;
   }
-  state.tellSettled(link.link, verb.lease, status, item.state);
+  state.notifySettled(channel.id, settlement.lease, status, item.state);
 }
 
 function isLateComplete(item: Item, lease: ItemLease, end: LeaseEnd): boolean {
@@ -220,18 +221,18 @@ function isLateComplete(item: Item, lease: ItemLease, end: LeaseEnd): boolean {
   );
 }
 
-function completeVerb(state: DemandState, from: Arrival, complete: Complete): Verb {
+function completeSettlement(state: DemandState, from: Arrival, complete: Complete): Settlement {
   return {
     lease: complete.lease,
     end: "complete",
     apply: (item, lease) => {
       // The worker's sidecar has already checked the result. A new contract there means a new
       // channel, so a lease from an earlier channel may have been checked against the old one.
-      const { link, contractTag } = from.link;
-      const isChecked = lease.link === link && contractTag === contractTagOf(state.contract);
-      const fault = resultFault(state, complete.result, isChecked);
-      if (fault === undefined) {
-        state.settlement.complete(item, lease, complete.result, from.nowMs);
+      const { id, contractTag } = from.channel;
+      const isChecked = lease.channelId === id && contractTag === contractTagOf(state.contract);
+      const problem = validateResult(state, complete.result, isChecked);
+      if (problem === undefined) {
+        state.settler.complete(item, lease, complete.result, from.nowMs);
         return SettledStatus.ACCEPTED;
       }
       // An invalid late result changes nothing, because the attempt was counted when it lapsed.
@@ -240,61 +241,75 @@ function completeVerb(state: DemandState, from: Arrival, complete: Complete): Ve
         lease.end = "fail";
         return SettledStatus.STALE_LEASE;
       }
-      const error = { code: "INVALID_RESULT", message: fault, retryable: true, details: "" };
-      const attempt = { error, reason: fault, delayMs: undefined };
-      state.settlement.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
+      const error = { code: "INVALID_RESULT", message: problem, retryable: true, details: "" };
+      const attempt = { error, reason: problem, delayMs: undefined };
+      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
       return SettledStatus.INVALID_RESULT;
     },
   };
 }
 
-function failVerb(state: DemandState, from: Arrival, fail: Fail): Verb {
+function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settlement {
   return {
     lease: fail.lease,
     end: "fail",
     apply: (item) => {
-      const error = factsOf(fail.error, true);
+      const error = errorInfoOf(fail.error, true);
       const delayMs =
         fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
       const attempt = { error, reason: error.message, delayMs };
-      state.settlement.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
+      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
       return SettledStatus.ACCEPTED;
     },
   };
 }
 
-function resultFault(
+function validateResult(
   state: DemandState,
   result: Uint8Array,
   isChecked: boolean,
 ): string | undefined {
-  const bound = state.options.queue.maxPayloadBytes;
-  if (result.length > bound) {
-    return `the result has ${String(result.length)} bytes; the bound is ${String(bound)}`;
+  const maxBytes = state.options.queue.maxPayloadBytes;
+  if (result.length > maxBytes) {
+    return `the result has ${String(result.length)} bytes; the bound is ${String(maxBytes)}`;
   }
   return isChecked ? undefined : state.components.results?.check(result);
 }
 
 /** The item, if this is its live lease and the channel's provider holds it. */
-function heldItem(state: DemandState, link: DemandLink, wire: Lease | undefined): Item | undefined {
+function heldItem(
+  state: DemandState,
+  channel: DemandChannel,
+  wire: Lease | undefined,
+): Item | undefined {
   if (wire === undefined) return undefined;
   const item = state.store.get(Number(wire.sequence));
   if (!(item instanceof Item)) return undefined;
-  const lease = leaseOfLink(item, link, wire);
+  const lease = leaseOfChannel(item, channel, wire);
   return lease !== undefined && lease.end === undefined ? item : undefined;
 }
 
 /** The item's lease with this delivery number, if it was granted to the channel's provider. */
-function leaseOfLink({ lease }: Item, link: DemandLink, wire: Lease): ItemLease | undefined {
-  const named = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
-  if (named?.wire.delivery !== wire.delivery || link.provider === undefined) return undefined;
-  return sameProvider(named.provider, link.provider) ? named : undefined;
+function leaseOfChannel(
+  { lease }: Item,
+  channel: DemandChannel,
+  wire: Lease,
+): ItemLease | undefined {
+  const candidate = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
+  if (candidate?.wire.delivery !== wire.delivery || channel.provider === undefined)
+    return undefined;
+  return sameProvider(candidate.provider, channel.provider) ? candidate : undefined;
 }
 
 /** Whether the settlement is a duplicate of the one that ended this delivery of an ended item. */
-function isCopy(item: EndedItem, { provider }: DemandLink, verb: Verb): boolean {
-  const past = verb.lease === undefined ? undefined : item.deliveryOf(verb.lease.delivery);
-  if (past === undefined || provider === undefined || past.end !== verb.end) return false;
+function isDuplicate(
+  item: EndedItem,
+  { provider }: DemandChannel,
+  settlement: Settlement,
+): boolean {
+  const past =
+    settlement.lease === undefined ? undefined : item.findDelivery(settlement.lease.delivery);
+  if (past === undefined || provider === undefined || past.end !== settlement.end) return false;
   return sameProvider(past.provider, provider);
 }
 
@@ -311,7 +326,10 @@ function sameProvider(left: DemandProvider, right: DemandProvider): boolean {
   );
 }
 
-function factsOf(error: ApplicationError | undefined, retryable: boolean): ApplicationErrorFacts {
+function errorInfoOf(
+  error: ApplicationError | undefined,
+  retryable: boolean,
+): ApplicationErrorInfo {
   if (error === undefined) {
     return { code: "UNKNOWN", message: "the provider named no error", retryable, details: "" };
   }

@@ -48,7 +48,7 @@
  * - The provider's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
  *   does.
  * - The queue's sidecar restarts: providers see a new incarnation and end its leases with
- *   QUEUE_LOST. Whether the items survive depends on the durability (lasting-queue.ts).
+ *   QUEUE_LOST. Whether the items survive depends on the durability (replicated-queue.ts).
  * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
  *
  * So delivery is at least once: a worker may still be running an item whose lease has lapsed.
@@ -65,18 +65,18 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
 import {
-  loseLink,
-  openLink,
-  refuseContract,
-  reviewLinks,
-  tellLeaseDuration,
+  removeChannel,
+  openChannel,
+  revokeForContract,
+  reviewAdmissions,
+  sendLeaseDuration,
 } from "./provider-admission.ts";
-import { adoptItem, type GivenItem, runningLeases, tellMoved } from "./adoption.ts";
+import { adoptItem, type AdoptableItem, runningLeases, sendMoved } from "./adoption.ts";
 import { DemandCalls } from "./demand-calls.ts";
 import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { takeMessage } from "./demand-protocol.ts";
+import { handleMessage } from "./demand-protocol.ts";
 import { DemandState } from "./demand-state.ts";
 import { demandSnapshot } from "./demand-views.ts";
 import { explainItem, type Explanation } from "./explanation.ts";
@@ -88,8 +88,8 @@ import {
   type ItemSnapshot,
   type ItemState,
 } from "./item.ts";
-import { sameContract } from "./known-contracts.ts";
-import { recordOf } from "./item-record.ts";
+import { sameContract } from "./contract-cache.ts";
+import { toRecord } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import type { ItemTimes } from "./item-times.ts";
 import { providersOf, toProvider } from "./messages.ts";
@@ -113,7 +113,7 @@ export class DemandQueue {
   readonly #state: DemandState;
   readonly #calls: DemandCalls;
   #announcedAtMs = -Infinity;
-  #drainedSaid = false;
+  #drainedEmitted = false;
 
   constructor(
     spec: {
@@ -148,7 +148,7 @@ export class DemandQueue {
     // limits.
     store.trim(options, nowMs);
     for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
-      this.#doDueItem(item, nowMs);
+      this.#onItemTimer(item, nowMs);
     }
   }
 
@@ -174,27 +174,27 @@ export class DemandQueue {
       case "deadItems":
         this.#calls.deadItems(input, nowMs);
         return;
-      case "linkOpened":
-        openLink(state, input, nowMs);
+      case "channelOpened":
+        openChannel(state, input, nowMs);
         return;
       case "message": {
-        const link = state.links.get(input.link);
-        if (link !== undefined) takeMessage(state, link, input.message, nowMs);
+        const channel = state.channels.get(input.channelId);
+        if (channel !== undefined) handleMessage(state, channel, input.message, nowMs);
         return;
       }
-      case "linkLost": {
-        const link = state.links.get(input.link);
-        if (link !== undefined) loseLink(state, link, input.clean, nowMs);
+      case "channelLost": {
+        const channel = state.channels.get(input.channelId);
+        if (channel !== undefined) removeChannel(state, channel, input.clean, nowMs);
         return;
       }
       case "rtt":
-        for (const provider of state.links.providersOfNode(input.nodeId)) {
+        for (const provider of state.channels.providersOfNode(input.nodeId)) {
           provider.rttMs = input.rttMs;
         }
         return;
       case "memory":
         state.store.isShortOfMemory = input.isShort;
-        state.store.dropEnded(input.dropBytes, nowMs);
+        state.store.evictEnded(input.dropBytes, nowMs);
         return;
       case "pause":
       case "resume":
@@ -224,13 +224,13 @@ export class DemandQueue {
     const state = this.#state;
     if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
     state.flushSettled();
-    if (state.removed) reviewLinks(state);
+    if (state.removed) reviewAdmissions(state);
     grantReady(state, nowMs);
     if (state.providersChanged && nowMs >= this.#announcedAtMs + announcePeriodMs) {
       this.#announce(nowMs);
     }
-    if (state.draining && !this.#drainedSaid && this.openItems === 0) {
-      this.#drainedSaid = true;
+    if (state.draining && !this.#drainedEmitted && this.openItems === 0) {
+      this.#drainedEmitted = true;
       state.emit({ type: "drained" });
     }
     return state.takeEffects();
@@ -262,7 +262,7 @@ export class DemandQueue {
   }
 
   /** Whether the Demand's durability is `Copy`, so that the queue always needs a backup. */
-  get isCopied(): boolean {
+  get needsBackup(): boolean {
     return this.#state.options.queue.durability === "copy";
   }
 
@@ -285,13 +285,13 @@ export class DemandQueue {
   }
 
   /** The sequence of the item that was adopted with this ticket, while it is retained. */
-  adoptedAs(ticket: string): number | undefined {
-    return this.#state.store.adoptedAs(ticket);
+  adoptedSequence(ticket: string): number | undefined {
+    return this.#state.store.adoptedSequence(ticket);
   }
 
   /** Turns change tracking on or off. */
-  noteChanges(wanted: boolean): void {
-    this.#state.store.noteChanges(wanted);
+  trackChanges(enabled: boolean): void {
+    this.#state.store.trackChanges(enabled);
   }
 
   /** The sequences of the records that changed since the last call. */
@@ -306,8 +306,10 @@ export class DemandQueue {
   }
 
   /** The sequence of the record that was adopted with this ticket: an item or a receipt. */
-  recordAdoptedAs(ticket: string): number | undefined {
-    return this.adoptedAs(ticket) ?? this.#state.store.receipts.detached.get(ticket)?.sequence;
+  adoptedRecordSequence(ticket: string): number | undefined {
+    return (
+      this.adoptedSequence(ticket) ?? this.#state.store.receipts.detached.get(ticket)?.sequence
+    );
   }
 
   /** The reply to an add that has a receipt. */
@@ -345,31 +347,31 @@ export class DemandQueue {
     const item = store.get(sequence);
     return item === undefined
       ? store.receipts.record(sequence)
-      : recordOf(item, this.#state, nowMs);
+      : toRecord(item, this.#state, nowMs);
   }
 
   /** The live leases, in the form that a hand-over sends them. */
-  running(nowMs: number): RunningLease[] {
+  runningLeases(nowMs: number): RunningLease[] {
     return runningLeases(this.#state, nowMs);
   }
 
   /** Whether a provider holds leases but has no channel. */
-  get hasAbsentProvider(): boolean {
-    const providers = [...this.#state.links.providers()];
-    return providers.some(({ link, leased }) => link === undefined && leased.size > 0);
+  get hasDisconnectedProvider(): boolean {
+    const providers = [...this.#state.channels.providers()];
+    return providers.some(({ channelId, leased }) => channelId === undefined && leased.size > 0);
   }
 
   /**
    * Adopts items from another pod or from the disk.
    * @returns the old and new identifiers of their leases.
    */
-  adopt(items: readonly GivenItem[], nowMs: number): MovedLease[] {
-    return items.flatMap((given) => {
-      const ticket = parseTicket(given.record.ticket);
+  adopt(items: readonly AdoptableItem[], nowMs: number): MovedLease[] {
+    return items.flatMap((adoptable) => {
+      const ticket = parseTicket(adoptable.record.ticket);
       if (ticket !== undefined) this.origins.add(ticket);
-      const wire = adoptItem(this.#state, given, nowMs)?.lease?.wire;
-      if (given.lease === undefined || wire === undefined) return [];
-      const { sequence: fromSequence, delivery: fromDelivery } = given.lease;
+      const wire = adoptItem(this.#state, adoptable, nowMs)?.lease?.wire;
+      if (adoptable.lease === undefined || wire === undefined) return [];
+      const { sequence: fromSequence, delivery: fromDelivery } = adoptable.lease;
       const to = { toSequence: wire.sequence, toDelivery: wire.delivery };
       return [create(MovedLeaseSchema, { fromSequence, fromDelivery, ...to })];
     });
@@ -384,19 +386,19 @@ export class DemandQueue {
    * Called when the queue has been handed over.
    * @returns the Moved messages for the providers.
    */
-  moved(
+  announceMove(
     to: { readonly nodeId: NodeId; readonly incarnation: bigint },
     leases: readonly MovedLease[],
   ): DemandEffect[] {
-    tellMoved(this.#state, to, leases);
+    sendMoved(this.#state, to, leases);
     return this.#state.takeEffects();
   }
 
   /** Closes all channels. Providers then reconnect and resend whatever was not confirmed. */
-  closeLinks(nowMs: number): void {
-    for (const link of [...this.#state.links.all()]) {
-      this.#state.closeLink(link.link, "the pod goes on with the queue");
-      loseLink(this.#state, link, false, nowMs);
+  closeChannels(nowMs: number): void {
+    for (const channel of [...this.#state.channels.all()]) {
+      this.#state.closeChannel(channel.id, "the pod goes on with the queue");
+      removeChannel(this.#state, channel, false, nowMs);
     }
   }
 
@@ -412,7 +414,7 @@ export class DemandQueue {
   }
 
   /** How many items the limits allow, including ended ones. Adoption can exceed this. */
-  get mostItems(): number {
+  get maxRetainedItems(): number {
     const { queue, retention, deadLetter } = this.#state.options;
     return queue.maxItems + retention.maxItems + deadLetter.maxItems;
   }
@@ -499,7 +501,7 @@ export class DemandQueue {
   /** The nodes that have a lease or a channel. */
   peers(): readonly NodeId[] {
     const nodes = new Set<NodeId>();
-    for (const provider of this.#state.links.providers()) nodes.add(provider.nodeId);
+    for (const provider of this.#state.channels.providers()) nodes.add(provider.nodeId);
     return [...nodes];
   }
 
@@ -507,15 +509,16 @@ export class DemandQueue {
     const state = this.#state;
     const before = state.options;
     state.removedUntilMs = Infinity;
-    const differs = !sameContract(state.contract, contract);
+    const contractChanged = !sameContract(state.contract, contract);
     state.options = options;
     state.paused = options.paused;
     state.contract = contract;
-    if (differs) state.mismatches.clear();
-    if (differs) state.knownContracts.clear();
-    if (differs) refuseContract(state, `the contract of the Demand ${state.name} was changed`);
-    reviewLinks(state);
-    if (before.lease.durationMs !== options.lease.durationMs) tellLeaseDuration(state);
+    if (contractChanged) state.mismatches.clear();
+    if (contractChanged) state.contractCache.clear();
+    if (contractChanged)
+      revokeForContract(state, `the contract of the Demand ${state.name} was changed`);
+    reviewAdmissions(state);
+    if (before.lease.durationMs !== options.lease.durationMs) sendLeaseDuration(state);
     if (
       before.desiredProviders !== options.desiredProviders ||
       before.maxProviders !== options.maxProviders
@@ -533,19 +536,19 @@ export class DemandQueue {
       if (!(item instanceof Item) || item.outcome !== undefined) continue;
       const wasLeased = item.state === "leased";
       const system = { code: input.code, message: input.reason };
-      state.settlement.withdraw(item, "cancelled", system, nowMs);
-      if (wasLeased) state.tellCancelled(item, input.reason);
+      state.settler.withdraw(item, "cancelled", system, nowMs);
+      if (wasLeased) state.notifyCancelled(item, input.reason);
     }
-    reviewLinks(state);
+    reviewAdmissions(state);
   }
 
-  #doDueItem(item: Item, nowMs: number): void {
-    const { store, settlement, links, options } = this.#state;
+  #onItemTimer(item: Item, nowMs: number): void {
+    const { store, settler, channels, options } = this.#state;
     const lease = item.state === "leased" ? item.lease : undefined;
     if (item.deadlineAtMs <= nowMs) {
       const message = "the item's deadline passed before it was done";
-      settlement.withdraw(item, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);
-      if (lease !== undefined) this.#state.tellCancelled(item, message);
+      settler.withdraw(item, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);
+      if (lease !== undefined) this.#state.notifyCancelled(item, message);
     } else if (lease === undefined) {
       store.wake(item, nowMs);
     } else {
@@ -555,10 +558,10 @@ export class DemandQueue {
           : lease.progressUntilMs <= nowMs
             ? "it reported no progress for lease.progressTimeout"
             : "its lease ran out";
-      settlement.lapse(item, reason, { options, nowMs });
-      this.#state.tellLapsed(item);
+      settler.lapse(item, reason, { options, nowMs });
+      this.#state.notifyLapsed(item);
     }
-    if (lease !== undefined) links.release(lease.provider);
+    if (lease !== undefined) channels.release(lease.provider);
   }
 
   #announce(nowMs: number): void {
@@ -567,9 +570,9 @@ export class DemandQueue {
     this.#announcedAtMs = nowMs;
     state.emit({ type: "providersChanged" });
     const value = providersOf(state.providers());
-    for (const link of state.links.all()) {
-      if (link.phase === "admitted")
-        state.send(link.link, toProvider({ case: "providers", value }));
+    for (const channel of state.channels.all()) {
+      if (channel.phase === "admitted")
+        state.send(channel.id, toProvider({ case: "providers", value }));
     }
   }
 }

@@ -2,16 +2,16 @@ import type { Lease, ToProvider } from "../../../proto/gen/spillway/work/v1/work
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandEffect } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import { type DemandLink, DemandLinks } from "./demand-links.ts";
+import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import type { Item } from "./item.ts";
 import { itemSnapshot } from "./item-snapshot.ts";
 import { ItemStore } from "./item-store.ts";
-import { KnownContracts } from "./known-contracts.ts";
-import { maxNamed, settled, toProvider } from "./messages.ts";
+import { ContractCache } from "./contract-cache.ts";
+import { maxLeasesPerMessage, settled, toProvider } from "./messages.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "./ports.ts";
-import { Settlement } from "./settlement.ts";
+import { Settler } from "./settlement.ts";
 import type { Tickets } from "./ticket.ts";
 
 /** The counters of a queue. `DemandTotals` describes them. */
@@ -30,7 +30,7 @@ export interface DemandCounters {
 }
 
 /** Leases of one channel that have the same status, collected for one Settled message. */
-interface SettledList {
+interface SettledBatch {
   readonly status: SettledStatus;
   readonly state: string;
   readonly leases: Lease[];
@@ -41,11 +41,11 @@ export class DemandState {
   readonly name: string;
   readonly components: DemandComponents;
   readonly store = new ItemStore();
-  readonly links = new DemandLinks();
+  readonly channels = new DemandChannels();
   /** The providers that were refused because of their contract. Only used in explanations. */
   readonly mismatches = new Mismatches();
-  readonly knownContracts: KnownContracts;
-  readonly settlement: Settlement;
+  readonly contractCache: ContractCache;
+  readonly settler: Settler;
   readonly tickets: Tickets;
   readonly counters: DemandCounters = {
     added: 0,
@@ -79,10 +79,10 @@ export class DemandState {
   /** Whether the provider counts have changed since the last announcement. */
   providersChanged = false;
   /** The channels whose credit was set in this tick. */
-  credited: DemandLink[] = [];
+  credited: DemandChannel[] = [];
   /** The Settled messages being collected in this tick, by channel. */
-  readonly #settled = new Map<number, SettledList>();
-  #out: DemandEffect[] = [];
+  readonly #settled = new Map<number, SettledBatch>();
+  #effects: DemandEffect[] = [];
 
   constructor(
     spec: {
@@ -97,9 +97,9 @@ export class DemandState {
     this.options = spec.options;
     this.paused = spec.options.paused;
     this.components = components;
-    this.knownContracts = new KnownContracts(components.judgeContracts);
+    this.contractCache = new ContractCache(components.compareContracts);
     this.tickets = components.tickets;
-    this.settlement = new Settlement(this.store, components.random, {
+    this.settler = new Settler(this.store, components.random, {
       ended: (item) => {
         if (item.state === "dead") this.counters.dead += 1;
         this.emit({
@@ -121,50 +121,50 @@ export class DemandState {
   }
 
   emit(effect: DemandEffect): void {
-    this.#out.push(effect);
+    this.#effects.push(effect);
   }
 
-  send(link: number, message: ToProvider): void {
-    this.#out.push({ type: "send", link, message });
+  send(channelId: number, message: ToProvider): void {
+    this.#effects.push({ type: "send", channelId, message });
   }
 
   /** Closes a channel after sending its pending Settled message. */
-  closeLink(link: number, reason: string): void {
-    this.#flushSettled(link);
-    this.emit({ type: "closeLink", link, reason });
+  closeChannel(channelId: number, reason: string): void {
+    this.#flushSettled(channelId);
+    this.emit({ type: "closeChannel", channelId, reason });
   }
 
   /** Sends the pending Settled messages. Call this before an item can be delivered again. */
   flushSettled(): void {
-    for (const link of this.#settled.keys()) this.#flushSettled(link);
+    for (const channelId of this.#settled.keys()) this.#flushSettled(channelId);
   }
 
   /** Returns and clears the effects of this tick. */
   takeEffects(): DemandEffect[] {
-    const out = this.#out;
-    this.#out = [];
-    return out;
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
   }
 
   /** Reports the status of a lease to its provider, at the end of the tick. */
-  tellSettled(link: number, lease: Lease, status: SettledStatus, state: string): void {
+  notifySettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
     if (status === SettledStatus.STALE_LEASE) this.counters.staleVerbs += 1;
-    this.#tell(link, lease, status, state);
+    this.#batchSettled(channelId, lease, status, state);
   }
 
   /** Notifies the provider that the item's latest lease has lapsed, if it is connected. */
-  tellLapsed(item: Item): void {
+  notifyLapsed(item: Item): void {
     const lease = item.lease;
-    if (lease?.provider.link === undefined) return;
-    this.#tell(lease.provider.link, lease.wire, SettledStatus.LEASE_LOST, item.state);
+    if (lease?.provider.channelId === undefined) return;
+    this.#batchSettled(lease.provider.channelId, lease.wire, SettledStatus.LEASE_LOST, item.state);
   }
 
   /** Tells the provider of the item's latest lease to stop working, if it is connected. */
-  tellCancelled(item: Item, reason: string): void {
+  notifyCancelled(item: Item, reason: string): void {
     const lease = item.lease;
-    if (lease?.provider.link === undefined) return;
+    if (lease?.provider.channelId === undefined) return;
     this.send(
-      lease.provider.link,
+      lease.provider.channelId,
       toProvider({
         case: "cancel",
         value: { $typeName: "spillway.work.v1.Cancel", lease: lease.wire, reason },
@@ -176,24 +176,28 @@ export class DemandState {
     return {
       desired: this.options.desiredProviders,
       max: this.options.maxProviders,
-      connected: this.links.admittedCount,
+      connected: this.channels.admittedCount,
     };
   }
 
-  #tell(link: number, lease: Lease, status: SettledStatus, state: string): void {
-    const list = this.#settled.get(link);
-    if (list?.status === status && list.state === state && list.leases.length < maxNamed) {
+  #batchSettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
+    const list = this.#settled.get(channelId);
+    if (
+      list?.status === status &&
+      list.state === state &&
+      list.leases.length < maxLeasesPerMessage
+    ) {
       list.leases.push(lease);
       return;
     }
-    if (list !== undefined) this.#flushSettled(link);
-    this.#settled.set(link, { status, state, leases: [lease] });
+    if (list !== undefined) this.#flushSettled(channelId);
+    this.#settled.set(channelId, { status, state, leases: [lease] });
   }
 
-  #flushSettled(link: number): void {
-    const list = this.#settled.get(link);
+  #flushSettled(channelId: number): void {
+    const list = this.#settled.get(channelId);
     if (list === undefined) return;
-    this.#settled.delete(link);
-    this.send(link, settled(list.leases, list.status, list.state));
+    this.#settled.delete(channelId);
+    this.send(channelId, settled(list.leases, list.status, list.state));
   }
 }

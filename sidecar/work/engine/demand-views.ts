@@ -1,10 +1,10 @@
 /** Builds the snapshot of a DemandQueue. */
-import { deadDroppedText, lastDeadOf } from "./dead-items.ts";
-import { creditOf } from "./demand-links.ts";
+import { formatDeadDropped, lastDeadOf } from "./dead-items.ts";
+import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider } from "./item.ts";
-import { lackOfRoom } from "./lack-of-room.ts";
-import { isTold } from "./past-trouble.ts";
+import { formatFullRefusals } from "./queue-full.ts";
+import { isRecent } from "./recent-errors.ts";
 import { progressAge } from "./progress.ts";
 import type { DemandSnapshot, ItemProgress, ProviderSnapshot } from "./snapshot.ts";
 
@@ -12,9 +12,9 @@ import type { DemandSnapshot, ItemProgress, ProviderSnapshot } from "./snapshot.
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
   const { store, options } = state;
   const oldestSinceMs = store.ready.oldestSinceMs();
-  const lacksRoom = lackOfRoom(state, nowMs);
+  const lacksRoom = formatFullRefusals(state, nowMs);
   const lastDead = lastDeadOf(store, nowMs);
-  const deadDropped = deadDroppedText(store, nowMs);
+  const deadDropped = formatDeadDropped(store, nowMs);
   return {
     name: state.name,
     counts: store.counts(),
@@ -25,8 +25,8 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),
     desiredProviders: options.desiredProviders,
     maxProviders: options.maxProviders,
-    deficit: Math.max(0, options.desiredProviders - state.links.admittedCount),
-    providers: [...state.links.providers()]
+    deficit: Math.max(0, options.desiredProviders - state.channels.admittedCount),
+    providers: [...state.channels.providers()]
       .filter((provider) => provider.admitted)
       .map((provider) => providerSnapshot(state, provider)),
     progress: longestProgress(state, nowMs),
@@ -34,7 +34,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     ...(lastDead !== undefined && { lastDead }),
     ...(deadDropped !== undefined && { deadDropped }),
     ...(state.removed && { droppedInMs: Math.max(0, state.removedUntilMs - nowMs) }),
-    ...(isTold(state.lastKeyedMs, nowMs) && { usesKeys: true }),
+    ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
     paused: state.paused,
     draining: state.draining,
     totals: {
@@ -46,19 +46,20 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
 }
 
 function providerSnapshot(state: DemandState, provider: DemandProvider): ProviderSnapshot {
-  const link = provider.link === undefined ? undefined : state.links.get(provider.link);
+  const channel =
+    provider.channelId === undefined ? undefined : state.channels.get(provider.channelId);
   return {
     nodeId: provider.nodeId,
     capability: provider.capability,
     ...(provider.rttMs !== undefined && { rttMs: provider.rttMs }),
     leased: provider.leased.size,
-    credit: link === undefined ? 0 : creditOf(link),
+    credit: channel === undefined ? 0 : creditOf(channel),
   };
 }
 
 function longestProgress(state: DemandState, nowMs: number): ItemProgress | undefined {
   let longest: ItemProgress | undefined;
-  for (const { leased } of state.links.providers()) {
+  for (const { leased } of state.channels.providers()) {
     for (const { ticket, lease } of leased.values()) {
       if (lease?.startedAtMs === undefined || lease.progress === undefined) continue;
       const runningMs = nowMs - lease.startedAtMs;

@@ -2,13 +2,13 @@
  * Explains why an item is in its current state. The result is data with durations. The host, which
  * also has the wall clock, turns it into sentences and dates.
  */
-import { creditOf, type DemandLink } from "./demand-links.ts";
+import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { KnownItem, DemandProvider, Item, ItemState } from "./item.ts";
 import { type ProgressAge, progressAge } from "./progress.ts";
 
 /** The maximum number of reasons of one kind. Each is about one provider. */
-const maxOfOneKind = 10;
+const maxReasonsPerKind = 10;
 
 /** One thing that blocks an item, or that is happening to it. */
 export type Reason =
@@ -128,11 +128,11 @@ function closedReasons(state: DemandState, nowMs: number): Reason[] {
 
 /** Empty if a provider has credit, because then providers are not what blocks the item. */
 function providerReasons(state: DemandState, nowMs: number): Reason[] {
-  const admitted = [...state.links.all()].filter(({ phase }) => phase === "admitted");
-  if (admitted.some((link) => creditOf(link) > 0)) return [];
+  const admitted = [...state.channels.all()].filter(({ phase }) => phase === "admitted");
+  if (admitted.some((channel) => creditOf(channel) > 0)) return [];
   const mismatches = state.mismatches
     .recent(nowMs)
-    .slice(-maxOfOneKind)
+    .slice(-maxReasonsPerKind)
     .map(
       ({ nodeId, capability, reason }): Reason => ({
         code: "TYPE_MISMATCH",
@@ -142,29 +142,32 @@ function providerReasons(state: DemandState, nowMs: number): Reason[] {
       }),
     );
   if (admitted.length === 0) return [{ code: "NO_PROVIDER" }, ...mismatches];
-  const obstacles = admitted.flatMap(({ provider }) => obstacleReason(provider));
-  const unhindered = admitted.filter(({ provider }) => provider?.obstacle === undefined);
+  const notReadyReasons = admitted.flatMap(({ provider }) => notReadyReason(provider));
+  const ready = admitted.filter(({ provider }) => provider?.notReady === undefined);
   return [
-    ...(unhindered.length === 0 ? [] : [noCredit(unhindered)]),
-    ...obstacles.slice(0, maxOfOneKind),
+    ...(ready.length === 0 ? [] : [noCredit(ready)]),
+    ...notReadyReasons.slice(0, maxReasonsPerKind),
     ...mismatches,
   ];
 }
 
-function noCredit(links: readonly DemandLink[]): Reason {
+function noCredit(channels: readonly DemandChannel[]): Reason {
   const sum = (of: (provider: DemandProvider) => number): number =>
-    links.reduce((total, { provider }) => total + (provider === undefined ? 0 : of(provider)), 0);
+    channels.reduce(
+      (total, { provider }) => total + (provider === undefined ? 0 : of(provider)),
+      0,
+    );
   return {
     code: "NO_CREDIT",
-    connected: links.length,
+    connected: channels.length,
     slots: sum(({ slots }) => slots),
     leased: sum(({ leased }) => leased.size),
   };
 }
 
-function obstacleReason(provider: DemandProvider | undefined): Reason[] {
-  if (provider?.obstacle === undefined) return [];
-  const { kind, port, detail } = provider.obstacle;
+function notReadyReason(provider: DemandProvider | undefined): Reason[] {
+  if (provider?.notReady === undefined) return [];
+  const { kind, port, detail } = provider.notReady;
   const code = kind === "notListening" ? "APPLICATION_NOT_LISTENING" : "APPLICATION_NOT_READY";
   return [{ code, provider: provider.nodeId, capability: provider.capability, port, detail }];
 }
@@ -173,7 +176,7 @@ function leasedReasons(item: Item, nowMs: number): Reason[] {
   const { lease } = item;
   if (lease === undefined) return [];
   const provider = lease.provider.nodeId;
-  if (lease.provider.link !== undefined) {
+  if (lease.provider.channelId !== undefined) {
     const { startedAtMs, progress } = lease;
     const runningMs = startedAtMs === undefined ? undefined : nowMs - startedAtMs;
     return [

@@ -1,6 +1,6 @@
 /** Grants ready items to channels with credit, and notifies providers of the backlog. */
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { creditOf, type DemandLink, hasEnough } from "./demand-links.ts";
+import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { Item } from "./item.ts";
 import { deliver, leaseOf, toProvider } from "./messages.ts";
@@ -15,33 +15,34 @@ const maxBatchBytes = 1_048_576;
  * visited once for each backlog.
  */
 export function grantReady(state: DemandState, nowMs: number): void {
-  const { store, links } = state;
-  state.credited.push(...links.resumeStarted());
+  const { store, channels } = state;
+  state.credited.push(...channels.resumeThrottled());
   const open = !state.paused && !state.closed && !state.removed;
   if (open && store.ready.grantable > 0) {
-    const touched: DemandLink[] = [];
+    const touched: DemandChannel[] = [];
     for (;;) {
-      const link = links.nextWithCredit();
-      if (link === undefined) break;
+      const channel = channels.nextWithCredit();
+      if (channel === undefined) break;
       const item = store.ready.next(nowMs);
       if (item === undefined) break;
-      if (link.outbox.length === 0) touched.push(link);
-      links.countDelivery(link, grant(state, { item, link, nowMs }));
+      if (channel.outbox.length === 0) touched.push(channel);
+      channels.countDelivery(channel, grant(state, { item, channel, nowMs }));
     }
-    for (const link of touched) flush(state, link);
+    for (const channel of touched) flush(state, channel);
   }
-  tellBacklogOver(state);
+  notifyEmptyBacklog(state);
   if (open && store.ready.grantable > 0) {
-    for (const link of links.takeUntold()) sendBacklog(state, link, store.ready.grantable);
+    for (const channel of channels.takeUnnotified())
+      sendBacklog(state, channel, store.ready.grantable);
   }
 }
 
 function grant(
   state: DemandState,
-  to: { readonly item: Item; readonly link: DemandLink; readonly nowMs: number },
+  to: { readonly item: Item; readonly channel: DemandChannel; readonly nowMs: number },
 ): Delivery {
-  const { item, link, nowMs } = to;
-  const provider = link.provider;
+  const { item, channel, nowMs } = to;
+  const provider = channel.provider;
   if (provider === undefined) throw new Error("a link with credit has a provider");
   state.store.recordWait(item, nowMs);
   item.delivery += 1;
@@ -49,7 +50,7 @@ function grant(
   state.store.lease(item, {
     wire,
     provider,
-    link: link.link,
+    channelId: channel.id,
     startedAtMs: undefined,
     untilMs: nowMs + state.options.lease.durationMs,
     runtimeUntilMs: Infinity,
@@ -77,42 +78,43 @@ function grant(
   return delivery;
 }
 
-function flush(state: DemandState, link: DemandLink): void {
-  const outbox = link.outbox;
-  link.outbox = [];
+function flush(state: DemandState, channel: DemandChannel): void {
+  const outbox = channel.outbox;
+  channel.outbox = [];
   let batch: Delivery[] = [];
   let bytes = 0;
   for (const delivery of outbox) {
     const full = batch.length >= maxBatchItems || bytes + delivery.request.length > maxBatchBytes;
     if (full && batch.length > 0) {
-      state.send(link.link, deliver(batch));
+      state.send(channel.id, deliver(batch));
       batch = [];
       bytes = 0;
     }
     batch.push(delivery);
     bytes += delivery.request.length;
   }
-  if (batch.length > 0) state.send(link.link, deliver(batch));
+  if (batch.length > 0) state.send(channel.id, deliver(batch));
 }
 
 /**
  * Reports an empty backlog to providers that gave credit for items that are no longer waiting, so
  * that they can use the credit elsewhere.
  */
-function tellBacklogOver(state: DemandState): void {
+function notifyEmptyBacklog(state: DemandState): void {
   if (state.credited.length === 0) return;
-  for (const link of state.credited) {
-    if (!link.backlogTold || link.phase !== "admitted" || creditOf(link) === 0) continue;
-    if (hasEnough(link)) continue;
-    state.links.backlogOver(link);
-    sendBacklog(state, link, 0);
+  for (const channel of state.credited) {
+    if (!channel.backlogNotified || channel.phase !== "admitted" || creditOf(channel) === 0)
+      continue;
+    if (isThrottled(channel)) continue;
+    state.channels.clearBacklog(channel);
+    sendBacklog(state, channel, 0);
   }
   state.credited = [];
 }
 
-function sendBacklog(state: DemandState, link: DemandLink, ready: number): void {
+function sendBacklog(state: DemandState, channel: DemandChannel, ready: number): void {
   state.send(
-    link.link,
+    channel.id,
     toProvider({ case: "backlog", value: { $typeName: "spillway.work.v1.Backlog", ready } }),
   );
 }

@@ -2,14 +2,14 @@
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import type { LeaseEndReason, PulledWork, WorkVerb } from "./capability-events.ts";
+import type { LeaseEndReason, PulledWork, LeaseAction } from "./capability-events.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import type { ItemState } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** A settlement that the demand has not confirmed yet. */
-export interface PendingVerb {
-  readonly name: Exclude<WorkVerb["verb"], "heartbeat">;
+export interface PendingSettlement {
+  readonly name: Exclude<LeaseAction["verb"], "heartbeat">;
   readonly message: ToDemand;
   /** The calls that wait for the confirmation. Empty if the sidecar itself settled the lease. */
   readonly calls: number[];
@@ -37,10 +37,10 @@ export interface HeldLease {
   /** The process that pulled the item. Its presence stream keeps the lease alive. */
   presence: string | undefined;
   /** Whether the sidecar renews the lease. It does if the item was pulled with a presence. */
-  renewed: boolean;
+  autoRenewed: boolean;
   /** When the lease expires, as far as the provider knows. */
   untilMs: number;
-  verb: PendingVerb | undefined;
+  settlement: PendingSettlement | undefined;
   endReason: LeaseEndReason | undefined;
   /** A description of why the lease ended. Empty before that. */
   endDetail: string;
@@ -54,8 +54,8 @@ export interface HeldLease {
 }
 
 /** The provider's end of a channel. */
-export interface PoolLink {
-  readonly link: number;
+export interface PoolChannel {
+  readonly id: number;
   readonly target: Target;
   /** `asking` until the response to Hello. A `guest` can settle its leases but gets no items. */
   phase: "asking" | "joined" | "guest";
@@ -76,7 +76,7 @@ export interface PoolLink {
   creditAtMs: number;
   renewAtMs: number;
   /** When the Hello times out. */
-  askedUntilMs: number;
+  helloDeadlineMs: number;
 }
 
 /** Why a demand refused the provider. */
@@ -94,7 +94,7 @@ export interface Target {
   /** The last known number of connected providers. */
   connected: number;
   announcedRttMs: number | undefined;
-  isHearsay: boolean;
+  isUnverified: boolean;
   errorRate: number;
   /**
    * Placement has chosen this demand. A channel is opened at `joinAtMs`, once its node is
@@ -107,9 +107,9 @@ export interface Target {
   retryAtMs: number;
   refusal: TargetRefusal | undefined;
   reason: string;
-  link: PoolLink | undefined;
+  channel: PoolChannel | undefined;
   /** The demand asked for the contract's descriptor set, so the next Hello includes it. */
-  wantsDescription: boolean;
+  wantsDescriptors: boolean;
   /** The incarnation of the demand's node that granted the leases. 0 until it is known. */
   grantedBy: Incarnation;
   leaseDurationMs: number;
@@ -117,7 +117,7 @@ export interface Target {
 }
 
 /** All leases of a pool, indexed by token and by due time. */
-export class LeaseBook {
+export class LeaseRegistry {
   readonly #leases = new ChurnMap<string, HeldLease>();
   readonly #timers = new IndexedHeap<HeldLease>({
     before: (left, right) => left.dueMs < right.dueMs,
@@ -149,7 +149,7 @@ export class LeaseBook {
     this.#leases.set(lease.token, lease);
     lease.target.leases.set(leaseKey(lease.wire), lease);
     if (lease.phase !== "settling") this.#occupied += 1;
-    this.look(lease, lease.dueMs);
+    this.schedule(lease, lease.dueMs);
   }
 
   setPhase(lease: HeldLease, phase: HeldLease["phase"]): void {
@@ -169,13 +169,13 @@ export class LeaseBook {
   }
 
   /** Sets the lease's timer. */
-  look(lease: HeldLease, dueMs: number): void {
+  schedule(lease: HeldLease, dueMs: number): void {
     lease.dueMs = dueMs;
     if (dueMs === Infinity) this.#timers.remove(lease);
     else this.#timers.put(lease);
   }
 
-  forget(lease: HeldLease): void {
+  remove(lease: HeldLease): void {
     if (!this.#leases.delete(lease.token)) return;
     const key = leaseKey(lease.wire);
     if (lease.target.leases.get(key) === lease) lease.target.leases.delete(key);
@@ -202,32 +202,32 @@ export function leaseKey(lease: Lease): number {
 }
 
 /** The number of deliveries that may still arrive on the channel. */
-export function outstandingOf(link: PoolLink): number {
-  return Math.max(0, (link.loweredFrom ?? link.limit) - link.received);
+export function outstandingOf(channel: PoolChannel): number {
+  return Math.max(0, (channel.loweredFrom ?? channel.limit) - channel.received);
 }
 
 /** The number of entries in one generation of `SettlementCache`. */
-const maxRemembered = 1_024;
+const generationSize = 1_024;
 
 /** A settlement that the demand has accepted. */
-export interface RememberedVerb {
+export interface AcceptedSettlement {
   readonly name: string;
   readonly state: ItemState;
 }
 
 /** The response to a later settlement of the lease: the same as before, or why it is stale. */
-type Remembered = RememberedVerb | WorkRefusal;
+type CachedResponse = AcceptedSettlement | WorkRefusal;
 
 /**
  * The responses for the latest finished leases, so that a repeated call gets the same response. It
  * holds 1,024 to 2,048 entries in two generations. The older generation is dropped as a whole,
  * which makes eviction free.
  */
-export class RememberedVerbs {
-  #young = new Map<string, Remembered>();
-  #old = new Map<string, Remembered>();
+export class SettlementCache {
+  #young = new Map<string, CachedResponse>();
+  #old = new Map<string, CachedResponse>();
 
-  get(token: string): Remembered | undefined {
+  get(token: string): CachedResponse | undefined {
     return this.#young.get(token) ?? this.#old.get(token);
   }
 
@@ -235,11 +235,11 @@ export class RememberedVerbs {
     return this.#young.has(token) || this.#old.has(token);
   }
 
-  add(token: string, verb: Remembered): void {
-    if (this.#young.size >= maxRemembered) {
+  add(token: string, response: CachedResponse): void {
+    if (this.#young.size >= generationSize) {
       this.#old = this.#young;
       this.#young = new Map();
     }
-    this.#young.set(token, verb);
+    this.#young.set(token, response);
   }
 }

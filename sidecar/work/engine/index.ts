@@ -6,10 +6,10 @@
  * The protocols are explained at the heads of these files:
  * - demand-queue.ts: leases and credit
  * - placement.ts: which demands a provider connects to, and admission
- * - lasting-queue.ts: replication, hand-over and failover
+ * - replicated-queue.ts: replication, hand-over and failover
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
-export type { ApplicationObstacle } from "./application-obstacle.ts";
+export type { NotReadyReason } from "./not-ready-reason.ts";
 export type {
   CapabilityEffect,
   CapabilityInput,
@@ -17,7 +17,7 @@ export type {
   Candidate,
   LeaseEndReason,
   PulledWork,
-  WorkVerb,
+  LeaseAction,
 } from "./capability-events.ts";
 export {
   type CapabilityOptions,
@@ -40,7 +40,7 @@ export {
 export { DemandQueue } from "./demand-queue.ts";
 export type { Explanation, Reason } from "./explanation.ts";
 export {
-  type ApplicationErrorFacts,
+  type ApplicationErrorInfo,
   type DeadLetter,
   type ItemSnapshot,
   type ItemState,
@@ -50,29 +50,29 @@ export {
 } from "./item.ts";
 export type {
   CapabilityComponents,
-  ContractJudge,
+  ContractComparer,
   DemandComponents,
   PayloadCheck,
 } from "./ports.ts";
 export type {
-  CopyAnswer,
-  CopyRequest,
-  LastingEffect,
-  LastingInput,
+  ReplicationResponse,
+  ReplicationRequest,
+  ReplicatedQueueEffect,
+  ReplicatedQueueInput,
   OtherPod,
-} from "./lasting-events.ts";
-export { contractTagOf } from "./known-contracts.ts";
-export { LastingQueue } from "./lasting-queue.ts";
-export { outcomeOfRecord, outcomeRecord, wordsOf } from "./item-record.ts";
+} from "./replication-events.ts";
+export { contractTagOf } from "./contract-cache.ts";
+export { ReplicatedQueue } from "./replicated-queue.ts";
+export { outcomeFromRecord, outcomeToRecord, countErrorChars } from "./item-record.ts";
 export type { ItemTimes } from "./item-times.ts";
 export { oneLine } from "./one-line.ts";
-export { largestPayloadBytes, mostWords } from "./option-bound.ts";
+export { largestPayloadBytes, maxErrorChars } from "./limits.ts";
 export { type ProgressAge, progressAge } from "./progress.ts";
 export { WorkError, type WorkRefusal, type WorkRefusalCode, type WorkResult } from "./refusal.ts";
 export type { KnownPods } from "./repeat-lookups.ts";
 export type {
-  CapabilityLinkSnapshot,
-  CapabilityLinkState,
+  CapabilityChannelSnapshot,
+  CapabilityChannelState,
   CapabilitySnapshot,
   DemandSnapshot,
   DemandTotals,

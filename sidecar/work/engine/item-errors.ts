@@ -2,35 +2,36 @@
 import type { AttemptError, Item } from "./item.ts";
 
 /** How many errors an item retains, and the characters of each message (1,024 with the code). */
-const usual = { maxErrors: 10, maxLength: 960 } as const;
+const normalLimits = { maxErrors: 10, maxLength: 960 } as const;
 /** The limits while memory for errors is short. */
-const brief = { maxErrors: 1, maxLength: 100 } as const;
+const briefLimits = { maxErrors: 1, maxLength: 100 } as const;
 const maxCodeLength = 64;
 
 /** The memory of one error, without its strings. */
-const errorCostBytes = 100;
+const errorOverheadBytes = 100;
 
 /** Returns the latest errors, with their strings truncated. */
-export function shortErrors(
+export function truncateErrors(
   errors: readonly AttemptError[],
   isBrief = false,
 ): readonly AttemptError[] {
-  const { maxErrors, maxLength } = isBrief ? brief : usual;
+  const { maxErrors, maxLength } = isBrief ? briefLimits : normalLimits;
   return errors.slice(-maxErrors).map(({ code, message }) => ({
-    code: code === undefined ? undefined : cut(code, maxCodeLength),
-    message: cut(message, maxLength),
+    code: code === undefined ? undefined : truncate(code, maxCodeLength),
+    message: truncate(message, maxLength),
   }));
 }
 
 /** An upper bound on the memory of an item's errors. */
 export function errorBytes({ errors }: Item): number {
   return errors.reduce(
-    (bytes, { code = "", message }) => bytes + errorCostBytes + 2 * (code.length + message.length),
+    (bytes, { code = "", message }) =>
+      bytes + errorOverheadBytes + 2 * (code.length + message.length),
     0,
   );
 }
 
 /** Splitting and joining forces a copy. A plain slice would keep the whole string in memory. */
-function cut(text: string, maxLength: number): string {
+function truncate(text: string, maxLength: number): string {
   return text.length > maxLength ? text.slice(0, maxLength).split("").join("") : text;
 }

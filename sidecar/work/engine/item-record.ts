@@ -12,12 +12,12 @@ import {
 import type { DemandState } from "./demand-state.ts";
 import { Item, type KnownItem, type Outcome } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
-import { shortErrors } from "./item-errors.ts";
+import { truncateErrors } from "./item-errors.ts";
 
 const noBytes = new Uint8Array(0);
 
 /** The current record of an item. Avoids `create`, which would double the cost of an item. */
-export function recordOf(
+export function toRecord(
   item: KnownItem,
   { tickets, store }: DemandState,
   nowMs: number,
@@ -37,7 +37,7 @@ export function recordOf(
     createdMsAgo: nowMs - item.createdAtMs,
     submitter: item.submitter,
     idempotencyKey: item.idempotencyKey,
-    outcome: item.outcome && outcomeRecord(item.outcome),
+    outcome: item.outcome && outcomeToRecord(item.outcome),
     request: pending?.request ?? noBytes,
     traceparent: pending?.traceparent ?? "",
     delivery: pending?.delivery ?? 0,
@@ -62,7 +62,7 @@ function finite(ms: number): number | undefined {
 }
 
 /** The total number of characters in a record's attempt errors and in its error outcome. */
-export function wordsOf({ errors, outcome }: ItemRecord): number {
+export function countErrorChars({ errors, outcome }: ItemRecord): number {
   const kind = outcome?.kind;
   let length = kind?.case === "error" ? kind.value.details.length : 0;
   const all = kind?.case === "error" || kind?.case === "system" ? [...errors, kind.value] : errors;
@@ -74,34 +74,34 @@ export function wordsOf({ errors, outcome }: ItemRecord): number {
  * An adopted item's delivery number jumps by this much. So a delivery that the previous pod granted
  * but never replicated cannot be mistaken for one of this pod.
  */
-export const deliveriesOfPod = 1_000;
+export const adoptionDeliveryGap = 1_000;
 
 /**
  * Adopted values are clamped far below the limits at which pods reject a record. Otherwise a value
  * just under a limit could grow past it here, and every pod that this one replicates to would close
  * its connection.
  */
-const most = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
-const countOf = (told: number): number => Math.min(told, most.count);
-const msOf = (told: number): number => Math.max(-most.ms, Math.min(told, most.ms));
+const maxAdopted = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
+const clampCount = (value: number): number => Math.min(value, maxAdopted.count);
+const clampMs = (value: number): number => Math.max(-maxAdopted.ms, Math.min(value, maxAdopted.ms));
 
 /**
  * When the item became ready.
  * @param recordedAtMs the time that the record's durations are relative to.
  */
-export function readySinceOf({ readyMsAgo }: ItemRecord, toldAtMs: number): number {
-  return toldAtMs - msOf(readyMsAgo);
+export function readySinceOf({ readyMsAgo }: ItemRecord, recordedAtMs: number): number {
+  return recordedAtMs - clampMs(readyMsAgo);
 }
 
 /** Rebuilds an item under a new sequence, without a lease. The caller sets state and outcome. */
-export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
+export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
   const item = new Item(
     {
       ...{ sequence, ticket: record.ticket, isAdopted: true, digest: record.digest },
       priority: Math.min(9, record.priority),
-      createdAtMs: Math.round(nowMs - msOf(record.createdMsAgo)),
+      createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),
       deadlineAtMs:
-        record.deadlineInMs === undefined ? Infinity : nowMs + msOf(record.deadlineInMs),
+        record.deadlineInMs === undefined ? Infinity : nowMs + clampMs(record.deadlineInMs),
       lifetimeMs: record.lifetimeMs ?? Infinity,
       orderingKey: record.orderingKey,
       idempotencyKey: record.idempotencyKey,
@@ -111,17 +111,17 @@ export function itemOfRecord(record: ItemRecord, sequence: number, nowMs: number
     },
     record.request,
   );
-  item.run = countOf(record.run);
-  item.position = Math.min(record.position, most.position);
-  item.acquired = countOf(record.acquired);
-  item.failed = countOf(record.failed);
-  item.interrupted = countOf(record.interrupted);
-  item.delivery = countOf(record.delivery) + deliveriesOfPod;
-  item.errors = shortErrors(record.errors.map(({ code, message }) => ({ code, message })));
+  item.run = clampCount(record.run);
+  item.position = Math.min(record.position, maxAdopted.position);
+  item.acquired = clampCount(record.acquired);
+  item.failed = clampCount(record.failed);
+  item.interrupted = clampCount(record.interrupted);
+  item.delivery = clampCount(record.delivery) + adoptionDeliveryGap;
+  item.errors = truncateErrors(record.errors.map(({ code, message }) => ({ code, message })));
   return item;
 }
 
-export function outcomeRecord(outcome: Outcome): OutcomeRecord {
+export function outcomeToRecord(outcome: Outcome): OutcomeRecord {
   return { $typeName: "spillway.queues.v1.Outcome", run: outcome.run, kind: kindOf(outcome) };
 }
 
@@ -137,7 +137,7 @@ function kindOf(outcome: Outcome): OutcomeRecord["kind"] {
 }
 
 /** @returns undefined if there is no outcome, or if its kind comes from a newer version. */
-export function outcomeOfRecord(record: OutcomeRecord | undefined): Outcome | undefined {
+export function outcomeFromRecord(record: OutcomeRecord | undefined): Outcome | undefined {
   if (record === undefined) return undefined;
   const { run, kind } = record;
   switch (kind.case) {

@@ -12,7 +12,7 @@ import {
   type ItemState,
   type Outcome,
 } from "./item.ts";
-import { errorBytes, shortErrors } from "./item-errors.ts";
+import { errorBytes, truncateErrors } from "./item-errors.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import type { ItemTimes } from "./item-times.ts";
 import { ReadyQueue } from "./ready-queue.ts";
@@ -47,7 +47,7 @@ export class ItemStore {
       item.timerIndex = index;
     },
   });
-  readonly #kept = new OutcomeLog();
+  readonly #outcomes = new OutcomeLog();
   readonly #dead = new OutcomeLog();
   readonly #counts: Record<ItemState, number> = {
     ready: 0,
@@ -84,7 +84,7 @@ export class ItemStore {
   }
 
   get endedBytes(): number {
-    return this.#kept.sizeBytes + this.#dead.sizeBytes;
+    return this.#outcomes.sizeBytes + this.#dead.sizeBytes;
   }
 
   /** The number of the last outcome, or 0. */
@@ -102,7 +102,7 @@ export class ItemStore {
   }
 
   get outcomesDropped(): number {
-    return this.#kept.dropped;
+    return this.#outcomes.dropped;
   }
 
   counts(): ItemCounts {
@@ -119,13 +119,13 @@ export class ItemStore {
   }
 
   /** The sequence of the item that was adopted with this ticket, while it is retained. */
-  adoptedAs(ticket: string): number | undefined {
+  adoptedSequence(ticket: string): number | undefined {
     return this.#adopted.get(ticket);
   }
 
   /** Turns change tracking on or off. */
-  noteChanges(wanted: boolean): void {
-    this.#changed = wanted ? (this.#changed ?? new Set()) : undefined;
+  trackChanges(enabled: boolean): void {
+    this.#changed = enabled ? (this.#changed ?? new Set()) : undefined;
   }
 
   /** Has the item's record written again, after a change that is not recorded otherwise. */
@@ -191,10 +191,10 @@ export class ItemStore {
   }
 
   /** Records the error of a failed attempt of a pending item. */
-  rememberError(item: Item, error: AttemptError): void {
+  recordError(item: Item, error: AttemptError): void {
     const isBrief = this.isShortOfMemory || this.#errorBytes > maxErrorBytes;
     this.#countPending(item, -1);
-    item.errors = shortErrors([...item.errors, error], isBrief);
+    item.errors = truncateErrors([...item.errors, error], isBrief);
     this.#countPending(item, 1);
   }
 
@@ -230,8 +230,8 @@ export class ItemStore {
     } else {
       const ended = new EndedItem(item, nowMs);
       this.#items.set(item.sequence, ended);
-      if (this.#isByKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
-      this.#kept.add(ended, nowMs);
+      if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
+      this.#outcomes.add(ended, nowMs);
     }
   }
 
@@ -244,7 +244,7 @@ export class ItemStore {
   }
 
   /** The dead items that ended at or before `atMs`, oldest first. Scans all dead items. */
-  deadBy(atMs: number): Item[] {
+  deadBefore(atMs: number): Item[] {
     return this.#dead.endedBy(atMs).filter((known) => known instanceof Item);
   }
 
@@ -256,28 +256,28 @@ export class ItemStore {
   /** Removes a dead item. */
   discard(item: Item): void {
     expectState(item, item.state === "dead");
-    this.#dead.void(item);
-    this.#forget(item);
+    this.#dead.remove(item);
+    this.#remove(item);
   }
 
   /** Removes an item in any state without giving it an outcome, because another pod has it. */
   drop(known: KnownItem): void {
     if (known.outcome !== undefined) {
-      (known.state === "dead" ? this.#dead : this.#kept).void(known);
+      (known.state === "dead" ? this.#dead : this.#outcomes).remove(known);
     } else if (known instanceof Item) {
       if (known.state === "leased") takeFromProvider(known);
       this.ready.remove(known, true);
       this.#timers.remove(known);
       this.#countPending(known, -1);
     }
-    this.#forget(known);
+    this.#remove(known);
   }
 
   /** dead → ready. Starts run n + 1 at the back of the queue, with a new deadline. */
   redrive(item: Item, nowMs: number): void {
     expectState(item, item.state === "dead");
     this.#changed?.add(item.sequence);
-    this.#dead.void(item);
+    this.#dead.remove(item);
     item.outcome = undefined;
     item.errors = [];
     item.run += 1;
@@ -293,23 +293,23 @@ export class ItemStore {
 
   /** Evicts whatever exceeds the retention limits. */
   trim(options: DemandOptions, nowMs: number): void {
-    for (const item of this.#kept.trim(options.retention, nowMs)) this.#forget(item);
-    for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#forget(item);
+    for (const item of this.#outcomes.trim(options.retention, nowMs)) this.#remove(item);
+    for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
     this.receipts.expire(nowMs);
   }
 
   /** Evicts the oldest outcomes, or the oldest dead items if those use more memory. */
-  dropEnded(dropBytes: number, nowMs: number): void {
-    const log = this.#dead.sizeBytes > this.#kept.sizeBytes ? this.#dead : this.#kept;
+  evictEnded(dropBytes: number, nowMs: number): void {
+    const log = this.#dead.sizeBytes > this.#outcomes.sizeBytes ? this.#dead : this.#outcomes;
     const maxBytes = log.sizeBytes - dropBytes;
     for (const item of log.trim({ maxBytes, maxItems: Infinity, maxAgeMs: Infinity }, nowMs)) {
-      this.#forget(item);
+      this.#remove(item);
     }
   }
 
   /** Up to `limit` outcomes with a number above `after`, oldest first. */
   outcomesAfter(after: number, limit: number): KnownItem[] {
-    const merged = [...this.#kept.after(after, limit), ...this.#dead.after(after, limit)];
+    const merged = [...this.#outcomes.after(after, limit), ...this.#dead.after(after, limit)];
     return merged.sort((left, right) => left.outcomeNumber - right.outcomeNumber).slice(0, limit);
   }
 
@@ -318,7 +318,7 @@ export class ItemStore {
    * lazily by `due`.
    */
   reschedule(item: Item): void {
-    const dueMs = dueOf(item);
+    const dueMs = dueTimeOf(item);
     if (item.timerIndex >= 0 && dueMs >= item.dueMs) return;
     if (dueMs === Infinity) return;
     item.dueMs = dueMs;
@@ -333,7 +333,7 @@ export class ItemStore {
     for (;;) {
       const item = this.#timers.peek();
       if (item === undefined || item.dueMs > nowMs) return undefined;
-      const dueMs = dueOf(item);
+      const dueMs = dueTimeOf(item);
       if (dueMs <= nowMs) return item;
       if (dueMs === Infinity) {
         this.#timers.remove(item);
@@ -347,7 +347,7 @@ export class ItemStore {
   nextDeadlineMs(options: DemandOptions): number {
     return Math.min(
       this.#timers.peek()?.dueMs ?? Infinity,
-      this.#kept.nextDeadlineMs(options.retention),
+      this.#outcomes.nextDeadlineMs(options.retention),
       this.#dead.nextDeadlineMs(options.deadLetter),
       this.receipts.nextDeadlineMs,
     );
@@ -391,8 +391,8 @@ export class ItemStore {
     this.reschedule(item);
   }
 
-  #forget(known: KnownItem): void {
-    if (this.#isByKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
+  #remove(known: KnownItem): void {
+    if (this.#ownsKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
     this.#items.delete(known.sequence);
     this.receipts.itemDropped(known.sequence);
     this.#changed?.add(known.sequence);
@@ -401,7 +401,7 @@ export class ItemStore {
     this.#counts[known.state] -= 1;
   }
 
-  #isByKey({ idempotencyKey, sequence }: KnownItem): boolean {
+  #ownsKey({ idempotencyKey, sequence }: KnownItem): boolean {
     return idempotencyKey !== undefined && this.#keys.get(idempotencyKey)?.sequence === sequence;
   }
 
@@ -413,7 +413,7 @@ export class ItemStore {
 }
 
 /** The earliest of the item's timers, or Infinity. */
-function dueOf(item: Item): number {
+function dueTimeOf(item: Item): number {
   const deadlineMs = item.deadlineAtMs;
   switch (item.state) {
     case "ready":
@@ -436,8 +436,8 @@ function takeFromProvider({ lease, sequence, request }: Item): void {
   if (lease.startedAtMs === undefined) lease.provider.unstartedBytes -= request.length;
 }
 
-function expectState(item: Item, held: boolean): void {
-  if (held) return;
+function expectState(item: Item, condition: boolean): void {
+  if (condition) return;
   throw new WorkError(
     "BROKEN_INVARIANT",
     `item ${String(item.sequence)} is ${item.state}, which this transition does not leave`,

@@ -12,7 +12,7 @@
 import type { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import type { ApplicationObstacle } from "./application-obstacle.ts";
+import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { Progress } from "./progress.ts";
 import { WorkError } from "./refusal.ts";
 
@@ -37,7 +37,7 @@ export type SystemCode =
   | "SHUTDOWN";
 
 /** An error that the application raised. */
-export interface ApplicationErrorFacts {
+export interface ApplicationErrorInfo {
   /** At most 64 characters. */
   readonly code: string;
   /** At most 4,096 characters. */
@@ -64,7 +64,7 @@ export interface DeadLetter {
 /** The outcome of one run of an item: a result, an application error or a system error. */
 export type Outcome =
   | { readonly run: number; readonly kind: "result"; readonly result: Uint8Array }
-  | { readonly run: number; readonly kind: "error"; readonly error: ApplicationErrorFacts }
+  | { readonly run: number; readonly kind: "error"; readonly error: ApplicationErrorInfo }
   | {
       readonly run: number;
       readonly kind: "system";
@@ -106,7 +106,7 @@ export interface ItemLease {
   readonly wire: Lease;
   readonly provider: DemandProvider;
   /** The channel that the lease was granted on. Undefined if another pod granted it. */
-  readonly link: number | undefined;
+  readonly channelId: number | undefined;
   /** Another pod granted the lease, so the provider may not know yet that it has moved here. */
   readonly isMoved: boolean;
   /** When Started arrived. A lapse only counts as a failed attempt if this is set. */
@@ -131,7 +131,7 @@ export interface DemandProvider {
   readonly capability: string;
   readonly incarnation: Incarnation;
   /** The provider's open channel. Undefined while it is disconnected. */
-  link: number | undefined;
+  channelId: number | undefined;
   /** Whether it counts towards maxProviders. Invariant: true only while it has a channel. */
   admitted: boolean;
   /** The items that it holds a live lease on, by sequence. */
@@ -142,11 +142,11 @@ export interface DemandProvider {
   /** Its worker slots, as reported in its last Hello. */
   slots: number;
   /** Why its application cannot accept items, as it reported. Only used in explanations. */
-  obstacle: ApplicationObstacle | undefined;
+  notReady: NotReadyReason | undefined;
 }
 
 /** The properties that are fixed when an item is accepted. */
-export interface ItemFacts {
+export interface ItemInit {
   readonly sequence: number;
   readonly ticket: string;
   readonly priority: number;
@@ -173,7 +173,7 @@ export interface ItemFacts {
 const noErrors: readonly AttemptError[] = [];
 
 /** An item that can be granted, now or after a redrive. Only `ItemStore` changes `state`. */
-export class Item implements ItemFacts {
+export class Item implements ItemInit {
   readonly sequence: number;
   readonly ticket: string;
   readonly priority: number;
@@ -222,21 +222,21 @@ export class Item implements ItemFacts {
   /** The item's key in the timer heap. It may be earlier than necessary, but never later. */
   dueMs = Infinity;
 
-  constructor(facts: ItemFacts, request: Uint8Array) {
-    this.sequence = facts.sequence;
-    this.ticket = facts.ticket;
-    this.priority = facts.priority;
-    this.createdAtMs = facts.createdAtMs;
-    this.deadlineAtMs = facts.deadlineAtMs;
-    this.orderingKey = facts.orderingKey;
-    this.idempotencyKey = facts.idempotencyKey;
-    this.digest = facts.digest;
-    this.traceparent = facts.traceparent;
-    this.contractTag = facts.contractTag;
-    this.submitter = facts.submitter;
+  constructor(init: ItemInit, request: Uint8Array) {
+    this.sequence = init.sequence;
+    this.ticket = init.ticket;
+    this.priority = init.priority;
+    this.createdAtMs = init.createdAtMs;
+    this.deadlineAtMs = init.deadlineAtMs;
+    this.orderingKey = init.orderingKey;
+    this.idempotencyKey = init.idempotencyKey;
+    this.digest = init.digest;
+    this.traceparent = init.traceparent;
+    this.contractTag = init.contractTag;
+    this.submitter = init.submitter;
     this.request = request;
-    this.lifetimeMs = facts.lifetimeMs;
-    this.isAdopted = facts.isAdopted ?? false;
+    this.lifetimeMs = init.lifetimeMs;
+    this.isAdopted = init.isAdopted ?? false;
   }
 }
 
@@ -300,7 +300,7 @@ export class EndedItem {
   }
 
   /** Finds a delivery by its number. Only the last two are known. */
-  deliveryOf(delivery: number): PastDelivery | undefined {
+  findDelivery(delivery: number): PastDelivery | undefined {
     if (this.provider !== undefined && this.#delivery === delivery) {
       return { provider: this.provider, end: this.#end };
     }

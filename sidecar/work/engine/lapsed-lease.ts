@@ -1,11 +1,11 @@
 /** Refusals and status messages for leases that expired while the application was working. */
 import { formatDurationMs, formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { HeldLease } from "./held-lease.ts";
-import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
+import { countError, isRecent, type RecentErrors } from "./recent-errors.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** An application's recently expired leases. */
-export interface Lapses extends Trouble {
+export interface Lapses extends RecentErrors {
   /** The duration of the last one. */
   readonly leaseDurationMs: number;
 }
@@ -18,10 +18,10 @@ const confirmationMs = 1_000;
  * unreachable. Then heartbeats renew nothing, and a program that has pulled several items waits for
  * the confirmation of one result while the other leases expire.
  */
-export function wasTooSlow(lease: HeldLease, verbTimeoutMs: number, nowMs: number): boolean {
-  if (lease.renewed || lease.resultRefused || lease.wasDisconnected === true) return false;
+export function wasTooSlow(lease: HeldLease, settlementTimeoutMs: number, nowMs: number): boolean {
+  if (lease.autoRenewed || lease.resultRefused || lease.wasDisconnected === true) return false;
   for (const { phase, dueMs } of lease.target.leases.values()) {
-    const sentAtMs = dueMs - verbTimeoutMs;
+    const sentAtMs = dueMs - settlementTimeoutMs;
     if (phase === "settling" && nowMs - sentAtMs > confirmationMs) return false;
   }
   return true;
@@ -33,12 +33,12 @@ export function countLapse(
   leaseDurationMs: number,
   nowMs: number,
 ): Lapses {
-  return { ...countTrouble(before, nowMs), leaseDurationMs };
+  return { ...countError(before, nowMs), leaseDurationMs };
 }
 
 /** @returns a message for status, or undefined if no lease has expired recently. */
-export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | undefined {
-  if (lapses === undefined || !isTold(lapses.lastMs, nowMs)) return undefined;
+export function formatLapses(lapses: Lapses | undefined, nowMs: number): string | undefined {
+  if (lapses === undefined || !isRecent(lapses.lastMs, nowMs)) return undefined;
   const { count, lastMs, leaseDurationMs } = lapses;
   const noun = count === 1 ? "lease" : "leases";
   return (
@@ -52,15 +52,15 @@ export function lapsesText(lapses: Lapses | undefined, nowMs: number): string | 
  * The refusal of a call for a lease that has ended.
  * @param itemState the item's state, if the demand reported it with its refusal.
  */
-export function staleOf(lease: HeldLease, itemState?: string): WorkRefusal {
-  const { endReason, endDetail, renewed, target } = lease;
+export function staleRefusal(lease: HeldLease, itemState?: string): WorkRefusal {
+  const { endReason, endDetail, autoRenewed, target } = lease;
   if (endReason !== "LEASE_LOST") {
     const now = itemState === undefined ? "another worker may have the item" : `now ${itemState}`;
     const why = endReason === "CANCELLED" ? endDetail : `the item is ${now}`;
     const detail = `The lease has ended: ${why}. Drop the result.`;
     return { code: "STALE_LEASE", detail };
   }
-  const detail = renewed
+  const detail = autoRenewed
     ? "The lease has ended: the work took longer than lease.maxRuntime or " +
       "lease.progressTimeout of the Demand, or the Demand could not be reached. Drop the " +
       "result."

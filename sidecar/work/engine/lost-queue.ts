@@ -3,7 +3,7 @@ import type { CapabilityState } from "./capability-state.ts";
 import type { HeldLease, Target } from "./held-lease.ts";
 
 /** Records the incarnation of the demand's node. If it has changed, the old leases are lost. */
-export function metIncarnation(
+export function observeIncarnation(
   state: CapabilityState,
   target: Target,
   incarnation: number,
@@ -13,7 +13,7 @@ export function metIncarnation(
     const detail = "the sidecar of the Demand restarted, and its queue was only in memory";
     for (const lease of [...target.leases.values()]) {
       if (lease.phase === "settling") {
-        giveUpVerb(state, lease, detail);
+        abandonSettlement(state, lease, detail);
       } else {
         state.endLease(lease, { reason: "QUEUE_LOST", detail }, nowMs);
       }
@@ -23,10 +23,10 @@ export function metIncarnation(
 }
 
 /** Gives up on a settlement that will never be confirmed. Its callers get STALE_LEASE. */
-export function giveUpVerb(state: CapabilityState, lease: HeldLease, why: string): void {
-  for (const call of lease.verb?.calls ?? []) {
+export function abandonSettlement(state: CapabilityState, lease: HeldLease, why: string): void {
+  for (const call of lease.settlement?.calls ?? []) {
     const detail = `The Demand did not confirm it: ${why}. Another worker may do the item again.`;
     state.reply(call, { kind: "refused", refusal: { code: "STALE_LEASE", detail } });
   }
-  state.book.forget(lease);
+  state.leases.remove(lease);
 }

@@ -41,7 +41,7 @@ export function settled(leases: Lease[], status: SettledStatus, state: string): 
 }
 
 /** The maximum number of leases in one message. */
-export const maxNamed = 1_000;
+export const maxLeasesPerMessage = 1_000;
 
 export function providersOf(counts: {
   readonly desired: number;

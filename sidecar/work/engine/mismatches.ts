@@ -4,7 +4,7 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 const maxMismatches = 100;
 
 /** A provider is no longer reported after three of its retry intervals without a Hello. */
-const rememberedMs = 90_000;
+const reportedForMs = 90_000;
 
 /** A provider with an incompatible contract. */
 export interface Mismatch {
@@ -22,18 +22,18 @@ export interface Mismatch {
 export class Mismatches {
   readonly #entries = new Map<
     string,
-    { readonly mismatch: Mismatch; readonly askedAtMs: number }
+    { readonly mismatch: Mismatch; readonly refusedAtMs: number }
   >();
 
   /**
    * Records a refusal.
    * @returns false if the provider's previous refusal had the same reason.
    */
-  note(mismatch: Mismatch, nowMs: number): boolean {
+  record(mismatch: Mismatch, nowMs: number): boolean {
     const key = keyOf(mismatch);
     const before = this.#entries.get(key)?.mismatch.reason;
     this.#entries.delete(key);
-    this.#entries.set(key, { mismatch, askedAtMs: nowMs });
+    this.#entries.set(key, { mismatch, refusedAtMs: nowMs });
     const [oldest] = this.#entries.keys();
     if (this.#entries.size > maxMismatches && oldest !== undefined) this.#entries.delete(oldest);
     return mismatch.reason !== before;
@@ -52,7 +52,7 @@ export class Mismatches {
   /** The providers that were refused recently. */
   recent(nowMs: number): Mismatch[] {
     return [...this.#entries.values()]
-      .filter(({ askedAtMs }) => nowMs - askedAtMs < rememberedMs)
+      .filter(({ refusedAtMs }) => nowMs - refusedAtMs < reportedForMs)
       .map(({ mismatch }) => mismatch);
   }
 }

@@ -14,10 +14,10 @@ interface DeadEntry {
 }
 
 /** A removed entry leaves its outcome number behind, because the binary search needs it. */
-type VoidEntry = number;
+type Tombstone = number;
 
 type LiveEntry = EndedItem | DeadEntry;
-type Entry = LiveEntry | VoidEntry;
+type Entry = LiveEntry | Tombstone;
 
 /**
  * Ended items in the order of their outcomes, limited by count, bytes and age. The oldest are
@@ -67,7 +67,7 @@ export class OutcomeLog {
   }
 
   /** Replaces the item's entry with a tombstone. Call this before clearing the item's outcome. */
-  void(item: KnownItem): void {
+  remove(item: KnownItem): void {
     this.#entries[this.#lowerBound(item.outcomeNumber - 1)] = item.outcomeNumber;
     this.#live -= 1;
     this.#bytes -= sizeOf(item);
@@ -87,33 +87,33 @@ export class OutcomeLog {
    * Evicts the entries that exceed the limits.
    * @returns their items, oldest first.
    */
-  trim(bounds: DemandSettings["retention"], nowMs: number): readonly KnownItem[] {
+  trim(limits: DemandSettings["retention"], nowMs: number): readonly KnownItem[] {
     let out: KnownItem[] | undefined;
     for (;;) {
       const entry = this.#head();
       if (entry === undefined) break;
-      if (entry.atMs + bounds.maxAgeMs > nowMs) {
-        if (!this.#isOver(bounds)) break;
+      if (entry.atMs + limits.maxAgeMs > nowMs) {
+        if (!this.#exceeds(limits)) break;
         this.#overflowAtMs = nowMs;
       }
       const known = itemOf(entry);
-      this.#passFirst();
+      this.#dropFirst();
       this.#live -= 1;
       this.#bytes -= sizeOf(known);
       this.#dropped += 1;
       out ??= [];
       out.push(known);
     }
-    if (out === undefined) return nothing;
+    if (out === undefined) return noItems;
     this.#compact();
     return out;
   }
 
   /** When `trim` is next needed: at once, when the oldest entry gets too old, or never. */
-  nextDeadlineMs(bounds: DemandSettings["retention"]): number {
+  nextDeadlineMs(limits: DemandSettings["retention"]): number {
     const entry = this.#head();
     if (entry === undefined) return Infinity;
-    return this.#isOver(bounds) ? entry.atMs : entry.atMs + bounds.maxAgeMs;
+    return this.#exceeds(limits) ? entry.atMs : entry.atMs + limits.maxAgeMs;
   }
 
   /** Up to `limit` items whose outcome number is above `after`, oldest first. */
@@ -127,19 +127,19 @@ export class OutcomeLog {
     return out;
   }
 
-  #isOver(bounds: DemandSettings["retention"]): boolean {
-    return this.#live > bounds.maxItems || this.#bytes > bounds.maxBytes;
+  #exceeds(limits: DemandSettings["retention"]): boolean {
+    return this.#live > limits.maxItems || this.#bytes > limits.maxBytes;
   }
 
   #head(): LiveEntry | undefined {
     for (;;) {
       const entry = this.#entries[this.#first];
       if (typeof entry !== "number") return entry;
-      this.#passFirst();
+      this.#dropFirst();
     }
   }
 
-  #passFirst(): void {
+  #dropFirst(): void {
     this.#entries[this.#first] = undefined;
     this.#first += 1;
   }
@@ -165,7 +165,7 @@ export class OutcomeLog {
   }
 }
 
-const nothing: readonly KnownItem[] = [];
+const noItems: readonly KnownItem[] = [];
 
 function itemOf(entry: LiveEntry): KnownItem {
   return entry instanceof EndedItem ? entry : entry.item;

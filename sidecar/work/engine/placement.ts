@@ -52,24 +52,31 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Candidate } from "./capability-events.ts";
-import { closeLink, openLink } from "./capability-links.ts";
+import { closeChannel, openChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { Target } from "./held-lease.ts";
-import { activeCount, countTry, forgetIfGone, newTarget, owes, targetKey } from "./target.ts";
+import {
+  chosenCount,
+  recordAttempt,
+  removeIfUnused,
+  newTarget,
+  hasLiveLeases,
+  targetKey,
+} from "./target.ts";
 import { chooseByWeight, medianOf, rankGroup, type RankGroup, scoreOf } from "./ranking.ts";
 
 /** A chosen demand whose node is not reached within this time counts as failed. */
-const reachTimeoutMs = 10_000;
+const connectTimeoutMs = 10_000;
 
 /** Candidates beyond this number are ignored. */
 const maxTargets = 10_000;
 
 /** Replaces the list of announced demands. */
-export function takeCandidates(state: CapabilityState, candidates: readonly Candidate[]): void {
+export function setCandidates(state: CapabilityState, candidates: readonly Candidate[]): void {
   for (const target of state.targets.values()) target.announced = false;
   // Unverified nodes come last, so that `maxTargets` cuts them off first.
   const ordered = candidates.toSorted(
-    (one, other) => Number(one.isHearsay ?? false) - Number(other.isHearsay ?? false),
+    (one, other) => Number(one.isUnverified ?? false) - Number(other.isUnverified ?? false),
   );
   for (const candidate of ordered.slice(0, maxTargets)) {
     const key = targetKey(candidate.nodeId, candidate.demand);
@@ -80,50 +87,50 @@ export function takeCandidates(state: CapabilityState, candidates: readonly Cand
     }
     target.announced = true;
     target.announcedRttMs = candidate.rttMs;
-    target.isHearsay = candidate.isHearsay ?? false;
+    target.isUnverified = candidate.isUnverified ?? false;
     // A joined channel has more recent counts than announcements.
-    if (target.link?.phase === "joined") continue;
+    if (target.channel?.phase === "joined") continue;
     target.desired = candidate.desired;
     target.max = candidate.max;
     target.connected = candidate.connected;
   }
-  for (const target of state.targets.values()) forgetIfGone(state, target);
+  for (const target of state.targets.values()) removeIfUnused(state, target);
 }
 
 /** Gives up on unreachable demands, chooses new ones, and opens the channels that are due. */
 export function place(state: CapabilityState, nowMs: number): void {
   for (const target of state.targets.values()) {
-    if (target.link !== undefined) continue;
-    if (target.chosen && nowMs >= target.chosenAtMs + reachTimeoutMs) {
+    if (target.channel !== undefined) continue;
+    if (target.chosen && nowMs >= target.chosenAtMs + connectTimeoutMs) {
       target.reason = "its node could not be reached";
-      countTry(state, target, true, nowMs);
+      recordAttempt(state, target, true, nowMs);
     }
   }
   if (!state.draining) chooseMore(state, nowMs);
   for (const target of state.targets.values()) {
-    if (target.link !== undefined || !state.sessions.has(target.nodeId)) continue;
+    if (target.channel !== undefined || !state.connections.has(target.nodeId)) continue;
     const due = target.chosen && nowMs >= target.joinAtMs;
     // Held leases must be renewed and settled, regardless of the ranking.
-    const owed = owes(target) && nowMs >= target.retryAtMs;
-    if (due || owed) openLink(state, target, nowMs);
+    const mustReconnect = hasLiveLeases(target) && nowMs >= target.retryAtMs;
+    if (due || mustReconnect) openChannel(state, target, nowMs);
   }
 }
 
 /** When `place` must run next if nothing else changes. */
 export function placementDeadlineMs(state: CapabilityState): number {
   let deadlineMs = Infinity;
-  const full = activeCount(state) >= state.options.maxDemands;
+  const full = chosenCount(state) >= state.options.maxDemands;
   for (const target of state.targets.values()) {
-    if (target.link !== undefined) {
-      if (target.link.phase === "asking")
-        deadlineMs = Math.min(deadlineMs, target.link.askedUntilMs);
+    if (target.channel !== undefined) {
+      if (target.channel.phase === "asking")
+        deadlineMs = Math.min(deadlineMs, target.channel.helloDeadlineMs);
       continue;
     }
-    const reachable = state.sessions.has(target.nodeId);
+    const reachable = state.connections.has(target.nodeId);
     if (target.chosen) {
       const joinMs = reachable ? target.joinAtMs : Infinity;
-      deadlineMs = Math.min(deadlineMs, target.chosenAtMs + reachTimeoutMs, joinMs);
-    } else if (owes(target)) {
+      deadlineMs = Math.min(deadlineMs, target.chosenAtMs + connectTimeoutMs, joinMs);
+    } else if (hasLiveLeases(target)) {
       if (reachable) deadlineMs = Math.min(deadlineMs, target.retryAtMs);
     } else if (
       !full &&
@@ -141,7 +148,7 @@ export function placementDeadlineMs(state: CapabilityState): number {
 export function wantedNodes(state: CapabilityState): Set<NodeId> {
   const nodes = new Set<NodeId>();
   for (const target of state.targets.values()) {
-    if (target.chosen || target.link !== undefined || owes(target)) {
+    if (target.chosen || target.channel !== undefined || hasLiveLeases(target)) {
       nodes.add(target.nodeId);
     }
   }
@@ -155,9 +162,10 @@ export function leaveSurplus(state: CapabilityState): void {
     .filter((target) => target.chosen && target.leases.size === 0)
     .sort((left, right) => score(state, left, median) - score(state, right, median));
   for (const target of idle) {
-    if (activeCount(state) <= state.options.maxDemands) return;
+    if (chosenCount(state) <= state.options.maxDemands) return;
     target.chosen = false;
-    if (target.link !== undefined) closeLink(state, target.link, "fewer demands are served now");
+    if (target.channel !== undefined)
+      closeChannel(state, target.channel, "fewer demands are served now");
   }
 }
 
@@ -168,7 +176,7 @@ export function targetScorer(state: CapabilityState): (target: Target) => number
 }
 
 function chooseMore(state: CapabilityState, nowMs: number): void {
-  let free = state.options.maxDemands - activeCount(state);
+  let free = state.options.maxDemands - chosenCount(state);
   if (free <= 0) return;
   const median = medianOf(knownRtts(state));
   const groups: readonly { candidate: Target; score: number }[][] = [[], []];
@@ -180,7 +188,7 @@ function chooseMore(state: CapabilityState, nowMs: number): void {
   for (const group of groups) {
     group.sort(
       (left, right) =>
-        Number(left.candidate.isHearsay) - Number(right.candidate.isHearsay) ||
+        Number(left.candidate.isUnverified) - Number(right.candidate.isUnverified) ||
         right.score - left.score,
     );
     while (free > 0 && group.length > 0) {
@@ -202,7 +210,7 @@ function choose(state: CapabilityState, target: Target, nowMs: number): void {
 }
 
 function joinable(state: CapabilityState, target: Target, nowMs: number): RankGroup | undefined {
-  if (target.chosen || !target.announced || target.link !== undefined) return undefined;
+  if (target.chosen || !target.announced || target.channel !== undefined) return undefined;
   if (nowMs < target.retryAtMs) return undefined;
   return rankGroup(rankable(state, target));
 }

@@ -12,7 +12,10 @@ export interface PayloadCheck {
 }
 
 /** Decides whether a capability's contract is compatible with the demand's. */
-export type ContractJudge = (demand: WorkContract, capability: WorkContract) => ContractComparison;
+export type ContractComparer = (
+  demand: WorkContract,
+  capability: WorkContract,
+) => ContractComparison;
 
 export interface DemandComponents {
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
@@ -27,7 +30,7 @@ export interface DemandComponents {
   /** Validates results that were checked against another contract. If absent, all are accepted. */
   readonly results?: PayloadCheck;
   /** Not called if both contracts have the same hash. */
-  readonly judgeContracts: ContractJudge;
+  readonly compareContracts: ContractComparer;
 }
 
 export interface CapabilityComponents {

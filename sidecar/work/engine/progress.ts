@@ -8,7 +8,7 @@ const maxProgressLength = 256;
 export interface Progress {
   /** One line of free text. */
   readonly text: string;
-  readonly saidAtMs: number;
+  readonly reportedAtMs: number;
 }
 
 /** `Progress` with its age instead of its time. */
@@ -20,9 +20,9 @@ export interface ProgressAge {
 /** @returns undefined if the Renew contains no progress text. */
 export function progressOf({ progressText }: Renew, nowMs: number): Progress | undefined {
   const text = oneLine(progressText, maxProgressLength);
-  return text === "" ? undefined : { text, saidAtMs: nowMs };
+  return text === "" ? undefined : { text, reportedAtMs: nowMs };
 }
 
-export function progressAge({ text, saidAtMs }: Progress, nowMs: number): ProgressAge {
-  return { text, ageMs: nowMs - saidAtMs };
+export function progressAge({ text, reportedAtMs }: Progress, nowMs: number): ProgressAge {
+  return { text, ageMs: nowMs - reportedAtMs };
 }

@@ -4,60 +4,69 @@
  */
 import type { Hello, Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { WorkPeer } from "./demand-events.ts";
-import { type DemandLink, maxLinks } from "./demand-links.ts";
+import { type DemandChannel, maxChannels } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import type { DemandProvider, Item } from "./item.ts";
-import { contractTagOf } from "./known-contracts.ts";
+import { contractTagOf } from "./contract-cache.ts";
 import { providersOf, toProvider } from "./messages.ts";
 
 /** The maximum number of leases in one Hello. */
-const maxHeld = 1_000;
+const maxHeldLeases = 1_000;
 
 /** Full asks the provider to retry after a random delay of one to two times this. */
 const retryAfterMs = 1_000;
 
 /** Registers a channel, and closes it at once if the queue has too many. */
-export function openLink(
+export function openChannel(
   state: DemandState,
-  { link, peer }: { readonly link: number; readonly peer: WorkPeer },
+  { channelId, peer }: { readonly channelId: number; readonly peer: WorkPeer },
   nowMs: number,
 ): void {
-  const opened = state.links.open(link, peer);
-  if (state.links.size <= maxLinks) return;
-  state.closeLink(link, `LIMIT_EXCEEDED: the demand has ${String(maxLinks)} links`);
-  loseLink(state, opened, false, nowMs);
+  const opened = state.channels.open(channelId, peer);
+  if (state.channels.size <= maxChannels) return;
+  state.closeChannel(channelId, `LIMIT_EXCEEDED: the demand has ${String(maxChannels)} links`);
+  removeChannel(state, opened, false, nowMs);
 }
 
 /** Handles the first message of a channel. */
-export function takeHello(state: DemandState, link: DemandLink, hello: Hello, nowMs: number): void {
-  if (link.phase !== "opened" || hello.demand !== state.name || hello.held.length > maxHeld) {
-    breakLink(state, link, "a Hello that does not fit the link", nowMs);
+export function handleHello(
+  state: DemandState,
+  channel: DemandChannel,
+  hello: Hello,
+  nowMs: number,
+): void {
+  if (
+    channel.phase !== "opened" ||
+    hello.demand !== state.name ||
+    hello.held.length > maxHeldLeases
+  ) {
+    closeMalformed(state, channel, "a Hello that does not fit the link", nowMs);
     return;
   }
-  if (!endOlder(state, link, nowMs)) return;
-  const provider = state.links.provider(link.peer, hello.capability);
-  const kept = keepHeld(state, provider, hello, nowMs);
-  if (detachEarlier(state, provider, link)) state.providersChanged = true;
-  state.links.attach(link, provider);
-  link.contractTag = contractTagOf(hello);
+  if (!endOlderIncarnations(state, channel, nowMs)) return;
+  const provider = state.channels.provider(channel.peer, hello.capability);
+  const kept = renewHeld(state, provider, hello, nowMs);
+  if (closePreviousChannel(state, provider, channel)) state.providersChanged = true;
+  state.channels.attach(channel, provider);
+  channel.contractTag = contractTagOf(hello);
   provider.slots = hello.capacity;
-  provider.obstacle = undefined;
-  const compared = state.knownContracts.compare(state.contract, hello);
-  if (compared.kind === "fits") state.mismatches.forget(provider);
-  if (compared.kind !== "fits") {
+  provider.notReady = undefined;
+  const compared = state.contractCache.compare(state.contract, hello);
+  if (compared.kind === "compatible") state.mismatches.forget(provider);
+  if (compared.kind !== "compatible") {
     const { nodeId, capability } = provider;
     const { reason } = compared;
-    const isNews = state.mismatches.note({ nodeId, capability, reason }, nowMs);
-    if (isNews && compared.kind === "differs") {
+    const isNew = state.mismatches.record({ nodeId, capability, reason }, nowMs);
+    if (isNew && compared.kind === "incompatible") {
       state.emit({ type: "incompatible", nodeId, capability, reason });
     }
-    sendIncompatible(state, link, { reason, describe: compared.kind === "unknown" });
+    sendIncompatible(state, channel, { reason, describe: compared.kind === "unknown" });
   } else if (state.draining || state.closed) {
-    sendDraining(state, link);
-  } else if (state.links.admittedCount >= state.options.maxProviders) {
-    sendFull(state, link);
+    sendDraining(state, channel);
+  } else if (state.channels.admittedCount >= state.options.maxProviders) {
+    sendFull(state, channel);
   } else {
-    admit(state, link, kept);
+    admit(state, channel, kept);
     state.providersChanged = true;
   }
 }
@@ -66,29 +75,29 @@ export function takeHello(state: DemandState, link: DemandLink, hello: Hello, no
  * Removes a closed channel. If `clean`, its provider's leases end at once. Otherwise they stay
  * valid until they expire.
  */
-export function loseLink(
+export function removeChannel(
   state: DemandState,
-  link: DemandLink,
+  channel: DemandChannel,
   clean: boolean,
   nowMs: number,
 ): void {
-  if (link.phase === "admitted") state.providersChanged = true;
-  const provider = state.links.detach(link);
+  if (channel.phase === "admitted") state.providersChanged = true;
+  const provider = state.channels.detach(channel);
   if (provider === undefined) return;
   if (clean) endLeases(state, provider, "the provider left", nowMs);
-  state.links.release(provider);
+  state.channels.release(provider);
 }
 
 /** Closes a channel whose peer violated the protocol. Its leases stay valid until they expire. */
-export function breakLink(
+export function closeMalformed(
   state: DemandState,
-  link: DemandLink,
+  channel: DemandChannel,
   reason: string,
   nowMs: number,
 ): void {
   state.counters.malformed += 1;
-  state.closeLink(link.link, `MALFORMED: ${reason}`);
-  loseLink(state, link, false, nowMs);
+  state.closeChannel(channel.id, `MALFORMED: ${reason}`);
+  removeChannel(state, channel, false, nowMs);
 }
 
 /**
@@ -96,25 +105,25 @@ export function breakLink(
  * maxProviders. A removed demand also dismisses providers without leases, because other demands may
  * need them.
  */
-export function reviewLinks(state: DemandState): void {
-  for (const link of state.links.all()) {
-    if (link.phase !== "admitted") continue;
-    if (state.closed || (state.removed && link.provider?.leased.size === 0)) {
-      state.links.demote(link);
-      sendDraining(state, link);
-    } else if (state.links.admittedCount > state.options.maxProviders) {
-      state.links.demote(link);
-      sendFull(state, link);
+export function reviewAdmissions(state: DemandState): void {
+  for (const channel of state.channels.all()) {
+    if (channel.phase !== "admitted") continue;
+    if (state.closed || (state.removed && channel.provider?.leased.size === 0)) {
+      state.channels.demote(channel);
+      sendDraining(state, channel);
+    } else if (state.channels.admittedCount > state.options.maxProviders) {
+      state.channels.demote(channel);
+      sendFull(state, channel);
     }
   }
 }
 
 /** Revokes all admissions after a change of contract. The providers send a new Hello at once. */
-export function refuseContract(state: DemandState, reason: string): void {
-  for (const link of state.links.all()) {
-    if (link.phase !== "admitted") continue;
-    state.links.demote(link);
-    sendIncompatible(state, link, { reason, describe: true });
+export function revokeForContract(state: DemandState, reason: string): void {
+  for (const channel of state.channels.all()) {
+    if (channel.phase !== "admitted") continue;
+    state.channels.demote(channel);
+    sendIncompatible(state, channel, { reason, describe: true });
     state.providersChanged = true;
   }
 }
@@ -123,17 +132,17 @@ export function refuseContract(state: DemandState, reason: string): void {
  * Ends the channels and leases of the node's older incarnations.
  * @returns false if this channel itself is from an older incarnation, and was closed.
  */
-function endOlder(state: DemandState, link: DemandLink, nowMs: number): boolean {
-  for (const provider of state.links.providersOfNode(link.peer.nodeId)) {
-    if (provider.incarnation === link.peer.incarnation) continue;
-    if (provider.incarnation > link.peer.incarnation) {
-      state.closeLink(link.link, "SUPERSEDED: the node has started again since");
-      state.links.detach(link);
+function endOlderIncarnations(state: DemandState, channel: DemandChannel, nowMs: number): boolean {
+  for (const provider of state.channels.providersOfNode(channel.peer.nodeId)) {
+    if (provider.incarnation === channel.peer.incarnation) continue;
+    if (provider.incarnation > channel.peer.incarnation) {
+      state.closeChannel(channel.id, "SUPERSEDED: the node has started again since");
+      state.channels.detach(channel);
       return false;
     }
-    if (detachEarlier(state, provider, link)) state.providersChanged = true;
+    if (closePreviousChannel(state, provider, channel)) state.providersChanged = true;
     endLeases(state, provider, "the provider's node started again", nowMs);
-    state.links.release(provider);
+    state.channels.release(provider);
   }
   return true;
 }
@@ -142,13 +151,17 @@ function endOlder(state: DemandState, link: DemandLink, nowMs: number): boolean 
  * Closes the provider's previous channel.
  * @returns whether that channel was admitted.
  */
-function detachEarlier(state: DemandState, provider: DemandProvider, link: DemandLink): boolean {
-  if (provider.link === undefined || provider.link === link.link) return false;
-  const earlier = state.links.get(provider.link);
+function closePreviousChannel(
+  state: DemandState,
+  provider: DemandProvider,
+  channel: DemandChannel,
+): boolean {
+  if (provider.channelId === undefined || provider.channelId === channel.id) return false;
+  const earlier = state.channels.get(provider.channelId);
   if (earlier === undefined) return false;
   const admitted = earlier.phase === "admitted";
-  state.links.detach(earlier);
-  state.closeLink(earlier.link, "SUPERSEDED: the same provider opened another link");
+  state.channels.detach(earlier);
+  state.closeChannel(earlier.id, "SUPERSEDED: the same provider opened another link");
   return admitted;
 }
 
@@ -159,7 +172,7 @@ function endLeases(
   nowMs: number,
 ): void {
   for (const item of [...provider.leased.values()]) {
-    state.settlement.lapse(item, reason, { options: state.options, nowMs });
+    state.settler.lapse(item, reason, { options: state.options, nowMs });
   }
 }
 
@@ -168,7 +181,7 @@ function endLeases(
  * received them or has given them up. Leases that another pod granted are left to expire.
  * @returns the renewed leases.
  */
-function keepHeld(
+function renewHeld(
   state: DemandState,
   provider: DemandProvider,
   hello: Hello,
@@ -189,25 +202,26 @@ function keepHeld(
   for (const item of [...provider.leased.values()]) {
     if (held.has(item) || item.lease?.isMoved === true) continue;
     const reason = "the provider came back without it";
-    state.settlement.lapse(item, reason, { options: state.options, nowMs });
+    state.settler.lapse(item, reason, { options: state.options, nowMs });
   }
   return kept;
 }
 
 /** Sends a changed lease duration to the admitted providers, so that they renew in time. */
-export function tellLeaseDuration(state: DemandState): void {
-  for (const link of state.links.all()) if (link.phase === "admitted") sendAdmit(state, link, []);
+export function sendLeaseDuration(state: DemandState): void {
+  for (const channel of state.channels.all())
+    if (channel.phase === "admitted") sendAdmit(state, channel, []);
 }
 
-function admit(state: DemandState, link: DemandLink, kept: Lease[]): void {
-  state.links.admit(link);
-  sendAdmit(state, link, kept);
+function admit(state: DemandState, channel: DemandChannel, kept: Lease[]): void {
+  state.channels.admit(channel);
+  sendAdmit(state, channel, kept);
 }
 
-function sendAdmit(state: DemandState, link: DemandLink, kept: Lease[]): void {
+function sendAdmit(state: DemandState, channel: DemandChannel, kept: Lease[]): void {
   const { lease } = state.options;
   state.send(
-    link.link,
+    channel.id,
     toProvider({
       case: "admit",
       value: {
@@ -222,9 +236,9 @@ function sendAdmit(state: DemandState, link: DemandLink, kept: Lease[]): void {
   );
 }
 
-function sendFull(state: DemandState, link: DemandLink): void {
+function sendFull(state: DemandState, channel: DemandChannel): void {
   state.send(
-    link.link,
+    channel.id,
     toProvider({
       case: "full",
       value: {
@@ -236,10 +250,10 @@ function sendFull(state: DemandState, link: DemandLink): void {
   );
 }
 
-function sendDraining(state: DemandState, link: DemandLink): void {
+function sendDraining(state: DemandState, channel: DemandChannel): void {
   const reason = `the demand ${state.name} is ending`;
   state.send(
-    link.link,
+    channel.id,
     toProvider({
       case: "draining",
       value: { $typeName: "spillway.work.v1.Draining", reason },
@@ -249,14 +263,14 @@ function sendDraining(state: DemandState, link: DemandLink): void {
 
 function sendIncompatible(
   state: DemandState,
-  link: DemandLink,
-  answer: { readonly reason: string; readonly describe: boolean },
+  channel: DemandChannel,
+  response: { readonly reason: string; readonly describe: boolean },
 ): void {
   state.send(
-    link.link,
+    channel.id,
     toProvider({
       case: "incompatible",
-      value: { $typeName: "spillway.work.v1.Incompatible", ...answer },
+      value: { $typeName: "spillway.work.v1.Incompatible", ...response },
     }),
   );
 }

@@ -67,12 +67,12 @@ export class ReadyQueue {
    * @param hasEnded the item will not return in this run, so its ordering key moves to the next
    *   item.
    */
-  remove(item: Item, over: boolean): void {
+  remove(item: Item, hasEnded: boolean): void {
     if (item.readyIndex >= 0) {
       this.#level(item).remove(item);
       this.#grantable -= 1;
     }
-    if (over) this.#leaveKey(item);
+    if (hasEnded) this.#leaveKey(item);
   }
 
   /** The next item to grant, without removing it. Takes at most ten comparisons. */

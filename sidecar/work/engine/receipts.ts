@@ -46,7 +46,7 @@ export const receiptLimits = {
 /**
  * The number of receipts that a limit evicts at once. Otherwise each add would copy a whole list.
  */
-const evictedAtOnce = 500;
+const evictionBatchSize = 500;
 
 /** Expired receipts are removed at most this often. */
 const sweepPeriodMs = 1_000;
@@ -144,9 +144,9 @@ export class Receipts {
     this.#bySequence.set(sequence, receipt);
     this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
     if (key !== undefined) this.#detach(receipt, key);
-    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, evictedAtOnce);
+    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, evictionBatchSize);
     if (this.#bySequence.size <= receiptLimits.perQueue) return;
-    this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictedAtOnce);
+    this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictionBatchSize);
   }
 
   /** Detaches the receipt of an item that the queue has dropped. */
@@ -189,9 +189,9 @@ export class Receipts {
   }
 
   /** @returns the oldest remaining receipt. */
-  #removeOldest(goes: (receipt: Receipt) => boolean): Receipt | undefined {
+  #removeOldest(shouldRemove: (receipt: Receipt) => boolean): Receipt | undefined {
     for (const receipt of this.#bySequence.values()) {
-      if (!goes(receipt)) return receipt;
+      if (!shouldRemove(receipt)) return receipt;
       this.remove(receipt);
     }
     return undefined;

@@ -3,12 +3,12 @@
  */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { oneLine } from "./one-line.ts";
-import { countTrouble, isTold, type Trouble } from "./past-trouble.ts";
+import { countError, isRecent, type RecentErrors } from "./recent-errors.ts";
 
 /** A reason is truncated, because it can contain a field name of any length. */
 const maxReasonLength = 300;
 
-export interface RefusedResults extends Trouble {
+export interface RefusedResults extends RecentErrors {
   /** Why the last result was refused. It names the field and the rule, but contains no payload. */
   readonly reason: string;
 }
@@ -18,15 +18,15 @@ export function countRefusedResult(
   reason: string,
   nowMs: number,
 ): RefusedResults {
-  return { ...countTrouble(before, nowMs), reason: oneLine(reason, maxReasonLength) };
+  return { ...countError(before, nowMs), reason: oneLine(reason, maxReasonLength) };
 }
 
 /** @returns a clause and advice for status, or undefined if no result was refused recently. */
-export function refusedResultsText(
+export function formatRefusedResults(
   refused: RefusedResults | undefined,
   nowMs: number,
 ): string | undefined {
-  if (refused === undefined || !isTold(refused.lastMs, nowMs)) return undefined;
+  if (refused === undefined || !isRecent(refused.lastMs, nowMs)) return undefined;
   const { count, lastMs, reason } = refused;
   const results = count === 1 ? "1 result was" : `${String(count)} results were`;
   return (

@@ -25,8 +25,8 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { AddOrigin, DemandInput } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
-import { refuseOrigin } from "./item-admission.ts";
-import type { AskPod, CopyAnswer } from "./lasting-events.ts";
+import { validateOrigin } from "./item-validation.ts";
+import type { SendRequest, ReplicationResponse } from "./replication-events.ts";
 import type { AddedTicket } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
@@ -57,7 +57,7 @@ type Add = Extract<DemandInput, { readonly type: "add" }>;
 
 export interface RepeatLookupsComponents {
   readonly queue: Pick<DemandQueue, "findAdd" | "storeReceipts">;
-  readonly ask: AskPod;
+  readonly sendRequest: SendRequest;
   readonly pods: () => KnownPods;
   /** Receipts of a producer in the replicas that this pod holds. */
   readonly inReplicas: (producerId: string) => readonly AddedTicket[];
@@ -78,12 +78,12 @@ interface Lookup {
   readonly untilMs: number;
   readonly held: HeldAdd[];
   /** The requests of this round that are in flight, by call. */
-  readonly asked: Map<number, NodeId>;
+  readonly inFlight: Map<number, NodeId>;
   readonly responded: Set<NodeId>;
   /** The round proves nothing: a pod has not responded, or could not be asked. */
   hasGap: boolean;
   /** When the next round may begin. */
-  askAtMs: number;
+  nextRoundAtMs: number;
 }
 
 /** The lookups of one queue, at most one for each producer. */
@@ -100,7 +100,7 @@ export class RepeatLookups {
   /** @returns whether the add is held. `advance` releases it. */
   hold(add: Add, nowMs: number): boolean {
     const { origin } = add.options;
-    if (origin === undefined || refuseOrigin(origin) !== undefined) return false;
+    if (origin === undefined || validateOrigin(origin) !== undefined) return false;
     const { producerId, number, confirmedThrough } = origin;
     if (!origin.isRepeat && !this.#localFrom.has(producerId)) {
       this.#localFrom.set(producerId, number);
@@ -110,10 +110,10 @@ export class RepeatLookups {
       if (this.#isDecided(origin)) return false;
       const untilMs = nowMs + timeoutMs;
       const round = {
-        asked: new Map(),
+        inFlight: new Map(),
         responded: new Set<NodeId>(),
         hasGap: false,
-        askAtMs: nowMs,
+        nextRoundAtMs: nowMs,
       };
       lookup = { producerId, confirmedThrough, untilMs, held: [], ...round };
       this.#lookups.set(producerId, lookup);
@@ -134,14 +134,14 @@ export class RepeatLookups {
   }
 
   /** @returns whether the call belongs to a lookup. */
-  answered(call: number, answer: CopyAnswer | undefined, nowMs: number): boolean {
+  handleResponse(call: number, response: ReplicationResponse | undefined, nowMs: number): boolean {
     for (const lookup of this.#lookups.values()) {
-      const nodeId = lookup.asked.get(call);
+      const nodeId = lookup.inFlight.get(call);
       if (nodeId === undefined) continue;
-      lookup.asked.delete(call);
-      if (answer?.case === "receipts") {
+      lookup.inFlight.delete(call);
+      if (response?.case === "receipts") {
         lookup.responded.add(nodeId);
-        this.#components.queue.storeReceipts(lookup.producerId, answer.value.receipts, nowMs);
+        this.#components.queue.storeReceipts(lookup.producerId, response.value.receipts, nowMs);
       } else lookup.hasGap = true;
       return true;
     }
@@ -150,8 +150,8 @@ export class RepeatLookups {
 
   nextDeadlineMs(): number {
     let deadlineMs = Infinity;
-    for (const { untilMs, asked, askAtMs } of this.#lookups.values()) {
-      deadlineMs = Math.min(deadlineMs, untilMs, asked.size === 0 ? askAtMs : Infinity);
+    for (const { untilMs, inFlight, nextRoundAtMs } of this.#lookups.values()) {
+      deadlineMs = Math.min(deadlineMs, untilMs, inFlight.size === 0 ? nextRoundAtMs : Infinity);
     }
     return deadlineMs;
   }
@@ -160,7 +160,7 @@ export class RepeatLookups {
   advance(nowMs: number): void {
     if (this.#lookups.size === 0) return;
     for (const lookup of this.#lookups.values()) {
-      if (lookup.asked.size === 0) this.#nextRound(lookup, nowMs);
+      if (lookup.inFlight.size === 0) this.#nextRound(lookup, nowMs);
       this.#release(lookup, nowMs);
       if (lookup.held.length === 0) this.#lookups.delete(lookup.producerId);
     }
@@ -176,22 +176,23 @@ export class RepeatLookups {
 
   /** No request is in flight: ends the lookup if the last round was complete, or begins another. */
   #nextRound(lookup: Lookup, nowMs: number): void {
-    const { producerId, confirmedThrough, asked, responded } = lookup;
-    if (responded.size === 0 && nowMs < lookup.askAtMs) return;
-    const { queue, ask, pods, inReplicas } = this.#components;
+    const { producerId, confirmedThrough, inFlight, responded } = lookup;
+    if (responded.size === 0 && nowMs < lookup.nextRoundAtMs) return;
+    const { queue, sendRequest, pods, inReplicas } = this.#components;
     // Read after the responses: a queue may have moved here during the round.
     const replicated = inReplicas(producerId).filter(({ number }) => number > confirmedThrough);
     queue.storeReceipts(producerId, replicated, nowMs);
     const { present, isComplete } = pods();
-    const isOver = !lookup.hasGap && isComplete && present.every((nodeId) => responded.has(nodeId));
+    const isFinished =
+      !lookup.hasGap && isComplete && present.every((nodeId) => responded.has(nodeId));
     responded.clear();
-    if (isOver) this.#localFrom.set(producerId, 0);
-    if (isOver || nowMs < lookup.askAtMs) return;
-    lookup.askAtMs = nowMs + retryMs;
+    if (isFinished) this.#localFrom.set(producerId, 0);
+    if (isFinished || nowMs < lookup.nextRoundAtMs) return;
+    lookup.nextRoundAtMs = nowMs + retryMs;
     lookup.hasGap = !isComplete;
     const $typeName = "spillway.queues.v1.FindReceipts";
     const value = { $typeName, producerId, confirmedThrough } as const;
-    for (const to of present) asked.set(ask(to, { case: "findReceipts", value }), to);
+    for (const to of present) inFlight.set(sendRequest(to, { case: "findReceipts", value }), to);
   }
 
   #release({ held, untilMs }: Lookup, nowMs: number): void {

@@ -1,11 +1,11 @@
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import type { ApplicationErrorFacts, Item, ItemLease, LeaseEnd, SystemCode } from "./item.ts";
+import type { ApplicationErrorInfo, Item, ItemLease, LeaseEnd, SystemCode } from "./item.ts";
 import type { EndState, ItemStore } from "./item-store.ts";
 import { backoffMs } from "./retry.ts";
 
-export interface SettlementListener {
+export interface SettlerListener {
   /** An outcome was recorded. */
   ended(item: Item): void;
   /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
@@ -14,7 +14,7 @@ export interface SettlementListener {
 
 export interface FailedAttempt {
   /** The application's error. Undefined if the lease lapsed. */
-  readonly error: ApplicationErrorFacts | undefined;
+  readonly error: ApplicationErrorInfo | undefined;
   /** One sentence for the system outcome, in case this was the last attempt. */
   readonly reason: string;
   /** Overrides the backoff. */
@@ -25,13 +25,13 @@ export interface FailedAttempt {
  * Applies the end of a lease to its item: an outcome, a retry or a requeue. It only changes the
  * store, and sends no messages.
  */
-export class Settlement {
+export class Settler {
   readonly #store: ItemStore;
   readonly #random: Random;
-  readonly #listener: SettlementListener;
+  readonly #listener: SettlerListener;
   readonly #results = new SlabAllocator();
 
-  constructor(store: ItemStore, random: Random, listener: SettlementListener) {
+  constructor(store: ItemStore, random: Random, listener: SettlerListener) {
     this.#store = store;
     this.#random = random;
     this.#listener = listener;
@@ -41,15 +41,15 @@ export class Settlement {
   complete(item: Item, lease: ItemLease, result: Uint8Array, nowMs: number): void {
     lease.end = "complete";
     // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
-    const kept = this.#results.copy(result, 0, result.length);
-    this.#end(item, "done", { run: item.run, kind: "result", result: kept }, nowMs);
+    const copy = this.#results.copy(result, 0, result.length);
+    this.#end(item, "done", { run: item.run, kind: "result", result: copy }, nowMs);
   }
 
   /** Makes the item dead without further attempts. */
-  reject(item: Item, lease: ItemLease, error: ApplicationErrorFacts, nowMs: number): void {
+  reject(item: Item, lease: ItemLease, error: ApplicationErrorInfo, nowMs: number): void {
     lease.end = "reject";
     item.failed += 1;
-    this.#store.rememberError(item, error);
+    this.#store.recordError(item, error);
     this.#listener.attemptFailed(false);
     this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
   }
@@ -73,7 +73,7 @@ export class Settlement {
   ): void {
     if (item.lease !== undefined) item.lease.end = end;
     item.failed += 1;
-    this.#store.rememberError(item, attempt.error ?? { code: undefined, message: attempt.reason });
+    this.#store.recordError(item, attempt.error ?? { code: undefined, message: attempt.reason });
     this.#listener.attemptFailed(end === "lapsed");
     const { retry } = at.options;
     const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
@@ -87,7 +87,7 @@ export class Settlement {
       this.#end(item, "dead", { run: item.run, kind: "error", error: attempt.error }, at.nowMs);
     } else {
       const message = `${String(item.failed)} of ${String(retry.maxAttempts)} attempts failed; the last: ${attempt.reason}`;
-      this.#system(item, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
+      this.#endWithSystemError(item, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
     }
   }
 
@@ -115,10 +115,10 @@ export class Settlement {
     nowMs: number,
   ): void {
     if (item.state === "leased" && item.lease !== undefined) item.lease.end = "withdrawn";
-    this.#system(item, state, system, nowMs);
+    this.#endWithSystemError(item, state, system, nowMs);
   }
 
-  #system(
+  #endWithSystemError(
     item: Item,
     state: EndState,
     system: { readonly code: SystemCode; readonly message: string },

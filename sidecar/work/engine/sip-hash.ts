@@ -8,7 +8,7 @@
 
 /** The length of the input in bytes, 8, in the highest byte of the last block. */
 const lastBlock = 8 << 24;
-const roundsOfBlock = 2;
+const compressionRounds = 2;
 const finalRounds = 4;
 
 /** `hash` leaves its result in `low` and `high`, as signed 32-bit words. */
@@ -39,12 +39,12 @@ export class SipHash {
     let w2 = k1 ^ 0x6c796765;
     let v3 = k2 ^ 0x79746573 ^ low;
     let w3 = k3 ^ 0x74656462 ^ high;
-    for (let round = 0; round < 2 * roundsOfBlock + finalRounds; round += 1) {
-      if (round === roundsOfBlock) {
+    for (let round = 0; round < 2 * compressionRounds + finalRounds; round += 1) {
+      if (round === compressionRounds) {
         v0 ^= low;
         w0 ^= high;
         w3 ^= lastBlock;
-      } else if (round === 2 * roundsOfBlock) {
+      } else if (round === 2 * compressionRounds) {
         w0 ^= lastBlock;
         v2 ^= 0xff;
       }

@@ -106,7 +106,7 @@ export interface OutcomeEntry {
 }
 
 /** The state of a capability's relation to one demand. */
-export type CapabilityLinkState =
+export type CapabilityChannelState =
   | "joined"
   | "asking"
   | "waiting"
@@ -115,10 +115,10 @@ export type CapabilityLinkState =
   | "draining";
 
 /** A demand on the capability's route. */
-export interface CapabilityLinkSnapshot {
+export interface CapabilityChannelSnapshot {
   readonly demand: string;
   readonly nodeId: NodeId;
-  readonly state: CapabilityLinkState;
+  readonly state: CapabilityChannelState;
   readonly score?: number;
   readonly rttMs?: number;
   /** The number of leases held from this demand. */
@@ -135,7 +135,7 @@ export interface CapabilitySnapshot {
   readonly running: number;
   /** The total number of slots. */
   readonly slots: number;
-  readonly demands: readonly CapabilityLinkSnapshot[];
+  readonly demands: readonly CapabilityChannelSnapshot[];
   readonly waitingPulls: number;
   readonly presences: number;
   /** The number of settlements that the demands have not confirmed yet. */

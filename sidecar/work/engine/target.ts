@@ -6,8 +6,8 @@ import type { CapabilityState } from "./capability-state.ts";
 import type { Target } from "./held-lease.ts";
 
 /** The base and the cap of the backoff before a failed target is tried again. */
-const retryFirstMs = 500;
-const retryLastMs = 30_000;
+const retryBaseMs = 500;
+const retryMaxMs = 30_000;
 
 /** The weight of the latest attempt in the error rate, which is a moving average. */
 const errorWeight = 0.2;
@@ -22,7 +22,7 @@ export function newTarget(candidate: Candidate): Target {
     max: candidate.max,
     connected: candidate.connected,
     announcedRttMs: candidate.rttMs,
-    isHearsay: candidate.isHearsay ?? false,
+    isUnverified: candidate.isUnverified ?? false,
     errorRate: 0,
     chosen: false,
     joinAtMs: 0,
@@ -30,8 +30,8 @@ export function newTarget(candidate: Candidate): Target {
     retryAtMs: 0,
     refusal: undefined,
     reason: "",
-    link: undefined,
-    wantsDescription: false,
+    channel: undefined,
+    wantsDescriptors: false,
     grantedBy: 0,
     leaseDurationMs: 15_000,
     leases: new ChurnMap(),
@@ -43,13 +43,13 @@ export function targetKey(nodeId: NodeId, demand: string): string {
 }
 
 /** Removes a target that is no longer announced and has neither a channel nor leases. */
-export function forgetIfGone(state: CapabilityState, target: Target): void {
-  if (target.announced || target.link !== undefined || target.leases.size > 0) return;
+export function removeIfUnused(state: CapabilityState, target: Target): void {
+  if (target.announced || target.channel !== undefined || target.leases.size > 0) return;
   state.targets.delete(target.key);
 }
 
 /** Records whether connecting, or staying connected, succeeded. A failure starts a backoff. */
-export function countTry(
+export function recordAttempt(
   state: CapabilityState,
   target: Target,
   failed: boolean,
@@ -59,19 +59,19 @@ export function countTry(
   if (!failed) return;
   target.chosen = false;
   state.placementDirty = true;
-  const ceilingMs = Math.min(retryLastMs, retryFirstMs * 2 ** (10 * target.errorRate));
+  const ceilingMs = Math.min(retryMaxMs, retryBaseMs * 2 ** (10 * target.errorRate));
   target.retryAtMs = nowMs + Math.round(ceilingMs * (0.5 + 0.5 * state.components.random.next()));
 }
 
 /** The number of demands that are joined or being joined. */
-export function activeCount(state: CapabilityState): number {
+export function chosenCount(state: CapabilityState): number {
   let count = 0;
   for (const target of state.targets.values()) if (target.chosen) count += 1;
   return count;
 }
 
 /** Whether the pool holds leases of this demand that it must renew or settle. */
-export function owes(target: Target): boolean {
+export function hasLiveLeases(target: Target): boolean {
   for (const lease of target.leases.values()) {
     if (lease.phase === "running" || lease.phase === "settling") return true;
   }

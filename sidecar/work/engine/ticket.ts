@@ -9,9 +9,9 @@ import { readMessage } from "../../../runtime/pure/read-message.ts";
 import { invalidTicket, refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
 import { SipHash } from "./sip-hash.ts";
 import {
-  base64Url,
-  endOfNumber,
-  fromBase64Url,
+  encodeBase64Url,
+  endOfVarint,
+  decodeBase64Url,
   isBase64Url,
   pushVarint,
   pushWord,
@@ -21,7 +21,7 @@ import {
 /**
  * Longer strings are rejected unparsed. A node id and a Demand's name have at most 63 bytes each.
  */
-const maxTextLength = 256;
+const maxTokenLength = 256;
 
 /** The decoded fields of a ticket. */
 export interface TicketParts {
@@ -61,7 +61,7 @@ export class Tickets {
   readonly #self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   readonly #key: Uint8Array;
   readonly #demand: string;
-  readonly #mark: SipHash;
+  readonly #mac: SipHash;
   readonly #head: string;
   readonly #tail: readonly number[];
   #counter = { last: 0 };
@@ -75,19 +75,19 @@ export class Tickets {
     this.#self = self;
     this.#key = key;
     this.#demand = demand;
-    this.#mark = new SipHash(key);
+    this.#mac = new SipHash(key);
     const bytes: number[] = [];
-    if (demand !== "") bytes.push(0x2a, demand.length, ...utf8(demand));
-    const id = utf8(self.nodeId);
+    if (demand !== "") bytes.push(0x2a, demand.length, ...asciiBytes(demand));
+    const id = asciiBytes(self.nodeId);
     if (id.length > 0) bytes.push(0x0a, id.length, ...id);
     if (self.incarnation > 0) {
       bytes.push(0x10);
       pushVarint(bytes, self.incarnation);
     }
     bytes.push(0x18);
-    const whole = bytes.length - (bytes.length % 3);
-    this.#head = base64Url(bytes.slice(0, whole));
-    this.#tail = bytes.slice(whole);
+    const alignedLength = bytes.length - (bytes.length % 3);
+    this.#head = encodeBase64Url(bytes.slice(0, alignedLength));
+    this.#tail = bytes.slice(alignedLength);
   }
 
   /** The issuer for one Demand of this node. It shares this issuer's counter. */
@@ -113,11 +113,11 @@ export class Tickets {
   write(sequence: number): string {
     const bytes = [...this.#tail];
     pushVarint(bytes, sequence);
-    this.#mark.hash(sequence);
+    this.#mac.hash(sequence);
     bytes.push(0x21);
-    pushWord(bytes, this.#mark.low);
-    pushWord(bytes, this.#mark.high);
-    return this.#head + base64Url(bytes);
+    pushWord(bytes, this.#mac.low);
+    pushWord(bytes, this.#mac.high);
+    return this.#head + encodeBase64Url(bytes);
   }
 
   /**
@@ -134,7 +134,7 @@ export class Tickets {
     if (nodeId !== this.#self.nodeId || incarnation < this.#self.incarnation) {
       return refused(lostItem);
     }
-    if (!isSameText(text, this.write(sequence))) {
+    if (!constantTimeEqual(text, this.write(sequence))) {
       return refused({
         code: "UNKNOWN_TICKET",
         detail: "There was never an item with this ticket.",
@@ -160,7 +160,7 @@ export class LeaseTokenWriter {
 
   /** @returns undefined if `ticket` is too long or not base64url. */
   write(ticket: string, delivery: number): string | undefined {
-    if (ticket.length > maxTextLength || !isBase64Url(ticket)) return undefined;
+    if (ticket.length > maxTokenLength || !isBase64Url(ticket)) return undefined;
     if (delivery !== this.#delivery) {
       this.#delivery = delivery;
       this.#tail = tailOf(delivery, this.#incarnation);
@@ -174,14 +174,14 @@ function tailOf(delivery: number, incarnation: Incarnation): string {
   pushVarint(bytes, delivery);
   bytes.push(0x10);
   pushVarint(bytes, incarnation);
-  return `.${base64Url(bytes)}`;
+  return `.${encodeBase64Url(bytes)}`;
 }
 
 /** @returns undefined if the string is not a ticket. */
 export function parseTicket(text: string): TicketParts | undefined {
   const bytes = tokenBytes(text);
   if (bytes === undefined) return undefined;
-  if (isAsWritten(bytes)) return partsAsWritten(bytes);
+  if (isCanonical(bytes)) return parseCanonical(bytes);
   try {
     return ticketParts(readMessage(TicketSchema, bytes));
   } catch {
@@ -195,31 +195,31 @@ export function parseTicket(text: string): TicketParts | undefined {
  */
 export function isTicket(text: string): boolean {
   const bytes = tokenBytes(text);
-  return bytes !== undefined && (isAsWritten(bytes) || parseTicket(text) !== undefined);
+  return bytes !== undefined && (isCanonical(bytes) || parseTicket(text) !== undefined);
 }
 
-function isAsWritten(bytes: Uint8Array): boolean {
+function isCanonical(bytes: Uint8Array): boolean {
   const idEnd = endOfAscii(bytes, endOfAscii(bytes, 0, 0x2a), 0x0a);
-  const markAt = endOfNumber(bytes, endOfNumber(bytes, idEnd, 0x10), 0x18);
-  return bytes[markAt] === 0x21 && bytes.length === markAt + 9;
+  const macAt = endOfVarint(bytes, endOfVarint(bytes, idEnd, 0x10), 0x18);
+  return bytes[macAt] === 0x21 && bytes.length === macAt + 9;
 }
 
 /**
  * Decodes by hand: each wait for an outcome parses a ticket, and the generated codec takes
  * microseconds.
  */
-function partsAsWritten(bytes: Uint8Array): TicketParts {
+function parseCanonical(bytes: Uint8Array): TicketParts {
   const demandEnd = endOfAscii(bytes, 0, 0x2a);
   const idEnd = endOfAscii(bytes, demandEnd, 0x0a);
   return {
-    demand: asciiOf(bytes, 2, demandEnd),
-    nodeId: asciiOf(bytes, demandEnd + 2, idEnd),
+    demand: readAscii(bytes, 2, demandEnd),
+    nodeId: readAscii(bytes, demandEnd + 2, idEnd),
     incarnation: varintAt(bytes, idEnd + 1),
-    sequence: varintAt(bytes, endOfNumber(bytes, idEnd, 0x10) + 1),
+    sequence: varintAt(bytes, endOfVarint(bytes, idEnd, 0x10) + 1),
   };
 }
 
-function asciiOf(bytes: Uint8Array, from: number, to: number): string {
+function readAscii(bytes: Uint8Array, from: number, to: number): string {
   let text = "";
   for (let at = from; at < to; at++) text += String.fromCharCode(bytes[at] ?? 0);
   return text;
@@ -227,7 +227,7 @@ function asciiOf(bytes: Uint8Array, from: number, to: number): string {
 
 /** @returns the end offset of the short ASCII field with this tag at `from`, or NaN. */
 function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
-  if (endOfNumber(bytes, from, tag) !== from + 2) return NaN;
+  if (endOfVarint(bytes, from, tag) !== from + 2) return NaN;
   const end = from + 2 + (bytes[from + 1] ?? 0);
   for (let at = from + 2; at < end; at++) if ((bytes[at] ?? 0) >= 0x80) return NaN;
   return end;
@@ -288,7 +288,7 @@ function ticketParts(ticket: {
 }
 
 /** Compares in constant time, so that a MAC cannot be guessed character by character. */
-function isSameText(text: string, expected: string): boolean {
+function constantTimeEqual(text: string, expected: string): boolean {
   let difference = text.length ^ expected.length;
   for (let index = 0; index < expected.length; index++) {
     difference |= text.charCodeAt(index) ^ expected.charCodeAt(index);
@@ -297,10 +297,10 @@ function isSameText(text: string, expected: string): boolean {
 }
 
 function tokenBytes(text: string): Uint8Array | undefined {
-  return text.length === 0 || text.length > maxTextLength ? undefined : fromBase64Url(text);
+  return text.length === 0 || text.length > maxTokenLength ? undefined : decodeBase64Url(text);
 }
 
 /** Node ids and Demand names were validated on entry: they have at most 63 ASCII characters. */
-function utf8(ascii: string): number[] {
-  return Array.from(ascii, (letter) => letter.charCodeAt(0) & 0x7f);
+function asciiBytes(ascii: string): number[] {
+  return Array.from(ascii, (char) => char.charCodeAt(0) & 0x7f);
 }

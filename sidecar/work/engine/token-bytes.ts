@@ -26,14 +26,14 @@ export function pushVarint(bytes: number[], value: number): void {
  * The end offset of a varint field that has this tag and a value from 1 to 2^49 − 1.
  * @returns NaN if no such field begins at `from`.
  */
-export function endOfNumber(bytes: Uint8Array, from: number, tag: number): number {
+export function endOfVarint(bytes: Uint8Array, from: number, tag: number): number {
   if (bytes[from] !== tag) return NaN;
   let last = from + 1;
   while (at(bytes, last) >= 0x80) last += 1;
   return last - from <= 7 && at(bytes, last) > 0 ? last + 1 : NaN;
 }
 
-/** Reads a varint that `endOfNumber` has accepted. */
+/** Reads a varint that `endOfVarint` has accepted. */
 export function varintAt(bytes: Uint8Array, from: number): number {
   const byte = at(bytes, from);
   return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varintAt(bytes, from + 1);
@@ -45,26 +45,27 @@ export function pushWord(bytes: number[], word: number): void {
 }
 
 /** Encodes the bytes from offset `from` as unpadded base64url. */
-export function base64Url(bytes: ArrayLike<number>, from = 0): string {
+export function encodeBase64Url(bytes: ArrayLike<number>, from = 0): string {
   let text = "";
   let index = from;
   for (; index + 2 < bytes.length; index += 3) {
     const word = (at(bytes, index) << 16) | (at(bytes, index + 1) << 8) | at(bytes, index + 2);
-    text += letter(word >> 18) + letter(word >> 12) + letter(word >> 6) + letter(word);
+    text +=
+      base64Char(word >> 18) + base64Char(word >> 12) + base64Char(word >> 6) + base64Char(word);
   }
   const rest = bytes.length - index;
   if (rest === 1) {
     const word = at(bytes, index) << 16;
-    text += letter(word >> 18) + letter(word >> 12);
+    text += base64Char(word >> 18) + base64Char(word >> 12);
   } else if (rest === 2) {
     const word = (at(bytes, index) << 16) | (at(bytes, index + 1) << 8);
-    text += letter(word >> 18) + letter(word >> 12) + letter(word >> 6);
+    text += base64Char(word >> 18) + base64Char(word >> 12) + base64Char(word >> 6);
   }
   return text;
 }
 
 /** @returns undefined if the string is not canonical, unpadded base64url. */
-export function fromBase64Url(text: string): Uint8Array | undefined {
+export function decodeBase64Url(text: string): Uint8Array | undefined {
   if (text.length % 4 === 1) return undefined;
   const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
   let word = 0;
@@ -96,6 +97,6 @@ function at(bytes: ArrayLike<number>, index: number): number {
   return bytes[index] ?? 0;
 }
 
-function letter(sextet: number): string {
+function base64Char(sextet: number): string {
   return alphabet.charAt(sextet & 63);
 }

@@ -1,7 +1,7 @@
 /** Converts item views to and from the messages in which one pod returns them to another. */
 import { create } from "@bufbuild/protobuf";
 import { type Item, ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { itemStates, outcomeOfRecord, outcomeRecord } from "../engine/index.ts";
+import { itemStates, outcomeFromRecord, outcomeToRecord } from "../engine/index.ts";
 import type { ItemView } from "../work-service.ts";
 
 const noBytes: Uint8Array = new Uint8Array();
@@ -18,7 +18,7 @@ export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
     createdMsAgo: nowEpochMs - item.createdAtMs,
     provider: item.provider,
     progress: progress && { text: progress.text, saidMsAgo: progress.ageSeconds * 1_000 },
-    outcome: outcome && outcomeRecord(outcome),
+    outcome: outcome && outcomeToRecord(outcome),
     request: deadLetter?.request ?? noBytes,
     errors: deadLetter?.errors.map(({ code, message }) => ({ code, message })) ?? [],
   });
@@ -31,7 +31,7 @@ export function itemViewOfMessage(
   nowEpochMs: number,
 ): ItemView | undefined {
   const { progress, request, errors } = item;
-  const outcome = outcomeOfRecord(item.outcome);
+  const outcome = outcomeFromRecord(item.outcome);
   const state = itemStates.find((known) => known === item.state);
   if (state === undefined) return undefined;
   return {

@@ -14,7 +14,13 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../http/refusal.ts";
 import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import { itemStates, largestPayloadBytes, mostWords, isTicket, wordsOf } from "../engine/index.ts";
+import {
+  itemStates,
+  largestPayloadBytes,
+  maxErrorChars,
+  isTicket,
+  countErrorChars,
+} from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
 import type { ExplanationView } from "../work-service.ts";
 import { tryDecode } from "./try-decode.ts";
@@ -93,7 +99,7 @@ function canBeForwarded(item: Item): boolean {
     strings.every((text = "") => text.length <= maxTextLength) &&
     // A character may be a surrogate pair.
     keys.every((key = "") => key.length <= 2 * maxKeyLength) &&
-    wordsOf(item) <= mostWords &&
+    countErrorChars(item) <= maxErrorChars &&
     Math.max(item.request.length, resultBytes) <= largestPayloadBytes
   );
 }

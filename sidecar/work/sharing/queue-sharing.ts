@@ -3,7 +3,12 @@ import type { ChannelId, ChannelHandler, ChannelPeer } from "../../peers/channel
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Demands } from "../demands.ts";
-import type { CopyAnswer, CopyRequest, KnownPods, OtherPod } from "../engine/index.ts";
+import type {
+  ReplicationResponse,
+  ReplicationRequest,
+  KnownPods,
+  OtherPod,
+} from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
 import { QueueResponder } from "./queue-responder.ts";
 import { encodeResponse, type QueueResponse } from "../messages/queue-messages.ts";
@@ -105,7 +110,10 @@ export class QueueSharing {
   }
 
   /** See `DemandHostEvents`. */
-  async requestPod(queue: OtherQueue, request: CopyRequest): Promise<CopyAnswer | undefined> {
+  async requestPod(
+    queue: OtherQueue,
+    request: ReplicationRequest,
+  ): Promise<ReplicationResponse | undefined> {
     const response = await this.#request(queue, request);
     switch (response?.case) {
       case "offered":
@@ -121,7 +129,7 @@ export class QueueSharing {
   }
 
   /** A request that cannot be encoded gets no response, and does not end the process. */
-  async #request(queue: OtherQueue, request: CopyRequest): Promise<CallResult> {
+  async #request(queue: OtherQueue, request: ReplicationRequest): Promise<CallResult> {
     try {
       return await this.#clientFor(queue).request(request);
     } catch (error) {

@@ -4,44 +4,44 @@ const room = "sidecar/work/engine/";
 
 /**
  * Ways to damage what keeps queues when their pods end, each with who has to notice. One rule is
- * met too rarely, and has a test of its own in `lasting-queue.test.ts`: a provider keeps an item
+ * met too rarely, and has a test of its own in `replicated-queue.test.ts`: a provider keeps an item
  * that is elsewhere by now, and of which it has not heard so.
  */
 export const queuesBreaks: readonly SourceBreak[] = [
   {
     name: "leases-not-given-on",
     checker: "every-ticket",
-    file: `${room}lasting-queue.ts`,
-    from: "      leases: this.queue.running(nowMs),\n",
+    file: `${room}replicated-queue.ts`,
+    from: "      leases: this.queue.runningLeases(nowMs),\n",
     to: "      leases: [],\n",
   },
   {
     name: "providers-not-told",
     checker: "every-ticket",
-    file: `${room}lasting-queue.ts`,
-    from: "      this.#out.push(...this.queue.moved({ nodeId: to.nodeId, incarnation }, leases));\n",
+    file: `${room}replicated-queue.ts`,
+    from: "      this.#effects.push(...this.queue.announceMove({ nodeId: to.nodeId, incarnation }, leases));\n",
     to: "",
   },
   {
     name: "heir-that-is-ending",
     checker: "good-copy",
-    file: `${room}other-queues.ts`,
-    from: "const isWilling = !isEnding && memory",
+    file: `${room}backup-role.ts`,
+    from: "const isWilling = !isStopping && memory",
     to: "const isWilling = memory",
   },
   {
     name: "busy-queue-not-still",
     checker: "every-ticket",
-    file: `${room}lasting-queue.ts`,
-    from: "      this.#isStill = true;\n",
+    file: `${room}replicated-queue.ts`,
+    from: "      this.#isPaused = true;\n",
     to: "",
   },
   {
     name: "copy-lost-unseen",
     checker: "good-copy",
-    file: `${room}lasting-queue.ts`,
-    from: "if (!this.isGiven && this.#place.podLost(",
-    to: "if (this.isGiven && this.#place.podLost(",
+    file: `${room}replicated-queue.ts`,
+    from: "if (!this.isGivenAway && this.#backups.podLost(",
+    to: "if (this.isGivenAway && this.#backups.podLost(",
   },
   {
     name: "outcomes-stay",
@@ -67,7 +67,7 @@ export const queuesBreaks: readonly SourceBreak[] = [
   {
     name: "not-on-the-disk",
     checker: "liveness",
-    file: `${room}disk-changes.ts`,
+    file: `${room}log-writer.ts`,
     from: "sequences.map((it) => recordAt(this.#queue, it, nowMs))",
     to: "[]",
   },
@@ -81,30 +81,30 @@ export const queuesBreaks: readonly SourceBreak[] = [
   {
     name: "said-before-the-copy-has-it",
     checker: "every-ticket",
-    file: `${room}held-turns.ts`,
-    from: "turn <= saved.turn && write <= saved.write",
-    to: "turn <= saved.turn + 1e9 && write <= saved.write",
+    file: `${room}uncommitted-effects.ts`,
+    from: "tick <= committed.tick && write <= committed.write",
+    to: "tick <= committed.tick + 1e9 && write <= committed.write",
     firstSeed: 26,
   },
   {
     name: "no-copy-is-whole",
     checker: "liveness",
-    file: `${room}queue-copy.ts`,
-    from: "const isWhole = nextTurn > (this.#filledTurn ?? Infinity);",
-    to: "const isWhole = nextTurn === this.#filledTurn;",
+    file: `${room}backup.ts`,
+    from: "const isComplete = nextTick > (this.#filledTick ?? Infinity);",
+    to: "const isComplete = nextTick === this.#filledTick;",
   },
   {
     name: "taken-over-unheard",
     checker: "one-place",
-    file: `${room}lasting-queue.ts`,
-    from: "    this.queue.drop(claim.known);\n",
+    file: `${room}replicated-queue.ts`,
+    from: "    this.queue.drop(claim.heldElsewhere);\n",
     to: "",
   },
   {
     name: "newer-start-unseen",
     checker: "liveness",
-    file: `${room}other-queues.ts`,
-    from: "(starts.get(owner.nodeId) ?? 0) > owner.incarnation",
-    to: "(starts.get(owner.nodeId) ?? 0) > Infinity",
+    file: `${room}backup-role.ts`,
+    from: "(incarnations.get(primary.nodeId) ?? 0) > primary.incarnation",
+    to: "(incarnations.get(primary.nodeId) ?? 0) > Infinity",
   },
 ];

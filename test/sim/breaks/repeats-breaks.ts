@@ -28,9 +28,9 @@ export const repeatsBreaks: readonly SourceBreak[] = [
   {
     name: "replicas-not-searched",
     checker: "one-item",
-    file: `${room}other-queues.ts`,
-    from: "const replicas = [...this.#kept.whole(), ...this.#arriving];",
-    to: "const replicas = [...this.#arriving];",
+    file: `${room}backup-role.ts`,
+    from: "const replicas = [...this.#replicas.complete(), ...this.#adopting];",
+    to: "const replicas = [...this.#adopting];",
   },
   {
     name: "new-adds-overtake-repeats",

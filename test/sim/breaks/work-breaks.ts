@@ -35,9 +35,9 @@ export const workBreaks: readonly SourceBreak[] = [
   {
     name: "contract-not-described",
     checker: "liveness",
-    file: `${room}capability-links.ts`,
-    from: "target.wantsDescription ? contract.descriptorSet : nothing",
-    to: "nothing",
+    file: `${room}capability-channels.ts`,
+    from: "target.wantsDescriptors ? contract.descriptorSet : noBytes",
+    to: "noBytes",
   },
   {
     name: "renewal-ignored",
@@ -50,28 +50,28 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "stale-accepted",
     checker: "stale-lease",
     file: `${room}demand-protocol.ts`,
-    from: "leaseOfLink(item, link, verb.lease)",
+    from: "leaseOfChannel(item, channel, settlement.lease)",
     to: "item.lease",
   },
   {
     name: "one-provider-more",
     checker: "max-providers",
     file: `${room}provider-admission.ts`,
-    from: "state.links.admittedCount >= state.options.maxProviders",
-    to: "state.links.admittedCount > state.options.maxProviders",
+    from: "state.channels.admittedCount >= state.options.maxProviders",
+    to: "state.channels.admittedCount > state.options.maxProviders",
   },
   {
     name: "credit-exceeded",
     checker: "credit",
-    file: `${room}demand-links.ts`,
-    from: "  return Math.max(0, link.limit - link.delivered);",
-    to: "  return Math.max(0, link.limit + 1 - link.delivered);",
+    file: `${room}demand-channels.ts`,
+    from: "  return Math.max(0, channel.limit - channel.delivered);",
+    to: "  return Math.max(0, channel.limit + 1 - channel.delivered);",
   },
   {
     name: "credit-not-awaited",
     checker: "slots",
     file: `${room}capability-state.ts`,
-    from: "    if (isLowered) link.loweredFrom = link.limit;\n",
+    from: "    if (isLowered) channel.loweredFrom = channel.limit;\n",
     to: "",
   },
   {
@@ -85,14 +85,14 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "queue-unbounded",
     checker: "bounds",
     file: `${room}demand-calls.ts`,
-    from: "pendingItems < bounds.maxItems && ",
+    from: "pendingItems < limits.maxItems && ",
     to: "",
   },
   {
     name: "dead-letter-unbounded",
     checker: "bounds",
     file: `${room}item-store.ts`,
-    from: "    for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#forget(item);\n",
+    from: "    for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);\n",
     to: "",
   },
   {
@@ -120,29 +120,29 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "acknowledged-first",
     checker: "recorded-first",
     file: `${room}demand-state.ts`,
-    from: '    this.#out.push({ type: "send", link, message });',
-    to: '    this.#out.unshift({ type: "send", link, message });',
+    from: '    this.#effects.push({ type: "send", channelId, message });',
+    to: '    this.#effects.unshift({ type: "send", channelId, message });',
   },
   {
     name: "credit-lost",
     checker: "liveness",
     file: `${room}capability-pool.ts`,
-    from: "if (kind.value.revision === link.revision) link.loweredFrom = undefined;",
+    from: "if (kind.value.revision === channel.revision) channel.loweredFrom = undefined;",
     to: "",
   },
   {
     name: "started-late",
     checker: "started-first",
     file: `${room}capability-intake.ts`,
-    from: "  state.sayStarted(lease);\n",
+    from: "  state.sendStarted(lease);\n",
     to: "",
   },
   {
     name: "slot-freed-at-loss",
     checker: "work-bound",
     file: `${room}capability-state.ts`,
-    from: '    this.book.setPhase(lease, "ended");\n',
-    to: '    this.book.setPhase(lease, "settling");\n',
+    from: '    this.leases.setPhase(lease, "ended");\n',
+    to: '    this.leases.setPhase(lease, "settling");\n',
   },
   {
     name: "granted-stays-ready",
@@ -155,43 +155,43 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "settled-before-recorded",
     checker: "recorded-first",
     file: `${room}demand-state.ts`,
-    from: `    this.#settled.set(link, { status, state, leases: [lease] });
+    from: `    this.#settled.set(channelId, { status, state, leases: [lease] });
   }
 
-  #flushSettled(link: number): void {
-    const list = this.#settled.get(link);
+  #flushSettled(channelId: number): void {
+    const list = this.#settled.get(channelId);
     if (list === undefined) return;
-    this.#settled.delete(link);
-    this.send(link, settled(list.leases, list.status, list.state));
+    this.#settled.delete(channelId);
+    this.send(channelId, settled(list.leases, list.status, list.state));
 `,
     to: `    const leases = [lease];
-    this.#settled.set(link, { status, state, leases });
-    this.send(link, settled(leases, status, state));
+    this.#settled.set(channelId, { status, state, leases });
+    this.send(channelId, settled(leases, status, state));
   }
 
-  #flushSettled(link: number): void {
-    this.#settled.delete(link);
+  #flushSettled(channelId: number): void {
+    this.#settled.delete(channelId);
 `,
   },
   {
     name: "settled-after-close",
     checker: "closed-last",
     file: `${room}demand-state.ts`,
-    from: '    this.#flushSettled(link);\n    this.emit({ type: "closeLink"',
-    to: '    this.emit({ type: "closeLink"',
+    from: '    this.#flushSettled(channelId);\n    this.emit({ type: "closeChannel"',
+    to: '    this.emit({ type: "closeChannel"',
   },
   {
     name: "settled-of-another-link",
     checker: "one-answer",
     file: `${room}demand-state.ts`,
-    from: "    const list = this.#settled.get(link);\n    if (list?.status === status",
-    to: "    const list = [...this.#settled.values()].at(-1);\n    if (list?.status === status",
+    from: "    const list = this.#settled.get(channelId);\n    if (\n",
+    to: "    const list = [...this.#settled.values()].at(-1);\n    if (\n",
   },
   {
     name: "started-of-another-link",
     checker: "started-first",
     file: `${room}capability-state.ts`,
-    from: "    const leases = this.#started.get(link);\n",
+    from: "    const leases = this.#started.get(channel);\n",
     to: "    const leases = [...this.#started.values()].at(-1);\n",
   },
   {
@@ -205,14 +205,14 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "credit-taken-once-a-turn",
     checker: "credit",
     file: `${room}demand-protocol.ts`,
-    from: "  state.links.setLimit(link, limit);\n",
-    to: "  if (!state.credited.includes(link)) state.links.setLimit(link, limit);\n",
+    from: "  state.channels.setLimit(channel, limit);\n",
+    to: "  if (!state.credited.includes(channel)) state.channels.setLimit(channel, limit);\n",
   },
   {
     name: "copy-refused",
     checker: "stale-lease",
     file: `${room}demand-protocol.ts`,
-    from: "    const copy = item instanceof EndedItem && isCopy(item, link, verb);\n",
-    to: "    const copy = false;\n",
+    from: "    const duplicate = item instanceof EndedItem && isDuplicate(item, channel, settlement);\n",
+    to: "    const duplicate = false;\n",
   },
 ];

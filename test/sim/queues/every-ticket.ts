@@ -2,7 +2,7 @@
  * The promise about items when pods of their Demand come and go: each accepted one gets one outcome
  * of each run, wherever that is, and none is worked on after it.
  */
-import type { LastingEffect, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type { ReplicatedQueueEffect, PulledWork } from "../../../sidecar/work/engine/index.ts";
 import { behaviourOf } from "../work/item-behaviour.ts";
 import { deadTaken } from "../work/demand-words.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
@@ -61,7 +61,7 @@ export class EveryTicket implements Watcher, WorkLog {
     else if (this.#expecting.delete(demand.id)) this.#learnUnsaid(demand);
   }
 
-  said(demand: ObservedDemand, effect: LastingEffect): void {
+  said(demand: ObservedDemand, effect: ReplicatedQueueEffect): void {
     // What is on the disk may be there before anybody hears of it.
     if (!this.#starts.has(demand.id)) this.#learnUnsaid(demand);
     this.#starts.add(demand.id);
@@ -100,7 +100,7 @@ export class EveryTicket implements Watcher, WorkLog {
   /** A pod can be lost before it says what its copy has: a run has begun, or has ended. */
   #learnUnsaid({ queue }: ObservedDemand): void {
     for (const [ticket, known] of this.#tickets) {
-      const { run = 0, outcome } = queue.record(queue.adoptedAs(ticket) ?? 0, 0) ?? {};
+      const { run = 0, outcome } = queue.record(queue.adoptedSequence(ticket) ?? 0, 0) ?? {};
       if (run > known.runs) Object.assign(known, { runs: run, isFinished: false });
       if (outcome !== undefined && outcome.run > known.told) {
         Object.assign(known, { told: outcome.run, isUnsaid: true });

@@ -1,5 +1,5 @@
 /** A copy is worth something only at a pod that stays. */
-import type { LastingEffect, WorkPeer } from "../../../sidecar/work/engine/index.ts";
+import type { ReplicatedQueueEffect, WorkPeer } from "../../../sidecar/work/engine/index.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 import type { World } from "../world.ts";
 
@@ -24,17 +24,17 @@ export class GoodCopy implements Watcher {
 
   afterDemand({ id, node, lasting }: ObservedDemand): void {
     this.#diedAtMs.delete(node.nodeId);
-    const { copy, isGiven } = lasting;
-    if (copy?.isWhole !== true || isGiven) return;
-    if (this.#world.nowMs - (this.#diedAtMs.get(copy.nodeId) ?? Infinity) > this.#noticeMs) {
-      throw new Violation(this.name, `${id} relies on its copy at ${copy.nodeId}, which is gone`);
+    const { backup, isGivenAway } = lasting;
+    if (backup?.isWhole !== true || isGivenAway) return;
+    if (this.#world.nowMs - (this.#diedAtMs.get(backup.nodeId) ?? Infinity) > this.#noticeMs) {
+      throw new Violation(this.name, `${id} relies on its copy at ${backup.nodeId}, which is gone`);
     }
   }
 
-  said({ id }: ObservedDemand, effect: LastingEffect): void {
-    if (effect.type === "tellEnding") this.#ending.add(id);
-    if (effect.type !== "answerPod" || effect.answer.case !== "offered") return;
-    if (effect.answer.value.isWilling && this.#ending.has(id)) {
+  said({ id }: ObservedDemand, effect: ReplicatedQueueEffect): void {
+    if (effect.type === "announceStopping") this.#ending.add(id);
+    if (effect.type !== "sendResponse" || effect.response.case !== "offered") return;
+    if (effect.response.value.isWilling && this.#ending.has(id)) {
       throw new Violation(this.name, `${id} is ending, and offers to keep a copy`);
     }
   }

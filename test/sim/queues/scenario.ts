@@ -273,7 +273,7 @@ function producerPlace(nodeId: string, fate: Fate): Place {
 /** A pod with one worker. */
 export function workerPlace(nodeId: string, random: SeededRandom): Place {
   const concurrency = random.integer(2, 6);
-  const options = poolOptions({ concurrency, maxDemands: 20, verbTimeoutMs: 10_000 });
+  const options = poolOptions({ concurrency, maxDemands: 20, settlementTimeoutMs: 10_000 });
   const habits = { presence: true, maxPull: 4, waitMs: 1_000, parallel: concurrency };
   return {
     nodeId,

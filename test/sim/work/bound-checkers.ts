@@ -1,7 +1,7 @@
 /** Promises about numbers: providers, credit, slots, queues. */
 import type {
   CapabilityInput,
-  LastingEffect,
+  ReplicatedQueueEffect,
   PulledWork,
 } from "../../../sidecar/work/engine/index.ts";
 import {
@@ -31,18 +31,22 @@ export class ProviderBound implements Watcher {
       for (; next < end; next++) this.#apply(demand, admitted, turn.effects[next]);
     };
     for (const input of turn.inputs) {
-      if (input.type === "linkLost") admitted.delete(input.link);
+      if (input.type === "channelLost") admitted.delete(input.channelId);
       if (input.type !== "message" || input.message.kind.case !== "hello") continue;
-      applyUntil(turn.effects.findIndex((effect) => isAdmit(effect, input.link)) + 1);
+      applyUntil(turn.effects.findIndex((effect) => isAdmit(effect, input.channelId)) + 1);
     }
     applyUntil(turn.effects.length);
   }
 
-  #apply(demand: ObservedDemand, admitted: Set<number>, effect: LastingEffect | undefined): void {
-    if (effect?.type === "closeLink") admitted.delete(effect.link);
+  #apply(
+    demand: ObservedDemand,
+    admitted: Set<number>,
+    effect: ReplicatedQueueEffect | undefined,
+  ): void {
+    if (effect?.type === "closeChannel") admitted.delete(effect.channelId);
     if (effect?.type !== "send") return;
-    if (effect.message.kind.case === "full") admitted.delete(effect.link);
-    if (effect.message.kind.case === "admit") admitted.add(effect.link);
+    if (effect.message.kind.case === "full") admitted.delete(effect.channelId);
+    if (effect.message.kind.case === "admit") admitted.add(effect.channelId);
     if (admitted.size > demand.options.maxProviders) {
       const count = `${String(admitted.size)} of ${String(demand.options.maxProviders)}`;
       throw new Violation(this.name, `${demand.id} admitted ${count} providers`);
@@ -50,8 +54,10 @@ export class ProviderBound implements Watcher {
   }
 }
 
-function isAdmit(effect: LastingEffect, link: number): boolean {
-  return effect.type === "send" && effect.link === link && effect.message.kind.case === "admit";
+function isAdmit(effect: ReplicatedQueueEffect, link: number): boolean {
+  return (
+    effect.type === "send" && effect.channelId === link && effect.message.kind.case === "admit"
+  );
 }
 
 /** A demand never delivers above the credit of a link; a new link starts at 0. */
@@ -63,11 +69,11 @@ export class CreditBound implements Watcher {
     // The last limit of the turn holds: nothing is granted before its end.
     for (const input of turn.inputs) {
       if (input.type !== "message" || input.message.kind.case !== "credit") continue;
-      this.#link(demand, input.link).limit = Number(input.message.kind.value.limit);
+      this.#link(demand, input.channelId).limit = Number(input.message.kind.value.limit);
     }
     for (const effect of turn.effects) {
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
-      const link = this.#link(demand, effect.link);
+      const link = this.#link(demand, effect.channelId);
       link.delivered += effect.message.kind.value.items.length;
       if (link.delivered > link.limit) {
         const count = `${String(link.delivered)} items with a limit of ${String(link.limit)}`;
@@ -108,13 +114,13 @@ export class SlotBound implements Watcher {
     }
     for (const input of turn.inputs) this.#takeInput(links, input);
     for (const effect of turn.effects) {
-      if (effect.type === "openLink") {
+      if (effect.type === "openChannel") {
         const { nodeId } = effect;
-        links.set(effect.link, { nodeId, limit: 0, lastLimit: 0, received: 0 });
-      } else if (effect.type === "closeLink") {
-        links.delete(effect.link);
+        links.set(effect.channelId, { nodeId, limit: 0, lastLimit: 0, received: 0 });
+      } else if (effect.type === "closeChannel") {
+        links.delete(effect.channelId);
       } else if (effect.type === "send" && effect.message.kind.case === "credit") {
-        const link = links.get(effect.link);
+        const link = links.get(effect.channelId);
         const limit = Number(effect.message.kind.value.limit);
         if (link === undefined) continue;
         link.lastLimit = limit;
@@ -132,17 +138,17 @@ export class SlotBound implements Watcher {
   }
 
   #takeInput(links: Map<number, OfferedLink>, input: CapabilityInput): void {
-    if (input.type === "linkLost") links.delete(input.link);
-    if (input.type === "sessionDown") {
+    if (input.type === "channelLost") links.delete(input.channelId);
+    if (input.type === "connectionDown") {
       for (const [id, link] of links) if (link.nodeId === input.nodeId) links.delete(id);
     }
     if (input.type !== "message") return;
-    const link = links.get(input.link);
+    const link = links.get(input.channelId);
     const { kind } = input.message;
     if (link === undefined) return;
     if (kind.case === "deliver") link.received += kind.value.items.length;
     if (kind.case === "creditTaken") link.limit = link.lastLimit;
-    if (kind.case === "full" || kind.case === "draining") links.delete(input.link);
+    if (kind.case === "full" || kind.case === "draining") links.delete(input.channelId);
   }
 }
 

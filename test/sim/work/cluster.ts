@@ -6,8 +6,8 @@ import type {
   Candidate,
   CapabilityEffect,
   CapabilityReply,
-  LastingEffect,
-  LastingInput,
+  ReplicatedQueueEffect,
+  ReplicatedQueueInput,
 } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";
@@ -217,7 +217,7 @@ export class Cluster {
     if (living === undefined) return;
     const { node } = living;
     this.#world.note(() => `${nodeId} is stopping`);
-    const tell = (input: LastingInput): void => {
+    const tell = (input: ReplicatedQueueInput): void => {
       for (const { pump } of node.demands.values()) if (node.alive) pump.handle(input);
     };
     const kill = (): void => {
@@ -337,21 +337,21 @@ export class Cluster {
     living.workers.push(worker);
   }
 
-  #demandEffect(node: SimNode, demand: string, effect: LastingEffect): void {
+  #demandEffect(node: SimNode, demand: string, effect: ReplicatedQueueEffect): void {
     if (effect.type === "reply") {
       const producer = this.#living.get(node.self.nodeId)?.producers.get(demand);
       producer?.reply(effect.call, effect.reply);
     } else if (effect.type === "providersChanged") {
       this.#note(node, demand);
-    } else if (effect.type === "keep") {
+    } else if (effect.type === "writeLog") {
       this.#toDisk(node, demand, effect);
-    } else if (effect.type === "askPod") {
+    } else if (effect.type === "sendRequest") {
       const { call, request } = effect;
       const to = this.#living.get(effect.to)?.node;
       this.#podCalls.ask({ from: node, to, demand, call, request });
-    } else if (effect.type === "answerPod") {
-      this.#podCalls.answer(node, effect.call, effect.answer);
-    } else if (effect.type === "tellEnding") {
+    } else if (effect.type === "sendResponse") {
+      this.#podCalls.answer(node, effect.call, effect.response);
+    } else if (effect.type === "announceStopping") {
       for (const other of this.#podsOf(demand, node)) {
         this.#podCalls.tellEnding(node, other, demand);
       }
@@ -362,12 +362,12 @@ export class Cluster {
 
   /** What was under way when the process ended is not there. */
   #toDisk(node: SimNode, demand: string, effect: Parameters<Disks["write"]>[2]): void {
-    const toldAtMs = this.#world.nowMs;
+    const recordedAtMs = this.#world.nowMs;
     this.#disks.inOrder(node, this.#random.chance(0.9) ? 0 : this.#random.integer(1, 50), () => {
       if (!node.alive) return;
-      this.#disks.write(node, demand, effect, toldAtMs);
+      this.#disks.write(node, demand, effect, recordedAtMs);
       const { write } = effect;
-      node.demands.get(demand)?.pump.handle({ type: "written", write, isGood: true });
+      node.demands.get(demand)?.pump.handle({ type: "written", write, succeeded: true });
     });
   }
 

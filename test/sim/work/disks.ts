@@ -1,9 +1,12 @@
 /** What simulated nodes have on their disks, by tickets: it is there after a crash. */
-import type { LastingEffect, LastingInput } from "../../../sidecar/work/engine/index.ts";
+import type {
+  ReplicatedQueueEffect,
+  ReplicatedQueueInput,
+} from "../../../sidecar/work/engine/index.ts";
 import type { World } from "../world.ts";
 import type { SimNode } from "./sim-node.ts";
 
-type RestoredItem = Extract<LastingInput, { readonly type: "restored" }>["items"][number];
+type RestoredItem = Extract<ReplicatedQueueInput, { readonly type: "restored" }>["items"][number];
 
 /** See the head of the file. */
 export class Disks {
@@ -29,11 +32,11 @@ export class Disks {
   write(
     node: SimNode,
     demand: string,
-    { records, isWhole }: Extract<LastingEffect, { readonly type: "keep" }>,
+    { records, isSnapshot }: Extract<ReplicatedQueueEffect, { readonly type: "writeLog" }>,
     nowMs: number,
   ): void {
     const disk = this.#diskOf(node, demand);
-    if (isWhole) disk.clear();
+    if (isSnapshot) disk.clear();
     const names = this.#names.get(node) ?? new Map<string, string>();
     this.#names.set(node, names);
     for (const { sequence, item: record } of records) {
@@ -41,7 +44,7 @@ export class Disks {
       const ticket = record?.ticket ?? names.get(name) ?? "";
       names.set(name, ticket);
       disk.delete(ticket);
-      if (record !== undefined) disk.set(ticket, { record, toldAtMs: nowMs, lease: undefined });
+      if (record !== undefined) disk.set(ticket, { record, recordedAtMs: nowMs, lease: undefined });
     }
   }
 
@@ -51,7 +54,7 @@ export class Disks {
     const { pump, observed } = node.demands.get(demand) ?? {};
     if (items.length > 0) pump?.handle({ type: "restored", items });
     const names = items.map(({ record: { ticket } }) => {
-      const name = `${demand} ${String(observed?.queue.recordAdoptedAs(ticket))}`;
+      const name = `${demand} ${String(observed?.queue.adoptedRecordSequence(ticket))}`;
       return [name, ticket] as const;
     });
     this.#names.set(node, new Map(names));

@@ -8,7 +8,7 @@ import type {
   SettledStatus,
   ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { LastingInput, WorkPeer } from "../../../sidecar/work/engine/index.ts";
+import type { ReplicatedQueueInput, WorkPeer } from "../../../sidecar/work/engine/index.ts";
 import {
   type Cause,
   type CausedOutcome,
@@ -129,13 +129,13 @@ export class LeaseLedger implements Watcher {
     }
     const delivered: { before: LedgerItem | undefined; lease: Lease }[] = [];
     for (const effect of turn.effects) {
-      if (effect.type === "closeLink") book.links.delete(effect.link);
+      if (effect.type === "closeChannel") book.links.delete(effect.channelId);
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
       for (const { lease } of effect.message.kind.value.items) {
         if (lease === undefined) continue;
         const before = book.items.get(Number(lease.sequence));
         delivered.push({ before: before && { ...before }, lease });
-        this.#granted(open, effect.link, lease);
+        this.#granted(open, effect.channelId, lease);
       }
     }
     this.#turn = { ...matchWords(open.owed, turn.effects, lost), delivered, touched };
@@ -158,18 +158,18 @@ export class LeaseLedger implements Watcher {
     for (const { sequence } of outcomes) this.#ended(open, sequence);
   }
 
-  #takeInput(open: OpenTurn, input: LastingInput, at: Cause): void {
+  #takeInput(open: OpenTurn, input: ReplicatedQueueInput, at: Cause): void {
     const { book } = open;
-    if (input.type === "linkOpened") {
-      const { link, peer } = input;
-      book.links.set(link, { link, peer, holder: "" });
-    } else if (input.type === "linkLost") {
-      const link = book.links.get(input.link);
-      book.links.delete(input.link);
-      open.lost.add(input.link);
+    if (input.type === "channelOpened") {
+      const { channelId, peer } = input;
+      book.links.set(channelId, { link: channelId, peer, holder: "" });
+    } else if (input.type === "channelLost") {
+      const link = book.links.get(input.channelId);
+      book.links.delete(input.channelId);
+      open.lost.add(input.channelId);
       if (link !== undefined && input.clean) this.#lapseAll(open, link.holder);
     } else if (input.type === "message") {
-      const link = book.links.get(input.link);
+      const link = book.links.get(input.channelId);
       if (link !== undefined) this.#takeMessage(open, link, input.message, at);
     }
   }

@@ -76,9 +76,10 @@ export class ClosedLast implements Watcher {
     effects: readonly (DemandTurn["effects"][number] | CapabilityTurn["effects"][number])[],
   ): void {
     for (const effect of effects) {
-      if (effect.type === "closeLink") this.#closed.add(`${id} ${String(effect.link)}`);
-      if (effect.type !== "send" || !this.#closed.has(`${id} ${String(effect.link)}`)) continue;
-      const what = `${String(effect.message.kind.case)} on link ${String(effect.link)}`;
+      if (effect.type === "closeChannel") this.#closed.add(`${id} ${String(effect.channelId)}`);
+      if (effect.type !== "send" || !this.#closed.has(`${id} ${String(effect.channelId)}`))
+        continue;
+      const what = `${String(effect.message.kind.case)} on link ${String(effect.channelId)}`;
       throw new Violation(this.name, `${id} said ${what} after it was closed`);
     }
   }
@@ -99,14 +100,14 @@ export class StartedFirst implements Watcher {
     for (const input of turn.inputs) {
       if (input.type !== "message" || input.message.kind.case !== "deliver") continue;
       for (const { ticket, lease } of input.message.kind.value.items) {
-        links.set(`${ticket} ${String(lease?.delivery)}`, input.link);
+        links.set(`${ticket} ${String(lease?.delivery)}`, input.channelId);
       }
     }
     const started = new Set<string>();
     for (const effect of turn.effects) {
       if (effect.type === "send" && effect.message.kind.case === "started") {
         for (const lease of effect.message.kind.value.leases) {
-          started.add(nameOf(effect.link, lease));
+          started.add(nameOf(effect.channelId, lease));
         }
       }
       if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;

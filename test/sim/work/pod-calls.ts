@@ -2,7 +2,10 @@
  * What pods of one Demand ask each other in a simulation, as sidecar/work/sharing carries it: in
  * order, answered once, and lost with the connection or with one of the two.
  */
-import type { CopyAnswer, CopyRequest } from "../../../sidecar/work/engine/index.ts";
+import type {
+  ReplicationResponse,
+  ReplicationRequest,
+} from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { NetworkWeather } from "../network.ts";
 import type { World } from "../world.ts";
@@ -20,11 +23,11 @@ export interface PodCall {
   readonly to: SimNode | undefined;
   readonly demand: string;
   readonly call: number;
-  readonly request: CopyRequest;
+  readonly request: ReplicationRequest;
 }
 
 interface OpenCall extends PodCall {
-  readonly end: (answer: CopyAnswer | undefined) => void;
+  readonly end: (answer: ReplicationResponse | undefined) => void;
 }
 
 /** See the head of the file. */
@@ -53,14 +56,14 @@ export class PodCalls {
     const { from, to, demand, call, request } = asked;
     this.#calls += 1;
     const number = this.#calls;
-    const end = (answer: CopyAnswer | undefined): void => {
+    const end = (response: ReplicationResponse | undefined): void => {
       if (!this.#open.delete(number) || !from.alive) return;
       this.#world.note(() => {
         const peer = to?.self.nodeId ?? "a pod that is gone";
-        return `${from.self.nodeId} asked ${peer}: ${request.case}: ${answer?.case ?? "no answer"}`;
+        return `${from.self.nodeId} asked ${peer}: ${request.case}: ${response?.case ?? "no answer"}`;
       });
       cancelPatience();
-      from.demands.get(demand)?.pump.handle({ type: "podAnswered", call, answer });
+      from.demands.get(demand)?.pump.handle({ type: "podResponse", call, response });
     };
     this.#open.set(number, { ...asked, end });
     const cancelPatience = this.#world.after(patienceMs, () => {
@@ -69,7 +72,7 @@ export class PodCalls {
     const arrive = (): void => {
       if (!this.#open.has(number)) return;
       const pump = to?.demands.get(demand)?.pump;
-      pump?.handle({ type: "podAsked", peer: from.self, call: number, request, memory: "ok" });
+      pump?.handle({ type: "podRequest", peer: from.self, call: number, request, memory: "ok" });
     };
     const cut = to && this.#cutOf(from, to);
     if (cut === undefined) {
@@ -87,7 +90,7 @@ export class PodCalls {
   }
 
   /** An answer of a pod, by the number that it was asked with. */
-  answer(from: SimNode, call: number, answer: CopyAnswer): void {
+  answer(from: SimNode, call: number, answer: ReplicationResponse): void {
     const open = this.#open.get(call);
     if (open === undefined) return;
     this.#carry(from, open.from, () => {
@@ -98,7 +101,7 @@ export class PodCalls {
   /** A pod tells another one that it is ending. */
   tellEnding(from: SimNode, to: SimNode, demand: string): void {
     this.#carry(from, to, () => {
-      to.demands.get(demand)?.pump.handle({ type: "podEnding", nodeId: from.self.nodeId });
+      to.demands.get(demand)?.pump.handle({ type: "podStopping", nodeId: from.self.nodeId });
     });
   }
 
@@ -111,7 +114,7 @@ export class PodCalls {
         if (!from.alive) return;
         this.#world.note(() => `${from.self.nodeId} lost the connection to ${to.self.nodeId}`);
         pump.handle({ type: "podLost", nodeId: to.self.nodeId });
-        pump.handle({ type: "ownerLost", nodeId: to.self.nodeId });
+        pump.handle({ type: "primaryLost", nodeId: to.self.nodeId });
       }
     });
   }

@@ -114,8 +114,8 @@ export class ProducerApp {
       return;
     }
     const action = random.chance(0.2) ? "discard" : "redrive";
-    const which = { limit: random.integer(1, 6), olderThanMs: random.pick([0, 1_000]) };
-    this.#say({ type: "deadItems", call, action, which });
+    const selection = { limit: random.integer(1, 6), olderThanMs: random.pick([0, 1_000]) };
+    this.#say({ type: "deadItems", call, action, selection });
   }
 
   #open(listener: (reply: DemandReply) => void): number {

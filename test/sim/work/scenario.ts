@@ -219,7 +219,7 @@ function makePlaces(random: SeededRandom): Place[] {
     const options = poolOptions({
       concurrency: random.integer(1, 4),
       maxDemands: random.integer(producerCount * 2, 8),
-      verbTimeoutMs: 10_000,
+      settlementTimeoutMs: 10_000,
     });
     places.push({
       nodeId: `worker-${String(index)}`,

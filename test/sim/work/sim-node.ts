@@ -10,13 +10,13 @@ import {
   type CapabilityOptions,
   CapabilityPool,
   type CapabilityReply,
-  type ContractJudge,
+  type ContractComparer,
   type KnownPods,
-  type LastingEffect,
-  type LastingInput,
+  type ReplicatedQueueEffect,
+  type ReplicatedQueueInput,
   type DemandOptions,
   DemandQueue,
-  LastingQueue,
+  ReplicatedQueue,
   type DemandReply,
   Tickets,
   type WorkPeer,
@@ -42,7 +42,7 @@ function contractOf({ incarnation }: WorkPeer): WorkContract {
   };
 }
 
-const judgeContracts: ContractJudge = () => ({ difference: undefined, isVerified: true });
+const judgeContracts: ContractComparer = () => ({ difference: undefined, isVerified: true });
 
 /** What one start of a node is made of. */
 export interface NodeSpec {
@@ -55,7 +55,7 @@ export interface NodeSurroundings {
   /** Sessions are wanted with exactly these. */
   want(node: SimNode, nodeIds: readonly string[]): void;
   /** The application's side of the effects. */
-  demandEffect(node: SimNode, demand: string, effect: LastingEffect): void;
+  demandEffect(node: SimNode, demand: string, effect: ReplicatedQueueEffect): void;
   capabilityEffect(node: SimNode, effect: CapabilityEffect): void;
 }
 
@@ -70,7 +70,10 @@ export class SimNode {
   readonly self: WorkPeer;
   readonly demands = new Map<
     string,
-    { readonly observed: ObservedDemand; readonly pump: SimPump<LastingInput, LastingEffect> }
+    {
+      readonly observed: ObservedDemand;
+      readonly pump: SimPump<ReplicatedQueueInput, ReplicatedQueueEffect>;
+    }
   >();
   readonly capability:
     | {
@@ -121,11 +124,11 @@ export class SimNode {
           self,
           tickets,
           random: components.random.fork(),
-          judgeContracts,
+          compareContracts: judgeContracts,
           digestOf: (it) => it.join(),
         },
       );
-      const lasting = new LastingQueue(queue, {
+      const lasting = new ReplicatedQueue(queue, {
         self,
         random: components.random.fork(),
         pods: () => this.#pods.get(name) ?? { present: [], isComplete: false },
@@ -158,7 +161,7 @@ export class SimNode {
     if (earlier !== undefined) this.#dialledDown(earlier.session, peer.nodeId);
     this.#dialled.set(peer.nodeId, { session, peer });
     this.capability?.pump.handle({
-      type: "sessionUp",
+      type: "connectionUp",
       nodeId: peer.nodeId,
       incarnation: peer.incarnation,
     });
@@ -172,21 +175,22 @@ export class SimNode {
   diallerEnd(peer: WorkPeer, session: () => SimSession): SessionEnd {
     return {
       onMessage: (channel, bytes) => {
-        const link = this.#poolLinks.get(this.#key(session(), channel));
-        if (!this.alive || link === undefined) return;
+        const channelId = this.#poolLinks.get(this.#key(session(), channel));
+        if (!this.alive || channelId === undefined) return;
         const message = fromBinary(ToProviderSchema, bytes);
         this.#world.note(
-          () => `${this.self.nodeId} ← ${peer.nodeId} link ${String(link)}: ${brief(message.kind)}`,
+          () =>
+            `${this.self.nodeId} ← ${peer.nodeId} link ${String(channelId)}: ${brief(message.kind)}`,
         );
-        this.capability?.pump.handle({ type: "message", link, message });
+        this.capability?.pump.handle({ type: "message", channelId, message });
       },
       onChannelClosed: (channel) => {
         const key = this.#key(session(), channel);
-        const link = this.#poolLinks.get(key);
-        if (!this.alive || link === undefined) return;
+        const channelId = this.#poolLinks.get(key);
+        if (!this.alive || channelId === undefined) return;
         this.#poolLinks.delete(key);
-        this.#poolChannels.delete(link);
-        this.capability?.pump.handle({ type: "linkLost", link });
+        this.#poolChannels.delete(channelId);
+        this.capability?.pump.handle({ type: "channelLost", channelId });
       },
       onDown: () => {
         if (this.alive) this.#dialledDown(session(), peer.nodeId);
@@ -226,14 +230,16 @@ export class SimNode {
       known = { link: this.#lastLink, demand: name };
       this.#demandLinks.set(key, known);
       this.#demandChannels.set(known.link, { session, side: "acceptor", channel, demand: name });
-      demand.pump.handle({ type: "linkOpened", link: known.link, peer });
+      demand.pump.handle({ type: "channelOpened", channelId: known.link, peer });
     }
     const { link, demand } = known;
     this.#world.note(
       () =>
         `${this.self.nodeId}/${demand} ← ${peer.nodeId} link ${String(link)}: ${brief(message.kind)}`,
     );
-    this.demands.get(known.demand)?.pump.handle({ type: "message", link: known.link, message });
+    this.demands
+      .get(known.demand)
+      ?.pump.handle({ type: "message", channelId: known.link, message });
   }
 
   #demandLinkLost(key: string): void {
@@ -243,7 +249,7 @@ export class SimNode {
     this.#demandChannels.delete(known.link);
     this.demands
       .get(known.demand)
-      ?.pump.handle({ type: "linkLost", link: known.link, clean: false });
+      ?.pump.handle({ type: "channelLost", channelId: known.link, clean: false });
   }
 
   #dialledDown(session: SimSession, nodeId: string): void {
@@ -254,16 +260,19 @@ export class SimNode {
       this.#poolChannels.delete(link);
       this.#poolLinks.delete(this.#key(session, channel.channel));
     }
-    this.capability?.pump.handle({ type: "sessionDown", nodeId });
+    this.capability?.pump.handle({ type: "connectionDown", nodeId });
   }
 
-  #demandPump(observed: ObservedDemand, name: string): SimPump<LastingInput, LastingEffect> {
+  #demandPump(
+    observed: ObservedDemand,
+    name: string,
+  ): SimPump<ReplicatedQueueInput, ReplicatedQueueEffect> {
     const watchers = this.#watchers;
     let recorded: number[] = [];
     return new SimPump(observed.lasting, {
       ...this.#pumpComponents(),
       name: observed.id,
-      gathered: ["add", "message", "podAsked", "podAnswered"],
+      gathered: ["add", "message", "podRequest", "podResponse"],
       beforeTake: (input) => {
         if (input.type === "pods") {
           this.#pods.set(name, { present: input.pods.map((it) => it.nodeId), isComplete: true });
@@ -291,7 +300,7 @@ export class SimNode {
     return new SimPump(observed.pool, {
       ...this.#pumpComponents(),
       name: observed.id,
-      gathered: ["pull", "verb", "message"],
+      gathered: ["pull", "leaseAction", "message"],
       beforeTake: () => undefined,
       afterTake: () => undefined,
       afterTurn: (turn) => {
@@ -317,19 +326,19 @@ export class SimNode {
     };
   }
 
-  #performDemand(demand: string, effect: LastingEffect): void {
+  #performDemand(demand: string, effect: ReplicatedQueueEffect): void {
     switch (effect.type) {
       case "send": {
-        const channel = this.#demandChannels.get(effect.link);
+        const channel = this.#demandChannels.get(effect.channelId);
         if (channel === undefined) return;
         const bytes = toBinary(ToProviderSchema, effect.message);
         channel.session.send("dialler", channel.channel, bytes);
         return;
       }
-      case "closeLink": {
-        const channel = this.#demandChannels.get(effect.link);
+      case "closeChannel": {
+        const channel = this.#demandChannels.get(effect.channelId);
         if (channel === undefined) return;
-        this.#demandChannels.delete(effect.link);
+        this.#demandChannels.delete(effect.channelId);
         this.#demandLinks.delete(this.#key(channel.session, channel.channel));
         channel.session.closeChannel("dialler", channel.channel);
         return;
@@ -344,30 +353,30 @@ export class SimNode {
       case "want":
         this.#surroundings.want(this, effect.nodeIds);
         return;
-      case "openLink": {
+      case "openChannel": {
         const dialled = this.#dialled.get(effect.nodeId);
         if (dialled === undefined) {
-          this.capability?.pump.handle({ type: "linkLost", link: effect.link });
+          this.capability?.pump.handle({ type: "channelLost", channelId: effect.channelId });
           return;
         }
         const { session } = dialled;
         this.#lastChannel += 1;
         const channel: Channel = { session, side: "dialler", channel: this.#lastChannel };
-        this.#poolChannels.set(effect.link, channel);
-        this.#poolLinks.set(this.#key(session, channel.channel), effect.link);
+        this.#poolChannels.set(effect.channelId, channel);
+        this.#poolLinks.set(this.#key(session, channel.channel), effect.channelId);
         return;
       }
       case "send": {
-        const channel = this.#poolChannels.get(effect.link);
+        const channel = this.#poolChannels.get(effect.channelId);
         if (channel === undefined) return;
         const bytes = toBinary(ToDemandSchema, effect.message);
         channel.session.send("acceptor", channel.channel, bytes);
         return;
       }
-      case "closeLink": {
-        const channel = this.#poolChannels.get(effect.link);
+      case "closeChannel": {
+        const channel = this.#poolChannels.get(effect.channelId);
         if (channel === undefined) return;
-        this.#poolChannels.delete(effect.link);
+        this.#poolChannels.delete(effect.channelId);
         this.#poolLinks.delete(this.#key(channel.session, channel.channel));
         channel.session.closeChannel("acceptor", channel.channel);
         return;

@@ -2,7 +2,11 @@
  * A simulated worker process beside a capability: pulls, works, says how it went, crashes. With a
  * presence it is seen to die; without one its leases just run out.
  */
-import type { CapabilityReply, PulledWork, WorkVerb } from "../../../sidecar/work/engine/index.ts";
+import type {
+  CapabilityReply,
+  PulledWork,
+  LeaseAction,
+} from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { behaviourOf } from "./item-behaviour.ts";
@@ -143,8 +147,8 @@ export class WorkerApp {
     if (reply.kind !== "pulled") return;
     for (const item of reply.items) {
       const call = this.#calls.open(() => undefined);
-      const verb = { verb: "release", reason: "the client went away" } as const;
-      this.#say({ type: "verb", call, lease: item.lease, verb });
+      const action = { verb: "release", reason: "the client went away" } as const;
+      this.#say({ type: "leaseAction", call, lease: item.lease, action });
     }
   }
 
@@ -196,7 +200,7 @@ export class WorkerApp {
     }
   }
 
-  #after(delayMs: number, item: PulledWork, verb: WorkVerb): void {
+  #after(delayMs: number, item: PulledWork, verb: LeaseAction): void {
     this.#world.after(delayMs, () => {
       this.#finish(item.lease, verb);
     });
@@ -209,20 +213,20 @@ export class WorkerApp {
       const call = this.#calls.open((reply) => {
         if (reply.kind === "refused") this.leaseEnded(item.lease);
       });
-      this.#say({ type: "verb", call, lease: item.lease, verb: { verb: "heartbeat" } });
+      this.#say({ type: "leaseAction", call, lease: item.lease, action: { verb: "heartbeat" } });
       this.#world.after(400, beat);
     };
     if (this.#presence === undefined || this.#random.chance(0.5)) beat();
   }
 
-  #finish(lease: string, verb: WorkVerb): void {
+  #finish(lease: string, action: LeaseAction): void {
     if (!this.alive || !this.#working.delete(lease)) return;
     this.#log.ended(this.#node, lease);
     const say = (): void => {
       const call = this.#calls.open(() => {
         this.#pull();
       });
-      this.#say({ type: "verb", call, lease, verb });
+      this.#say({ type: "leaseAction", call, lease, action });
     };
     say();
     // Some clients repeat a call whose answer they did not wait for.

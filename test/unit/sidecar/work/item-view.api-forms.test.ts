@@ -16,7 +16,7 @@ import type {
 } from "../../../../sidecar/work/work-service.ts";
 import type {
   AddItemOptions,
-  ApplicationErrorFacts,
+  ApplicationErrorInfo,
   ItemCounts,
   ItemState,
   Outcome,
@@ -24,7 +24,7 @@ import type {
   SystemCode,
   WorkRefusal,
   WorkRefusalCode,
-  WorkVerb,
+  LeaseAction,
 } from "../../../../sidecar/work/engine/index.ts";
 
 describe("the API's form is the engines' form", () => {
@@ -32,9 +32,9 @@ describe("the API's form is the engines' form", () => {
   test("of states, verbs, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
     expectTypeOf<CountsByState>().toEqualTypeOf<ItemCounts>();
-    expectTypeOf<Settlement>().toEqualTypeOf<WorkVerb>();
+    expectTypeOf<Settlement>().toEqualTypeOf<LeaseAction>();
     expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
-    expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorFacts>();
+    expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorInfo>();
     expectTypeOf<PulledItem>().toEqualTypeOf<PulledWork>();
   });
 
@@ -57,7 +57,9 @@ describe("a form that has drifted is noticed", () => {
   test("by an option that the engines lack, a state more, a field of a verb", () => {
     expectTypeOf<AddOptions>().not.toEqualTypeOf<Omit<AddItemOptions, "submitter">>();
     expectTypeOf<ApiItemState>().not.toEqualTypeOf<ItemState | "parked">();
-    expectTypeOf<Settlement>().not.toEqualTypeOf<Exclude<WorkVerb, { readonly verb: "release" }>>();
+    expectTypeOf<Settlement>().not.toEqualTypeOf<
+      Exclude<LeaseAction, { readonly verb: "release" }>
+    >();
     expectTypeOf<PulledItem>().not.toEqualTypeOf<PulledWork & { readonly more?: string }>();
   });
 });

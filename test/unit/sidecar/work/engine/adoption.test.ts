@@ -2,8 +2,8 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { RecordsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { KeptQueues } from "../../../../../sidecar/work/engine/kept-queues.ts";
-import { LastingQueue } from "../../../../../sidecar/work/engine/index.ts";
+import { ReplicaStore } from "../../../../../sidecar/work/engine/replica-store.ts";
+import { ReplicatedQueue } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 
 /** The records of all items, in the opposite order: neither a log nor a replica sorts them. */
@@ -17,9 +17,9 @@ function recordsOf({ queue, nowMs }: DemandRig) {
 
 function handOver(from: DemandRig, to = new DemandRig()): DemandRig {
   const owner = { nodeId: "web-1", incarnation: 1 };
-  const replicas = new KeptQueues();
-  replicas.keep(owner, create(RecordsSchema, { copy: 1, records: recordsOf(from) }), to.nowMs);
-  const leases = from.queue.running(from.nowMs);
+  const replicas = new ReplicaStore();
+  replicas.apply(owner, create(RecordsSchema, { copy: 1, records: recordsOf(from) }), to.nowMs);
+  const leases = from.queue.runningLeases(from.nowMs);
   const give = { $typeName: "spillway.queues.v1.Give", copy: 1, leases } as const;
   to.queue.adopt(replicas.take(owner, give) ?? [], to.nowMs);
   return to;
@@ -28,8 +28,16 @@ function handOver(from: DemandRig, to = new DemandRig()): DemandRig {
 function restartWith(records: ReturnType<typeof recordsOf>): DemandRig {
   const to = new DemandRig({ queue: { durability: "disk" } });
   const self = { nodeId: "web-0", incarnation: 7 };
-  const items = records.map(({ item }) => ({ record: item, toldAtMs: to.nowMs, lease: undefined }));
-  const lasting = new LastingQueue(to.queue, { self, random: { next: () => 0.5 }, pods: noPods });
+  const items = records.map(({ item }) => ({
+    record: item,
+    recordedAtMs: to.nowMs,
+    lease: undefined,
+  }));
+  const lasting = new ReplicatedQueue(to.queue, {
+    self,
+    random: { next: () => 0.5 },
+    pods: noPods,
+  });
   lasting.take({ type: "restored", items }, to.nowMs);
   return to;
 }

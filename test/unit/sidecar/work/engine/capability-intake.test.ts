@@ -55,7 +55,9 @@ describe("credit is for free slots that somebody asks for", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const effects = demand.deliver(1);
-    expect(effects.find(({ type }) => type === "closeLink")).toMatchObject({ link: demand.link });
+    expect(effects.find(({ type }) => type === "closeChannel")).toMatchObject({
+      channelId: demand.link,
+    });
   });
 });
 

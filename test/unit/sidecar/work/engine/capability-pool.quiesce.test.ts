@@ -42,7 +42,7 @@ describe("a quiesced capability", () => {
     demand.settled(1);
     rig.pass(3_000);
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 0, idleMs: 3_000 });
-    expect(rig.effects.some(({ type }) => type === "closeLink")).toBe(false);
+    expect(rig.effects.some(({ type }) => type === "closeChannel")).toBe(false);
   });
 
   test("gives credit again when it is over, to the pull that still waits", () => {

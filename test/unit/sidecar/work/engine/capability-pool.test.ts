@@ -89,9 +89,9 @@ describe("presence", () => {
 describe("a lost transport", () => {
   test("leases are kept when the same incarnation is back; STARTED is said again", () => {
     const { rig } = present();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(3_000);
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastLink("web-0");
     expect(again.said("hello")).toMatchObject([{ held: [{ sequence: 1n }] }]);
     again.admit([firstDelivery(1)]);
@@ -102,8 +102,8 @@ describe("a lost transport", () => {
 
   test("leases that the demand did not keep end", () => {
     const { rig, leases } = present();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const effects = rig.lastLink("web-0").admit([]);
     expect(effects).toContainEqual(
       expect.objectContaining({ type: "leaseEnded", lease: leases[0], reason: "LEASE_LOST" }),
@@ -112,15 +112,15 @@ describe("a lost transport", () => {
 
   test("leases end when the connection is away for longer than they last", () => {
     const { rig } = present();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(15_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "LEASE_LOST" }));
   });
 
   test("leases of a demand whose node started again are lost with the queue", () => {
     const { rig } = present();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 2 });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "QUEUE_LOST" }));
     expect(rig.lastLink("web-0").said("hello")).toMatchObject([{ held: [] }]);
   });
@@ -131,15 +131,15 @@ describe("a lost transport", () => {
     rig.pull(1, 500);
     rig.pass(500);
     demand.deliver(1);
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     expect(rig.snapshot().running).toBe(0);
     expect(rig.reply(rig.pull(1, 0))).toBeUndefined();
   });
 
   test("who finds the demand full settles what it holds, then leaves", () => {
     const { rig, leases } = present();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastLink("web-0");
     again.full();
     expect(again.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }] }]);
@@ -237,7 +237,7 @@ describe("views", () => {
 describe("an obstacle of the application", () => {
   const obstacle = { kind: "notListening", port: 8_080, detail: "not listening" } as const;
   const tell = (rig: CapabilityRig, of: typeof obstacle | undefined): void => {
-    rig.handle({ type: "obstacle", obstacle: of });
+    rig.handle({ type: "notReady", notReady: of });
   };
 
   test("is told to demands that are joined, on each change, once", () => {

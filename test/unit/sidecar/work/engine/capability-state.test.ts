@@ -17,14 +17,14 @@ function stateOfLeases(...phases: readonly ("joined" | "asking")[]) {
   const named = (): number[][] =>
     state.takeEffects().flatMap((effect) => {
       if (effect.type !== "send" || effect.message.kind.case !== "started") return [];
-      return [[effect.link, effect.message.kind.value.leases.length]];
+      return [[effect.channelId, effect.message.kind.value.leases.length]];
     });
   return { state, lease, named };
 }
 
 test("more than 1,000 leases that start in one turn are split over messages", () => {
   const { state, lease, named } = stateOfLeases("joined");
-  for (let sequence = 1; sequence <= 2_001; sequence++) state.sayStarted(lease(sequence));
+  for (let sequence = 1; sequence <= 2_001; sequence++) state.sendStarted(lease(sequence));
   expect(named()).toEqual([
     [1, 1_000],
     [1, 1_000],
@@ -34,19 +34,19 @@ test("more than 1,000 leases that start in one turn are split over messages", ()
 
 test("each link gets a message of its own, and each turn", () => {
   const { state, lease, named } = stateOfLeases("joined", "joined");
-  state.sayStarted(lease(1, 0));
-  state.sayStarted(lease(1, 1));
-  state.sayStarted(lease(2, 0));
+  state.sendStarted(lease(1, 0));
+  state.sendStarted(lease(1, 1));
+  state.sendStarted(lease(2, 0));
   expect(named()).toEqual([
     [1, 2],
     [2, 1],
   ]);
-  state.sayStarted(lease(3, 0));
+  state.sendStarted(lease(3, 0));
   expect(named()).toEqual([[1, 1]]);
 });
 
 test("nothing is said over a link whose Hello has no answer yet", () => {
   const { state, lease, named } = stateOfLeases("asking");
-  state.sayStarted(lease(1));
+  state.sendStarted(lease(1));
   expect(named()).toEqual([]);
 });

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CreditSplit } from "../../../../../sidecar/work/engine/credit-split.ts";
-import { outstandingOf, type PoolLink } from "../../../../../sidecar/work/engine/held-lease.ts";
+import { outstandingOf, type PoolChannel } from "../../../../../sidecar/work/engine/held-lease.ts";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 
 describe("the split", () => {
@@ -53,7 +53,7 @@ describe("the split", () => {
 
 /** A demand as far as credit goes: what it was told arrives late, in order. */
 interface FarEnd {
-  readonly link: PoolLink;
+  readonly link: PoolChannel;
   readonly inbox: { readonly limit: number; readonly lowered: boolean }[];
   limit: number;
   delivered: number;
@@ -107,7 +107,7 @@ test("what may still be delivered never exceeds the free slots, whatever arrives
             const lowered = limit < told.limit;
             if (lowered) told.loweredFrom = told.limit;
             told.limit = limit;
-            ends[told.link]?.inbox.push({ limit, lowered });
+            ends[told.id]?.inbox.push({ limit, lowered });
           },
         );
         // The truth: what the far ends may send, and what they have sent that has not arrived.
@@ -133,10 +133,10 @@ function hear(end: FarEnd): void {
   if (told.lowered) end.answers.push({ kind: "taken" });
 }
 
-function newLink(link: number): PoolLink {
+function newLink(id: number): PoolChannel {
   return {
-    link,
-    target: {} as PoolLink["target"],
+    id,
+    target: {} as PoolChannel["target"],
     phase: "joined",
     limit: 0,
     received: 0,
@@ -145,6 +145,6 @@ function newLink(link: number): PoolLink {
     backlog: 0,
     creditAtMs: 0,
     renewAtMs: Infinity,
-    askedUntilMs: Infinity,
+    helloDeadlineMs: Infinity,
   };
 }

@@ -18,8 +18,12 @@ function rigOfDead(options: ConstructorParameters<typeof DemandRig>[0] = {}): De
   return rig;
 }
 
-function deadItems(rig: DemandRig, action: "redrive" | "discard", which: DeadSelection): unknown {
-  const effects = rig.handle({ type: "deadItems", call: 999, action, which });
+function deadItems(
+  rig: DemandRig,
+  action: "redrive" | "discard",
+  selection: DeadSelection,
+): unknown {
+  const effects = rig.handle({ type: "deadItems", call: 999, action, selection });
   return effects.flatMap((effect) => (effect.type === "reply" ? [effect.reply] : []))[0];
 }
 

@@ -57,8 +57,8 @@ test("every message that the provider sends is the same after the wire", () => {
     { verb: "heartbeat", progress: "half" },
   ] as const;
   for (const [index, verb] of verbs.entries()) rig.verb(leases[index] ?? "", verb);
-  const obstacle = { kind: "notReady", port: 80, detail: "503" } as const;
-  rig.handle({ type: "obstacle", obstacle });
+  const notReady = { kind: "notReady", port: 80, detail: "503" } as const;
+  rig.handle({ type: "notReady", notReady });
   rig.handle({ type: "close", reason: "over" });
   const cases = new Set<string | undefined>();
   for (const effect of rig.effects) {

@@ -17,7 +17,7 @@ describe("joining", () => {
     rig.announce("web-0");
     expect(wanted(rig)).toEqual(["web-0"]);
     expect(rig.openedLinks()).toBe(0);
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     expect(rig.lastLink("web-0").said("hello")).toMatchObject([
       { demand: "thumbs", request: "test.Request", capability: "resize", capacity: 1 },
     ]);
@@ -54,7 +54,7 @@ describe("joining", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     rig.announce("web-0", { demand: "previews" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     expect(rig.openedLinks()).toBe(2);
     expect(wanted(rig)).toEqual(["web-0"]);
   });
@@ -62,7 +62,7 @@ describe("joining", () => {
   test("the start is jittered, so that providers do not all come at once", () => {
     const rig = new CapabilityRig({ joinJitterMs: 1_000 }, 0.4);
     rig.announce("web-0");
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     expect(rig.openedLinks()).toBe(0);
     rig.pass(399);
     expect(rig.openedLinks()).toBe(0);
@@ -139,7 +139,7 @@ describe("refusals", () => {
     const demand = rig.meet("web-0");
     rig.pass(5_000);
     expect(rig.effects).toContainEqual(
-      expect.objectContaining({ type: "closeLink", link: demand.link }),
+      expect.objectContaining({ type: "closeChannel", channelId: demand.link }),
     );
   });
 });
@@ -162,9 +162,9 @@ describe("loss", () => {
   test("a session that is lost stays wanted, and its demand is asked at once when it is back", () => {
     const rig = new CapabilityRig();
     rig.join("web-0");
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     expect(wanted(rig)).toEqual(["web-0"]);
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     expect(rig.openedLinks()).toBe(2);
   });
 
@@ -175,7 +175,7 @@ describe("loss", () => {
     rig.silence("web-0");
     rig.silence("web-1");
     expect(rig.snapshot().demands.map(({ nodeId }) => nodeId)).toEqual(["web-0"]);
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(60_000);
     expect(rig.snapshot().demands).toEqual([]);
   });

@@ -27,11 +27,11 @@ test("belongs to its own item, and stays until the application says something el
   rig.pass(100);
   worker.renew([first], true);
   expect(sequences.map((sequence) => rig.item(sequence).progress)).toEqual([
-    { text: "1 of 3", saidAtMs },
+    { text: "1 of 3", reportedAtMs: saidAtMs },
     undefined,
   ]);
   say(worker, first, "2 of 3");
-  expect(rig.item(sequences[0]).progress).toEqual({ text: "2 of 3", saidAtMs: rig.nowMs });
+  expect(rig.item(sequences[0]).progress).toEqual({ text: "2 of 3", reportedAtMs: rig.nowMs });
 });
 
 test("is over with its attempt", () => {

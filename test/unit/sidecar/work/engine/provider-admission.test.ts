@@ -1,7 +1,7 @@
 /** Admission is the Demand's, and maxProviders is exact. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { ContractJudge } from "../../../../../sidecar/work/engine/index.ts";
+import type { ContractComparer } from "../../../../../sidecar/work/engine/index.ts";
 import type { ContractComparison } from "../../../../../sidecar/contract/work-contract.ts";
 import {
   DemandRig,
@@ -71,8 +71,8 @@ describe("maxProviders", () => {
     const back = rig.open("worker-0");
     expect(back.hello()).toMatchObject({ case: "admit" });
     expect(rig.effects).toContainEqual({
-      type: "closeLink",
-      link: old.link,
+      type: "closeChannel",
+      channelId: old.link,
       reason: expect.stringMatching(/^SUPERSEDED: /),
     });
     expect(rig.queue.providers().connected).toBe(1);
@@ -123,7 +123,7 @@ describe("maxProviders", () => {
     const old = rig.open("worker-0", 4);
     expect(old.hello()).toBeUndefined();
     expect(rig.effects).toContainEqual(
-      expect.objectContaining({ type: "closeLink", link: old.link }),
+      expect.objectContaining({ type: "closeChannel", channelId: old.link }),
     );
     expect(rig.queue.providers().connected).toBe(1);
   });
@@ -224,8 +224,8 @@ describe("a peer that breaks the protocol loses its link and nothing else", () =
     const rig = new DemandRig();
     const link = rig.open("worker-0");
     act(link);
-    const closed = rig.effects.find((effect) => effect.type === "closeLink");
-    expect(closed?.link).toBe(link.link);
+    const closed = rig.effects.find((effect) => effect.type === "closeChannel");
+    expect(closed?.channelId).toBe(link.link);
     expect(closed?.reason).toMatch(/^MALFORMED: /);
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);
     expect(rig.queue.providers().connected).toBe(0);
@@ -241,7 +241,9 @@ describe("a peer that breaks the protocol loses its link and nothing else", () =
     const rig = new DemandRig();
     for (let index = 0; index < 4_096; index++) rig.open(`node-${String(index)}`);
     rig.open("one-more");
-    expect(rig.effects).toEqual([expect.objectContaining({ type: "closeLink", link: 4_097 })]);
+    expect(rig.effects).toEqual([
+      expect.objectContaining({ type: "closeChannel", channelId: 4_097 }),
+    ]);
   });
 });
 
@@ -255,7 +257,7 @@ describe("a contract with another hash", () => {
     asked: () => number;
   } {
     let count = 0;
-    const judgeContracts: ContractJudge = () => {
+    const judgeContracts: ContractComparer = () => {
       count += 1;
       return verdict;
     };

@@ -49,7 +49,7 @@ test("an add that an idempotency key answered gets that ticket again after the k
   const next = new DemandRig();
   const records = rig.queue.sequences().flatMap((it) => rig.queue.record(it, 0) ?? []);
   next.queue.adopt(
-    records.map((record) => ({ record, toldAtMs: 0, lease: undefined })),
+    records.map((record) => ({ record, recordedAtMs: 0, lease: undefined })),
     next.nowMs,
   );
   for (const it of [rig, next]) {
@@ -77,7 +77,8 @@ test("an item that returns to a queue with its receipt is adopted, and replaces 
   const { ticket } = rig.item(rig.add(first(1)));
   const record = rig.queue.record(1, rig.nowMs);
   rig.queue.drop(new Set([ticket]));
-  if (record !== undefined) rig.queue.adopt([{ record, toldAtMs: 0, lease: undefined }], rig.nowMs);
+  if (record !== undefined)
+    rig.queue.adopt([{ record, recordedAtMs: 0, lease: undefined }], rig.nowMs);
   expect(rig.queue.sequences()).toEqual([2]);
   expect(rig.tryAdd(repeat(1))).toMatchObject({ ticket, sequence: 2, state: "ready" });
 });

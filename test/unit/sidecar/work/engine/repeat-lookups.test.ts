@@ -2,21 +2,24 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ReceiptsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  type LastingEffect,
-  type LastingInput,
-  LastingQueue,
+  type ReplicatedQueueEffect,
+  type ReplicatedQueueInput,
+  ReplicatedQueue,
 } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, rigTickets } from "../../../../support/demand-rig.ts";
 
 /** A queue that has just started. The call of an add is its number, unless it is given. */
 function restarted(present: string[], durability: "memory" | "disk" = "memory") {
   const pods = { present, isComplete: true };
-  const queue = new LastingQueue(new DemandRig({ queue: { durability } }).queue, {
+  const queue = new ReplicatedQueue(new DemandRig({ queue: { durability } }).queue, {
     self: { nodeId: "web-0", incarnation: 7 },
     random: { next: () => 0.5 },
     pods: () => pods,
   });
-  const turn = (nowMs: number, ...inputs: readonly LastingInput[]): readonly LastingEffect[] => {
+  const turn = (
+    nowMs: number,
+    ...inputs: readonly ReplicatedQueueInput[]
+  ): readonly ReplicatedQueueEffect[] => {
     queue.begin(nowMs);
     for (const input of inputs) queue.take(input, nowMs);
     return queue.finish(nowMs);
@@ -24,17 +27,17 @@ function restarted(present: string[], durability: "memory" | "disk" = "memory") 
   return { queue, pods, turn };
 }
 
-function add(number: number, isRepeat: boolean, call = number): LastingInput {
+function add(number: number, isRepeat: boolean, call = number): ReplicatedQueueInput {
   const origin = { producerId: "p", number, confirmedThrough: 0, isRepeat };
   return { type: "add", call, request: new Uint8Array(), options: { origin } };
 }
 
 const earlier = (number: number): string => rigTickets("web-0", 6).write(number);
 
-function response(call: number, numbers: readonly number[] = []): LastingInput {
+function response(call: number, numbers: readonly number[] = []): ReplicatedQueueInput {
   const receipts = numbers.map((number) => ({ number, ticket: earlier(number) }));
   const value = create(ReceiptsSchema, { receipts });
-  return { type: "podAnswered", call, answer: { case: "receipts", value } };
+  return { type: "podResponse", call, response: { case: "receipts", value } };
 }
 
 const created = (call: number) => ({ call, reply: { kind: "added", created: true } });
@@ -62,7 +65,7 @@ test("all pods are asked again if one has left without a response", () => {
   const { turn, pods } = restarted(["web-1", "web-2"]);
   turn(0, add(1, true));
   pods.present = ["web-2"];
-  expect(turn(1, response(2), { type: "podAnswered", call: 1, answer: undefined })).toEqual([]);
+  expect(turn(1, response(2), { type: "podResponse", call: 1, response: undefined })).toEqual([]);
   expect(turn(500)).toMatchObject([{ to: "web-2", call: 3 }]);
   expect(turn(501, response(3, [1]))).toMatchObject([{ reply: { ticket: earlier(1) } }]);
 });
@@ -93,7 +96,7 @@ test("the reply to a repeat waits for the commit of the first add, even on a ful
   const refusal = { code: "STORAGE_FULL", detail: "" } as const;
   const repeats = [add(1, true, 11), add(2, true)].map((it) => ({ ...it, refusal }));
   expect(turn(1, ...repeats)).toEqual([]);
-  expect(turn(2, { type: "written", write: 1, isGood: true })).toMatchObject([
+  expect(turn(2, { type: "written", write: 1, succeeded: true })).toMatchObject([
     created(1),
     { call: 11, reply: { sequence: 1 } },
     { call: 2, reply: { refusal } },

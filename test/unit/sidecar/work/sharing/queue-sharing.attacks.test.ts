@@ -11,8 +11,8 @@ import {
   TakenSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  type CopyAnswer,
-  type CopyRequest,
+  type ReplicationResponse,
+  type ReplicationRequest,
   Tickets,
 } from "../../../../../sidecar/work/engine/index.ts";
 import type { FakeTime } from "../../../../support/fake-time.ts";
@@ -28,7 +28,7 @@ async function threePods() {
   await cluster.time.elapse(10_000);
   knowEachOther(evil, victim, third);
   await cluster.time.elapse(1_000);
-  const ask = (request: CopyRequest) => {
+  const ask = (request: ReplicationRequest) => {
     const asked = evil.node.sharing.requestPod({ demand: "echo", nodeId: victim.nodeId }, request);
     return cluster.after(asked, 20_000);
   };
@@ -107,7 +107,7 @@ test("hundreds of items that failed with long texts have a copy", async () => {
 
 describe("a pod that has the copy of another one's queue, and holds it up", () => {
   const refused = create(RefusedSchema, { code: "TAKEN_OVER" });
-  test.each<[string, (time: FakeTime) => Promise<CopyAnswer>]>([
+  test.each<[string, (time: FakeTime) => Promise<ReplicationResponse>]>([
     ["by saying that it took it over", async () => ({ case: "refused", value: refused })],
     [
       "by answers that come late",

@@ -1,7 +1,7 @@
 /** Messages that describe a full queue. */
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { DemandState } from "./demand-state.ts";
-import { isTold } from "./past-trouble.ts";
+import { isRecent } from "./recent-errors.ts";
 
 /** The advice for a queue that counts as full although it is below its own limits. */
 export const memoryAdvice =
@@ -9,7 +9,7 @@ export const memoryAdvice =
   "spillway.dev/memory-limit";
 
 /** For example: "has 2 of 10 items and 300 of 1000 bytes". */
-export function fillText({ store, options }: DemandState): string {
+export function formatUsage({ store, options }: DemandState): string {
   const { maxItems, maxBytes } = options.queue;
   return (
     `has ${String(store.pendingItems)} of ${String(maxItems)} items and ` +
@@ -22,11 +22,11 @@ export function fillText({ store, options }: DemandState): string {
  * large item is refused where a small one fits. Callers that wait (`overflow: Wait`) do not count.
  * @returns a clause and advice for status, or undefined if nobody was refused recently.
  */
-export function lackOfRoom(state: DemandState, nowMs: number): string | undefined {
+export function formatFullRefusals(state: DemandState, nowMs: number): string | undefined {
   const { refusedFullAtMs } = state;
-  if (!isTold(refusedFullAtMs, nowMs)) return undefined;
+  if (!isRecent(refusedFullAtMs, nowMs)) return undefined;
   return (
-    `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${fillText(state)}. ` +
+    `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
     (state.wasRefusedForMemory
       ? memoryAdvice
       : "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")

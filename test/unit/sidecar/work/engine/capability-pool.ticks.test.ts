@@ -2,13 +2,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { CapabilityEffect, WorkVerb } from "../../../../../sidecar/work/engine/index.ts";
+import type { CapabilityEffect, LeaseAction } from "../../../../../sidecar/work/engine/index.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 /** What was said to each link in a turn: the message, and how many leases it names. */
 function saidTo(effects: readonly CapabilityEffect[], { link }: RigDemand): string[] {
   return effects.flatMap((effect) => {
-    if (effect.type !== "send" || effect.link !== link) return [];
+    if (effect.type !== "send" || effect.channelId !== link) return [];
     const { kind } = effect.message;
     return kind.case === "started"
       ? [`started ${String(kind.value.leases.length)}`]
@@ -102,10 +102,10 @@ describe("a turn of many inputs", () => {
     });
     expect(saidTo(effects, left)).toEqual(["complete", "leave"]);
     const closed = effects.findIndex(
-      (effect) => effect.type === "closeLink" && effect.link === left.link,
+      (effect) => effect.type === "closeChannel" && effect.channelId === left.link,
     );
     const said = effects.findLastIndex(
-      (effect) => effect.type === "send" && effect.link === left.link,
+      (effect) => effect.type === "send" && effect.channelId === left.link,
     );
     expect(said).toBeLessThan(closed);
   });
@@ -164,7 +164,7 @@ function playFull(script: readonly Step[], endsTurn: (index: number) => boolean)
   return { effects, running, unsettled, known: leases.filter((lease) => rig.pool.holds(lease)) };
 }
 
-const verbs: readonly WorkVerb[] = [
+const verbs: readonly LeaseAction[] = [
   { verb: "complete", result: new Uint8Array([1]) },
   { verb: "release", reason: "not now" },
   { verb: "fail", error: { code: "BAD", message: "no", retryable: true, details: "" } },
@@ -190,6 +190,6 @@ function playStep(
   else if (what === "accepted") demand.settled(sequence);
   else if (what === "stale") demand.settled(sequence, "ready", SettledStatus.STALE_LEASE);
   else if (what === "cancel") demand.cancel(sequence);
-  else if (what === "lost") rig.handle({ type: "linkLost", link: demand.link });
+  else if (what === "lost") rig.handle({ type: "channelLost", channelId: demand.link });
   else rig.handle({ type: "presenceClosed", presence: "app" });
 }

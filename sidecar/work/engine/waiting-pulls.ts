@@ -11,7 +11,7 @@ export interface WaitingPull {
 }
 
 /** A FIFO queue of waiting pulls, with their timeouts. */
-export class PullLine {
+export class WaitingPulls {
   readonly #pulls = new ChurnMap<number, WaitingPull>();
   readonly #timers = new IndexedHeap<WaitingPull>({
     before: (left, right) => left.untilMs < right.untilMs,
@@ -31,13 +31,13 @@ export class PullLine {
     return this.#wanted;
   }
 
-  join(pull: WaitingPull): void {
+  enqueue(pull: WaitingPull): void {
     this.#pulls.set(pull.call, pull);
     this.#timers.put(pull);
     this.#wanted += pull.max;
   }
 
-  leave(call: number): WaitingPull | undefined {
+  remove(call: number): WaitingPull | undefined {
     const pull = this.#pulls.get(call);
     if (pull === undefined) return undefined;
     this.#pulls.delete(call);

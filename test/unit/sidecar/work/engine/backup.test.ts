@@ -1,6 +1,9 @@
 /** When a replica counts as complete. Real queues exchange messages, one at a time. */
 import { expect, test } from "vitest";
-import { type LastingInput, LastingQueue } from "../../../../../sidecar/work/engine/index.ts";
+import {
+  type ReplicatedQueueInput,
+  ReplicatedQueue,
+} from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 
 /** More than one message holds, and more than one turn adopts. */
@@ -10,21 +13,25 @@ const manyItems = 1_200;
 class Pods {
   /** Tickets that programs have got. */
   readonly acknowledged: string[] = [];
-  readonly #pods = new Map<string, { readonly incarnation: number; readonly it: LastingQueue }>();
+  readonly #pods = new Map<
+    string,
+    { readonly incarnation: number; readonly it: ReplicatedQueue }
+  >();
   /** Messages in flight, in order. */
-  #wire: { readonly from: string; readonly to: string; readonly input: LastingInput }[] = [];
+  #wire: { readonly from: string; readonly to: string; readonly input: ReplicatedQueueInput }[] =
+    [];
   /** Requests that a pod has yet to answer, by the number of the call there. */
   readonly #requests: { readonly from: string; readonly call: number }[] = [];
   #starts = 0;
 
-  queue(nodeId: string): LastingQueue {
+  queue(nodeId: string): ReplicatedQueue {
     return this.#pods.get(nodeId)?.it ?? expect.fail(`${nodeId} does not run`);
   }
 
   start(nodeId: string): void {
     const self = { nodeId, incarnation: ++this.#starts };
     const { queue } = new DemandRig({ queue: { durability: "copy" } }, { self });
-    const it = new LastingQueue(queue, { self, random: { next: () => 0 }, pods: noPods });
+    const it = new ReplicatedQueue(queue, { self, random: { next: () => 0 }, pods: noPods });
     this.#pods.set(nodeId, { ...self, it });
     this.#announce();
   }
@@ -32,7 +39,7 @@ class Pods {
   kill(nodeId: string): void {
     this.#pods.delete(nodeId);
     this.#wire = this.#wire.filter(({ from, to }) => from !== nodeId && to !== nodeId);
-    this.#announce({ type: "podLost", nodeId }, { type: "ownerLost", nodeId });
+    this.#announce({ type: "podLost", nodeId }, { type: "primaryLost", nodeId });
   }
 
   add(nodeId: string, count = 1): void {
@@ -74,30 +81,30 @@ class Pods {
     return this.acknowledged.filter((ticket) => !left.has(ticket)).length;
   }
 
-  turn(nodeId: string, ...inputs: readonly LastingInput[]): void {
+  turn(nodeId: string, ...inputs: readonly ReplicatedQueueInput[]): void {
     const queue = this.queue(nodeId);
     queue.begin(0);
     for (const input of inputs) queue.take(input, 0);
     for (const effect of queue.finish(0)) {
       if (effect.type === "reply" && effect.reply.kind === "added") {
         this.acknowledged.push(effect.reply.ticket);
-      } else if (effect.type === "askPod") {
+      } else if (effect.type === "sendRequest") {
         const call = this.#requests.push({ from: nodeId, call: effect.call }) - 1;
         const peer = { nodeId, incarnation: this.#pods.get(nodeId)?.incarnation ?? 0 };
         const { to, request } = effect;
-        this.#send(nodeId, to, { type: "podAsked", peer, call, request, memory: "ok" });
-      } else if (effect.type === "answerPod") {
+        this.#send(nodeId, to, { type: "podRequest", peer, call, request, memory: "ok" });
+      } else if (effect.type === "sendResponse") {
         const { from, call } = this.#requests[effect.call] ?? expect.fail("nobody has asked");
-        this.#send(nodeId, from, { type: "podAnswered", call, answer: effect.answer });
+        this.#send(nodeId, from, { type: "podResponse", call, response: effect.response });
       }
     }
   }
 
-  #send(from: string, to: string, input: LastingInput): void {
+  #send(from: string, to: string, input: ReplicatedQueueInput): void {
     if (this.#pods.has(to)) this.#wire.push({ from, to, input });
   }
 
-  #announce(...news: readonly LastingInput[]): void {
+  #announce(...news: readonly ReplicatedQueueInput[]): void {
     const all = [...this.#pods].map(([nodeId, { incarnation }]) => ({ nodeId, incarnation }));
     for (const { nodeId } of all) {
       this.turn(nodeId, { type: "pods", pods: all.filter((it) => it.nodeId !== nodeId) }, ...news);
@@ -120,10 +127,10 @@ function lossesByMoment(
       pods.step();
       between(pods);
     }
-    const { copy, isRedundant } = pods.queue("a");
+    const { backup, isRedundant } = pods.queue("a");
     // The operator decides by the second expression.
     const isSafe =
-      isRedundant || (copy?.isWhole === true && pods.queue("a").lostPods().length === 0);
+      isRedundant || (backup?.isWhole === true && pods.queue("a").lostPods().length === 0);
     return { isSafe, lost: pods.lose("a") };
   });
 }
@@ -168,7 +175,7 @@ test("a crash loses nothing while the replica moves away from a pod that is endi
       pods.add("a", manyItems);
       pods.settle();
       pods.turn("b", { type: "stopping" });
-      pods.turn("a", { type: "podEnding", nodeId: "b" });
+      pods.turn("a", { type: "podStopping", nodeId: "b" });
       pods.start("c");
     },
     (pods) => {

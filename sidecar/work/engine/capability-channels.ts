@@ -4,15 +4,15 @@
  */
 import type { Admit, Providers, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import { leaseKey, type PoolLink, type Target, type TargetRefusal } from "./held-lease.ts";
-import { renewLink, repeatHeld } from "./lease-renewal.ts";
-import { metIncarnation } from "./lost-queue.ts";
-import { maxNamed, toDemand } from "./messages.ts";
-import { longestLeaseMs } from "./option-bound.ts";
-import { activeCount, countTry, forgetIfGone } from "./target.ts";
+import { leaseKey, type PoolChannel, type Target, type TargetRefusal } from "./held-lease.ts";
+import { renewLeases, resendPending } from "./lease-renewal.ts";
+import { observeIncarnation } from "./lost-queue.ts";
+import { maxLeasesPerMessage, toDemand } from "./messages.ts";
+import { maxLeaseMs } from "./limits.ts";
+import { chosenCount, recordAttempt, removeIfUnused } from "./target.ts";
 
 /** How long to wait for the response to a Hello. */
-const answerTimeoutMs = 5_000;
+const helloTimeoutMs = 5_000;
 
 /** The delays before retrying a demand that is draining or has an incompatible contract. */
 const drainingRetryMs = 5_000;
@@ -23,15 +23,15 @@ const incompatibleRetryMs = 30_000;
  * renewals or dials, or keep a slot occupied for longer than the longest lease after the
  * application has gone.
  */
-const leaseRangeMs = { min: 1_000, max: longestLeaseMs } as const;
+const leaseRangeMs = { min: 1_000, max: maxLeaseMs } as const;
 const retryRangeMs = { min: 100, max: 60_000 } as const;
 
-const nothing = new Uint8Array();
+const noBytes = new Uint8Array();
 
 /** Opens a channel and sends a Hello that lists the leases still held. */
-export function openLink(state: CapabilityState, target: Target, nowMs: number): void {
-  const link: PoolLink = {
-    link: state.nextLink(),
+export function openChannel(state: CapabilityState, target: Target, nowMs: number): void {
+  const channel: PoolChannel = {
+    id: state.nextChannel(),
     target,
     phase: "asking",
     limit: 0,
@@ -41,96 +41,96 @@ export function openLink(state: CapabilityState, target: Target, nowMs: number):
     backlog: 0,
     creditAtMs: nowMs,
     renewAtMs: Infinity,
-    askedUntilMs: nowMs + answerTimeoutMs,
+    helloDeadlineMs: nowMs + helloTimeoutMs,
   };
-  target.link = link;
+  target.channel = channel;
   target.refusal = undefined;
-  state.links.set(link.link, link);
+  state.channels.set(channel.id, channel);
   const { nodeId, demand } = target;
-  state.emit({ type: "openLink", link: link.link, nodeId, demand });
-  state.send(link, helloOf(state, target));
+  state.emit({ type: "openChannel", channelId: channel.id, nodeId, demand });
+  state.send(channel, helloMessage(state, target));
 }
 
 /** Sends Leave and closes the channel. The demand then ends any leases that are still held. */
-export function closeLink(state: CapabilityState, link: PoolLink, reason: string): void {
+export function closeChannel(state: CapabilityState, channel: PoolChannel, reason: string): void {
   const leave = toDemand({
     case: "leave",
     value: { $typeName: "spillway.work.v1.Leave", reason },
   });
-  if (link.phase !== "asking") state.send(link, leave);
-  state.emit({ type: "closeLink", link: link.link, reason });
-  dropLink(state, link);
+  if (channel.phase !== "asking") state.send(channel, leave);
+  state.emit({ type: "closeChannel", channelId: channel.id, reason });
+  dropChannel(state, channel);
 }
 
 /** Closes the channel without Leave. The leases stay valid, and the next Hello lists them. */
-export function abandonLink(state: CapabilityState, link: PoolLink, reason: string): void {
-  state.emit({ type: "closeLink", link: link.link, reason });
-  dropLink(state, link);
+export function abandonChannel(state: CapabilityState, channel: PoolChannel, reason: string): void {
+  state.emit({ type: "closeChannel", channelId: channel.id, reason });
+  dropChannel(state, channel);
 }
 
 /**
  * Removes a closed channel. Parked items are dropped: Started was never sent for them, so the
  * demand counts no attempt.
  */
-export function dropLink(state: CapabilityState, link: PoolLink): void {
-  const { target } = link;
-  state.links.delete(link.link);
-  if (target.link === link) target.link = undefined;
+export function dropChannel(state: CapabilityState, channel: PoolChannel): void {
+  const { target } = channel;
+  state.channels.delete(channel.id);
+  if (target.channel === channel) target.channel = undefined;
   for (const lease of [...target.leases.values()]) {
     lease.wasDisconnected = true;
     if (lease.phase !== "parked") continue;
     state.unpark(lease);
-    state.book.forget(lease);
+    state.leases.remove(lease);
   }
   state.placementDirty = true;
-  forgetIfGone(state, target);
+  removeIfUnused(state, target);
 }
 
 /** Handles Admit, which admits the provider or later announces a new lease duration. */
-export function takeAdmit(
+export function handleAdmit(
   state: CapabilityState,
-  link: PoolLink,
+  channel: PoolChannel,
   admit: Admit,
   nowMs: number,
 ): void {
-  const { target } = link;
-  const leaseDurationMs = within(leaseRangeMs, admit.leaseDurationMs);
-  if (link.phase === "joined" && target.leaseDurationMs !== leaseDurationMs) {
+  const { target } = channel;
+  const leaseDurationMs = clamp(leaseRangeMs, admit.leaseDurationMs);
+  if (channel.phase === "joined" && target.leaseDurationMs !== leaseDurationMs) {
     target.leaseDurationMs = leaseDurationMs;
     // Renew once in the next tick. Otherwise each tiny Admit could cause 1,000 renewals.
-    link.renewAtMs = nowMs;
+    channel.renewAtMs = nowMs;
   }
-  if (link.phase !== "asking") return;
+  if (channel.phase !== "asking") return;
   // A channel that was only opened to settle leases must not exceed maxDemands.
-  const surplus = !target.chosen && activeCount(state) >= state.options.maxDemands;
-  link.phase = surplus ? "guest" : "joined";
+  const surplus = !target.chosen && chosenCount(state) >= state.options.maxDemands;
+  channel.phase = surplus ? "guest" : "joined";
   target.leaseDurationMs = leaseDurationMs;
-  link.renewAtMs = nowMs + target.leaseDurationMs / 3;
+  channel.renewAtMs = nowMs + target.leaseDurationMs / 3;
   target.chosen = !surplus;
-  target.wantsDescription = false;
+  target.wantsDescriptors = false;
   target.reason = "";
-  countTry(state, target, false, nowMs);
-  takeProviders(target, admit.providers);
-  metIncarnation(state, target, Number(admit.incarnation), nowMs);
-  const kept = new Set(admit.kept.map(leaseKey));
+  recordAttempt(state, target, false, nowMs);
+  updateProviderCounts(target, admit.providers);
+  observeIncarnation(state, target, Number(admit.incarnation), nowMs);
+  const renewedKeys = new Set(admit.kept.map(leaseKey));
   for (const lease of [...target.leases.values()]) {
-    if (lease.phase !== "running" || kept.has(leaseKey(lease.wire))) continue;
+    if (lease.phase !== "running" || renewedKeys.has(leaseKey(lease.wire))) continue;
     const detail = "the demand gave it to others while the connection was lost";
     state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
   }
-  repeatHeld(state, link, nowMs);
-  if (state.obstacle !== undefined) state.sendObstacle(link);
+  resendPending(state, channel, nowMs);
+  if (state.notReady !== undefined) state.sendNotReady(channel);
   state.placementDirty = true;
-  closeIfIdle(state, link);
+  closeIfIdle(state, channel);
 }
 
 /**
  * Handles a refused or revoked admission. The channel stays open as a guest until its leases are
  * settled.
  */
-export function takeRefusal(
+export function handleRefusal(
   state: CapabilityState,
-  link: PoolLink,
+  channel: PoolChannel,
   refusal: {
     readonly kind: TargetRefusal;
     readonly reason: string;
@@ -142,67 +142,67 @@ export function takeRefusal(
   },
   nowMs: number,
 ): void {
-  const { target } = link;
-  if (refusal.describe === true && !target.wantsDescription) {
+  const { target } = channel;
+  if (refusal.describe === true && !target.wantsDescriptors) {
     // A new Hello follows at once, with the descriptor set and the held leases.
-    target.wantsDescription = true;
+    target.wantsDescriptors = true;
     target.chosenAtMs = nowMs;
-    abandonLink(state, link, "the demand asks for the contract");
+    abandonChannel(state, channel, "the demand asks for the contract");
     return;
   }
   const { kind, reason } = refusal;
   if (kind === "incompatible" && reason !== target.reason) {
     state.emit({ type: kind, nodeId: target.nodeId, demand: target.demand, reason });
   }
-  const wasAsking = link.phase === "asking";
-  link.phase = "guest";
-  link.loweredFrom = undefined;
-  link.renewAtMs = nowMs + target.leaseDurationMs / 3;
+  const wasAsking = channel.phase === "asking";
+  channel.phase = "guest";
+  channel.loweredFrom = undefined;
+  channel.renewAtMs = nowMs + target.leaseDurationMs / 3;
   target.chosen = false;
-  target.wantsDescription = false;
+  target.wantsDescriptors = false;
   target.refusal = kind;
   target.reason = reason;
   const defaultMs = kind === "incompatible" ? incompatibleRetryMs : drainingRetryMs;
-  const asked = refusal.retryAfterMs ?? defaultMs;
-  target.retryAtMs = nowMs + within(retryRangeMs, asked);
+  const retryAfterMs = refusal.retryAfterMs ?? defaultMs;
+  target.retryAtMs = nowMs + clamp(retryRangeMs, retryAfterMs);
   state.placementDirty = true;
   if (wasAsking) {
-    repeatHeld(state, link, nowMs);
+    resendPending(state, channel, nowMs);
     // Unlike Admit, a refusal does not list the valid leases. A Renew reveals the lost ones.
-    renewLink(state, link, nowMs, false);
+    renewLeases(state, channel, nowMs, false);
   }
-  closeIfIdle(state, link);
+  closeIfIdle(state, channel);
 }
 
 /** Closes a guest channel that has no live leases left. */
-export function closeIfIdle(state: CapabilityState, link: PoolLink): void {
-  if (link.phase !== "guest") return;
-  for (const lease of link.target.leases.values()) {
+export function closeIfIdle(state: CapabilityState, channel: PoolChannel): void {
+  if (channel.phase !== "guest") return;
+  for (const lease of channel.target.leases.values()) {
     if (lease.phase !== "ended") return;
   }
-  closeLink(state, link, "nothing is held any more");
+  closeChannel(state, channel, "nothing is held any more");
 }
 
-function within({ min, max }: { readonly min: number; readonly max: number }, value: number) {
+function clamp({ min, max }: { readonly min: number; readonly max: number }, value: number) {
   return Math.min(max, Math.max(min, value));
 }
 
 /** Updates the target with the demand's own provider counts. */
-export function takeProviders(target: Target, providers: Providers | undefined): void {
+export function updateProviderCounts(target: Target, providers: Providers | undefined): void {
   if (providers === undefined) return;
   target.desired = providers.desired;
   target.max = providers.max;
   target.connected = providers.connected;
 }
 
-function helloOf(state: CapabilityState, target: Target): ToDemand {
+function helloMessage(state: CapabilityState, target: Target): ToDemand {
   const leases = [...target.leases.values()];
   // Running leases first: omitting one loses its work, but a settlement is sent again anyway.
   const held = [
     ...leases.filter((lease) => lease.phase === "running"),
     ...leases.filter((lease) => lease.phase === "settling"),
   ]
-    .slice(0, maxNamed)
+    .slice(0, maxLeasesPerMessage)
     .map((lease) => lease.wire);
   const { contract, name, options } = state;
   return toDemand({
@@ -213,7 +213,7 @@ function helloOf(state: CapabilityState, target: Target): ToDemand {
       request: contract.request,
       response: contract.response,
       contractHash: contract.contractHash,
-      descriptorSet: target.wantsDescription ? contract.descriptorSet : nothing,
+      descriptorSet: target.wantsDescriptors ? contract.descriptorSet : noBytes,
       capability: name,
       capacity: options.concurrency,
       held,

@@ -1,15 +1,15 @@
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import type { ContractJudge } from "./ports.ts";
+import type { ContractComparer } from "./ports.ts";
 
 /** Beyond this many cached results, the oldest is evicted and computed again when needed. */
-const maxVerdicts = 100;
+const maxCachedResults = 100;
 
 /** Whether a capability's contract is compatible with the demand's. */
 export type Compatibility =
-  | { readonly kind: "fits" }
+  | { readonly kind: "compatible" }
   /** `reason` is one clause that says what differs. */
-  | { readonly kind: "differs"; readonly reason: string }
+  | { readonly kind: "incompatible"; readonly reason: string }
   /** The capability must send its descriptors first. `reason` names both contracts. */
   | { readonly kind: "unknown"; readonly reason: string };
 
@@ -18,25 +18,25 @@ export type Compatibility =
  * normally has only the contract's hash. For an unknown hash, the capability is asked once for its
  * descriptors.
  */
-export class KnownContracts {
-  readonly #judge: ContractJudge;
+export class ContractCache {
+  readonly #compareContracts: ContractComparer;
   /** The difference for each hash, or undefined if the contracts are compatible. */
-  readonly #differences = new RecentMap<string, string | undefined>(maxVerdicts);
+  readonly #differences = new RecentMap<string, string | undefined>(maxCachedResults);
 
-  constructor(judge: ContractJudge) {
-    this.#judge = judge;
+  constructor(compareContracts: ContractComparer) {
+    this.#compareContracts = compareContracts;
   }
 
   /** Compares the contract in a capability's Hello with the demand's own. */
   compare(own: WorkContract, theirs: WorkContract): Compatibility {
     const isSameRoute = own.request === theirs.request && own.response === theirs.response;
-    const hash = hashText(theirs);
-    if (!isSameRoute) return { kind: "differs", reason: bothNamed(own, theirs) };
-    if (hashText(own) === hash) return { kind: "fits" };
+    const hash = formatHash(theirs);
+    if (!isSameRoute) return { kind: "incompatible", reason: formatBoth(own, theirs) };
+    if (formatHash(own) === hash) return { kind: "compatible" };
     if (this.#differences.has(hash)) return compatibility(this.#differences.get(hash));
     if (theirs.descriptorSet.length === 0)
-      return { kind: "unknown", reason: bothNamed(own, theirs) };
-    const { difference, isVerified } = this.#judge(own, theirs);
+      return { kind: "unknown", reason: formatBoth(own, theirs) };
+    const { difference, isVerified } = this.#compareContracts(own, theirs);
     if (isVerified) this.#differences.set(hash, difference);
     return compatibility(difference);
   }
@@ -52,7 +52,7 @@ export function sameContract(left: WorkContract, right: WorkContract): boolean {
   return (
     left.request === right.request &&
     left.response === right.response &&
-    hashText(left) === hashText(right)
+    formatHash(left) === formatHash(right)
   );
 }
 
@@ -68,16 +68,18 @@ export function contractTagOf({ contractHash: hash }: Pick<WorkContract, "contra
 }
 
 function compatibility(difference: string | undefined): Compatibility {
-  return difference === undefined ? { kind: "fits" } : { kind: "differs", reason: difference };
+  return difference === undefined
+    ? { kind: "compatible" }
+    : { kind: "incompatible", reason: difference };
 }
 
-function bothNamed(own: WorkContract, theirs: WorkContract): string {
+function formatBoth(own: WorkContract, theirs: WorkContract): string {
   const [ours, given] = [own, theirs].map(
-    (it) => `${it.request} → ${it.response} (${hashText(it).slice(0, 12)})`,
+    (it) => `${it.request} → ${it.response} (${formatHash(it).slice(0, 12)})`,
   );
   return `the demand's contract is ${ours}, the capability's is ${given}`;
 }
 
-function hashText({ contractHash }: WorkContract): string {
+function formatHash({ contractHash }: WorkContract): string {
   return Array.from(contractHash, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

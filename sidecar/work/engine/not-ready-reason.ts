@@ -10,7 +10,7 @@ import { oneLine } from "./one-line.ts";
 const maxDetailLength = 256;
 
 /** Why an application with push delivery cannot accept items. Providers report this to demands. */
-export interface ApplicationObstacle {
+export interface NotReadyReason {
   readonly kind: "notListening" | "notReady";
   /** The application's port. */
   readonly port: number;
@@ -18,24 +18,24 @@ export interface ApplicationObstacle {
   readonly detail: string;
 }
 
-export function sameObstacle(
-  left: ApplicationObstacle | undefined,
-  right: ApplicationObstacle | undefined,
+export function sameNotReadyReason(
+  left: NotReadyReason | undefined,
+  right: NotReadyReason | undefined,
 ): boolean {
   return left?.kind === right?.kind && left?.port === right?.port && left?.detail === right?.detail;
 }
 
 /** Builds the provider's message. Undefined means that the application is ready again. */
-export function obstacleMessage(obstacle: ApplicationObstacle | undefined): ToDemand {
-  const { port = 0, detail = "" } = obstacle ?? {};
+export function notReadyMessage(reason: NotReadyReason | undefined): ToDemand {
+  const { port = 0, detail = "" } = reason ?? {};
   return toDemand({
     case: "obstacle",
-    value: { $typeName: "spillway.work.v1.Obstacle", kind: kindOf(obstacle), port, detail },
+    value: { $typeName: "spillway.work.v1.Obstacle", kind: kindOf(reason), port, detail },
   });
 }
 
 /** Reads the message at the demand. An unknown kind from a newer version counts as `notReady`. */
-export function obstacleOf({ kind, port, detail }: Obstacle): ApplicationObstacle | undefined {
+export function readNotReadyReason({ kind, port, detail }: Obstacle): NotReadyReason | undefined {
   if (kind === ObstacleKind.UNSPECIFIED) return undefined;
   return {
     kind: kind === ObstacleKind.NOT_LISTENING ? "notListening" : "notReady",
@@ -44,7 +44,7 @@ export function obstacleOf({ kind, port, detail }: Obstacle): ApplicationObstacl
   };
 }
 
-function kindOf(obstacle: ApplicationObstacle | undefined): ObstacleKind {
-  if (obstacle === undefined) return ObstacleKind.UNSPECIFIED;
-  return obstacle.kind === "notListening" ? ObstacleKind.NOT_LISTENING : ObstacleKind.NOT_READY;
+function kindOf(reason: NotReadyReason | undefined): ObstacleKind {
+  if (reason === undefined) return ObstacleKind.UNSPECIFIED;
+  return reason.kind === "notListening" ? ObstacleKind.NOT_LISTENING : ObstacleKind.NOT_READY;
 }

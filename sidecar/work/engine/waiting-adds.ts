@@ -9,11 +9,11 @@ export interface WaitingAdd {
   readonly request: Uint8Array;
   readonly options: AddItemOptions;
   readonly contractTag: number;
-  readonly askedAtMs: number;
+  readonly receivedAtMs: number;
 }
 
 /** A FIFO queue of the adds that wait for capacity, limited by count and bytes. */
-export class AddLine {
+export class WaitingAdds {
   readonly #waiting = new Set<WaitingAdd>();
   readonly #byCall = new Map<number, WaitingAdd>();
   #bytes = 0;
@@ -23,9 +23,9 @@ export class AddLine {
   }
 
   /** @returns false if too many adds or bytes are already waiting. */
-  join(add: WaitingAdd, bounds: DemandOptions["queue"]): boolean {
-    if (this.#waiting.size >= bounds.maxWaiters) return false;
-    if (this.#bytes + add.request.length > bounds.maxWaitingBytes) return false;
+  enqueue(add: WaitingAdd, limits: DemandOptions["queue"]): boolean {
+    if (this.#waiting.size >= limits.maxWaiters) return false;
+    if (this.#bytes + add.request.length > limits.maxWaitingBytes) return false;
     this.#waiting.add(add);
     for (const call of add.calls) this.#byCall.set(call, add);
     this.#bytes += add.request.length;
@@ -36,7 +36,7 @@ export class AddLine {
    * Lets a repeat share the position and the reply of its original add. Scans all waiting adds.
    * @returns false if the original add is not waiting.
    */
-  joinFirst(call: number, { producerId, number }: AddId): boolean {
+  attachRepeat(call: number, { producerId, number }: AddId): boolean {
     for (const add of this.#waiting) {
       const { origin } = add.options;
       if (origin?.number !== number || origin.producerId !== producerId) continue;
@@ -57,10 +57,10 @@ export class AddLine {
     if (add === undefined) return;
     this.#byCall.delete(call);
     add.calls = add.calls.filter((it) => it !== call);
-    if (add.calls.length === 0) this.leave(add);
+    if (add.calls.length === 0) this.remove(add);
   }
 
-  leave(add: WaitingAdd): void {
+  remove(add: WaitingAdd): void {
     this.#waiting.delete(add);
     for (const call of add.calls) this.#byCall.delete(call);
     this.#bytes -= add.request.length;

@@ -142,8 +142,8 @@ describe("a turn of many inputs", () => {
 describe("a link that ends in the turn in which its verbs were taken gets its Settled first", () => {
   function orderOf(effects: readonly DemandEffect[], link: number): string[] {
     return effects.flatMap((effect) => {
-      if (effect.type === "closeLink" && effect.link === link) return ["closeLink"];
-      if (effect.type !== "send" || effect.link !== link) return [];
+      if (effect.type === "closeChannel" && effect.channelId === link) return ["closeChannel"];
+      if (effect.type !== "send" || effect.channelId !== link) return [];
       return [effect.message.kind.case ?? ""];
     });
   }
@@ -154,7 +154,7 @@ describe("a link that ends in the turn in which its verbs were taken gets its Se
       left.complete();
       left.say({ case: "leave", value: { reason: "" } });
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeLink"]);
+    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
   });
 
   test("when it breaks the protocol", () => {
@@ -163,7 +163,7 @@ describe("a link that ends in the turn in which its verbs were taken gets its Se
       left.complete();
       left.say({ case: "credit", value: { limit: 1n, revision: 0 } });
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeLink"]);
+    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
   });
 
   test.each([
@@ -175,7 +175,7 @@ describe("a link that ends in the turn in which its verbs were taken gets its Se
       left.complete();
       rig.open("worker-0", incarnation).hello();
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeLink"]);
+    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
   });
 });
 
@@ -232,12 +232,12 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
     start = end + 1;
   }
   const links = new Set(
-    rig.effects.flatMap((effect) => (effect.type === "send" ? [effect.link] : [])),
+    rig.effects.flatMap((effect) => (effect.type === "send" ? [effect.channelId] : [])),
   );
   const said = [...links].map((link) => [link, wordsTo(rig.effects.slice(setUp), link)]);
   const others = rig.effects
     .slice(setUp)
-    .filter(({ type }) => type === "reply" || type === "outcome" || type === "closeLink");
+    .filter(({ type }) => type === "reply" || type === "outcome" || type === "closeChannel");
   rig.handle({ type: "resume" });
   const last = rig.open("worker-9");
   if (last.hello()?.case !== "admit") throw new Error("worker-9 was not let in");

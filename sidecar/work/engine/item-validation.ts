@@ -3,7 +3,7 @@ import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import type { AddItemOptions, AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { maxDurationMs } from "./option-bound.ts";
+import { maxDurationMs } from "./limits.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 export const defaultPriority = 4;
@@ -11,43 +11,43 @@ export const defaultPriority = 4;
 const maxProducerIdLength = 64;
 
 /** @returns why the item is invalid, or undefined. Free capacity is not checked here. */
-export function refuseItem(
+export function validateItem(
   request: Uint8Array,
   options: AddItemOptions,
-  bounds: DemandOptions["queue"],
+  limits: DemandOptions["queue"],
 ): WorkRefusal | undefined {
-  const largest = Math.min(bounds.maxPayloadBytes, bounds.maxBytes);
-  if (request.length > largest) {
+  const maxBytes = Math.min(limits.maxPayloadBytes, limits.maxBytes);
+  if (request.length > maxBytes) {
     return {
       code: "PAYLOAD_TOO_LARGE",
-      detail: `The request has ${String(request.length)} bytes, but at most ${String(largest)} are allowed. Send less.`,
-      bound: largest,
+      detail: `The request has ${String(request.length)} bytes, but at most ${String(maxBytes)} are allowed. Send less.`,
+      bound: maxBytes,
       value: request.length,
     };
   }
   return (
-    refuseNumber("priority", options.priority, 0, 9) ??
-    refuseDuration("delay", options.delayMs, 0) ??
-    refuseDuration("deadline", options.deadlineMs, 1) ??
-    refuseLateStart(options) ??
-    refuseText("idempotencyKey", options.idempotencyKey) ??
-    refuseText("orderingKey", options.orderingKey) ??
-    refuseText("traceparent", options.traceparent) ??
-    refuseText("submitter", options.submitter) ??
-    (options.origin && refuseOrigin(options.origin))
+    validateNumber("priority", options.priority, 0, 9) ??
+    validateDuration("delay", options.delayMs, 0) ??
+    validateDuration("deadline", options.deadlineMs, 1) ??
+    validateDelay(options) ??
+    validateString("idempotencyKey", options.idempotencyKey) ??
+    validateString("orderingKey", options.orderingKey) ??
+    validateString("traceparent", options.traceparent) ??
+    validateString("submitter", options.submitter) ??
+    (options.origin && validateOrigin(options.origin))
   );
 }
 
 /** @returns why no receipt can be stored for the add, or undefined. */
-export function refuseOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefined {
+export function validateOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefined {
   const { length } = producerId;
   return (
-    refuseNumber("The length of the producer's id", length, 1, maxProducerIdLength) ??
-    refuseNumber("The number of the add", number, 1, Number.MAX_SAFE_INTEGER)
+    validateNumber("The length of the producer's id", length, 1, maxProducerIdLength) ??
+    validateNumber("The number of the add", number, 1, Number.MAX_SAFE_INTEGER)
   );
 }
 
-function refuseNumber(
+function validateNumber(
   field: string,
   value: number | undefined,
   min: number,
@@ -64,13 +64,13 @@ function refuseNumber(
   };
 }
 
-function refuseDuration(
+function validateDuration(
   field: string,
   valueMs: number | undefined,
   minMs: number,
 ): WorkRefusal | undefined {
   if (valueMs === undefined || !(valueMs > maxDurationMs)) {
-    return refuseNumber(`${field} in ms`, valueMs, minMs, maxDurationMs);
+    return validateNumber(`${field} in ms`, valueMs, minMs, maxDurationMs);
   }
   const [value, bound] = [formatDurationMs(valueMs), formatDurationMs(maxDurationMs)];
   const detail = `${field} is ${value}. It may be ${bound} at most.`;
@@ -78,7 +78,7 @@ function refuseDuration(
 }
 
 /** An item whose delay is not shorter than its deadline could only expire. */
-function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal | undefined {
+function validateDelay({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
   const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];
   const detail =
@@ -87,7 +87,7 @@ function refuseLateStart({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefus
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }
 
-function refuseText(field: string, value: string | undefined): WorkRefusal | undefined {
+function validateString(field: string, value: string | undefined): WorkRefusal | undefined {
   const detail = validateKey(field, value);
   return detail === undefined
     ? undefined

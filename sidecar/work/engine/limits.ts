@@ -2,7 +2,7 @@
 export const maxDurationMs = 7 * 24 * 3_600_000;
 
 /** The longest time that a lease can last without a renewal. */
-export const longestLeaseMs = 3_600_000;
+export const maxLeaseMs = 3_600_000;
 
 /**
  * The largest payload that fits in a 16 MiB message with the other fields. These include up to
@@ -11,4 +11,4 @@ export const longestLeaseMs = 3_600_000;
 export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
 /** The limit on the total characters in an item's attempt errors and its error outcome. */
-export const mostWords = 32_768;
+export const maxErrorChars = 32_768;

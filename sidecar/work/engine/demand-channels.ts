@@ -14,10 +14,10 @@ import type { WorkPeer } from "./demand-events.ts";
 import type { DemandProvider } from "./item.ts";
 
 /** The maximum number of channels of one queue, admitted or not. */
-export const maxLinks = 4_096;
+export const maxChannels = 4_096;
 
 /** The cap on a channel's credit, whatever its provider sends. No capability has more slots. */
-export const maxLinkCredit = 1_000;
+export const maxChannelCredit = 1_000;
 
 /**
  * A provider gets no more items while it has not sent Started for this many bytes of requests.
@@ -27,8 +27,8 @@ export const maxLinkCredit = 1_000;
 const maxUnstartedBytes = 4 * 1_048_576;
 
 /** The queue's end of a channel. */
-export interface DemandLink {
-  readonly link: number;
+export interface DemandChannel {
+  readonly id: number;
   readonly peer: WorkPeer;
   phase: "opened" | "admitted" | "guest";
   /** Set by Hello. */
@@ -42,23 +42,23 @@ export interface DemandLink {
   delivered: number;
   revision: number;
   /** Whether the last Backlog message said that items are waiting. */
-  backlogTold: boolean;
+  backlogNotified: boolean;
   /** The deliveries of this tick that have not been sent yet. */
   outbox: Delivery[];
   /** The index in the round-robin ring, or -1. */
   ringIndex: number;
 }
 
-export class DemandLinks {
-  readonly #links = new Map<number, DemandLink>();
+export class DemandChannels {
+  readonly #channels = new Map<number, DemandChannel>();
   readonly #providers = new Map<string, DemandProvider>();
   /** The channels that can get an item now, served round-robin by `#cursor`. */
-  readonly #ring: DemandLink[] = [];
+  readonly #ring: DemandChannel[] = [];
   #cursor = 0;
   /** Channels that have credit, but whose providers have reached `maxUnstartedBytes`. */
-  readonly #withEnough = new Set<DemandLink>();
+  readonly #throttled = new Set<DemandChannel>();
   /** Admitted channels without credit that have not been notified of a backlog. */
-  readonly #untold = new Set<DemandLink>();
+  readonly #unnotified = new Set<DemandChannel>();
   #admitted = 0;
 
   /** The number of providers that count towards maxProviders. */
@@ -67,15 +67,15 @@ export class DemandLinks {
   }
 
   get size(): number {
-    return this.#links.size;
+    return this.#channels.size;
   }
 
-  get(link: number): DemandLink | undefined {
-    return this.#links.get(link);
+  get(channelId: number): DemandChannel | undefined {
+    return this.#channels.get(channelId);
   }
 
-  all(): IterableIterator<DemandLink> {
-    return this.#links.values();
+  all(): IterableIterator<DemandChannel> {
+    return this.#channels.values();
   }
 
   providers(): IterableIterator<DemandProvider> {
@@ -87,9 +87,9 @@ export class DemandLinks {
     return [...this.#providers.values()].filter((provider) => provider.nodeId === nodeId);
   }
 
-  open(link: number, peer: WorkPeer): DemandLink {
-    const opened: DemandLink = {
-      link,
+  open(channelId: number, peer: WorkPeer): DemandChannel {
+    const opened: DemandChannel = {
+      id: channelId,
       peer,
       phase: "opened",
       provider: undefined,
@@ -97,11 +97,11 @@ export class DemandLinks {
       limit: 0,
       delivered: 0,
       revision: 0,
-      backlogTold: false,
+      backlogNotified: false,
       outbox: [],
       ringIndex: -1,
     };
-    this.#links.set(link, opened);
+    this.#channels.set(channelId, opened);
     return opened;
   }
 
@@ -114,141 +114,141 @@ export class DemandLinks {
       nodeId: peer.nodeId,
       capability,
       incarnation: peer.incarnation,
-      link: undefined,
+      channelId: undefined,
       admitted: false,
       leased: new SequenceMap(),
       unstartedBytes: 0,
       rttMs: undefined,
       slots: 0,
-      obstacle: undefined,
+      notReady: undefined,
     };
     this.#providers.set(key, provider);
     return provider;
   }
 
   /** Binds a channel to its provider, as a guest. Detach the provider's previous channel first. */
-  attach(link: DemandLink, provider: DemandProvider): void {
-    link.provider = provider;
-    link.phase = "guest";
-    provider.link = link.link;
+  attach(channel: DemandChannel, provider: DemandProvider): void {
+    channel.provider = provider;
+    channel.phase = "guest";
+    provider.channelId = channel.id;
   }
 
   /** Admits a guest. It starts without credit. */
-  admit(link: DemandLink): void {
-    if (link.provider === undefined || link.phase === "admitted") return;
-    link.phase = "admitted";
-    link.provider.admitted = true;
+  admit(channel: DemandChannel): void {
+    if (channel.provider === undefined || channel.phase === "admitted") return;
+    channel.phase = "admitted";
+    channel.provider.admitted = true;
     this.#admitted += 1;
-    this.#untold.add(link);
+    this.#unnotified.add(channel);
   }
 
   /** Revokes the admission. The provider can still settle its leases. */
-  demote(link: DemandLink): void {
-    if (link.phase !== "admitted" || link.provider === undefined) return;
-    link.phase = "guest";
-    link.provider.admitted = false;
+  demote(channel: DemandChannel): void {
+    if (channel.phase !== "admitted" || channel.provider === undefined) return;
+    channel.phase = "guest";
+    channel.provider.admitted = false;
     this.#admitted -= 1;
-    this.#leaveRing(link);
-    this.#withEnough.delete(link);
-    this.#untold.delete(link);
+    this.#leaveRing(channel);
+    this.#throttled.delete(channel);
+    this.#unnotified.delete(channel);
   }
 
   /** Removes a channel. Its provider is retained while it holds leases. */
-  detach(link: DemandLink): DemandProvider | undefined {
-    this.demote(link);
-    this.#links.delete(link.link);
-    const provider = link.provider;
-    if (provider?.link === link.link) provider.link = undefined;
+  detach(channel: DemandChannel): DemandProvider | undefined {
+    this.demote(channel);
+    this.#channels.delete(channel.id);
+    const provider = channel.provider;
+    if (provider?.channelId === channel.id) provider.channelId = undefined;
     return provider;
   }
 
   /** Removes the provider if it has neither a channel nor a lease. */
   release(provider: DemandProvider): void {
-    if (provider.link !== undefined || provider.leased.size > 0) return;
+    if (provider.channelId !== undefined || provider.leased.size > 0) return;
     const key = providerKey(provider.nodeId, provider.capability);
     if (this.#providers.get(key) === provider) this.#providers.delete(key);
   }
 
   /** Sets the cumulative delivery limit, capped at `maxChannelCredit` above the deliveries made. */
-  setLimit(link: DemandLink, limit: number): void {
-    link.limit = Math.min(limit, link.delivered + maxLinkCredit);
-    this.#placeInRing(link);
+  setLimit(channel: DemandChannel, limit: number): void {
+    channel.limit = Math.min(limit, channel.delivered + maxChannelCredit);
+    this.#updateRing(channel);
   }
 
   /** Resumes the throttled channels whose providers have started enough items, and returns them. */
-  resumeStarted(): DemandLink[] {
-    if (this.#withEnough.size === 0) return [];
-    const resumed = [...this.#withEnough].filter((link) => !hasEnough(link));
-    for (const link of resumed) this.#placeInRing(link);
+  resumeThrottled(): DemandChannel[] {
+    if (this.#throttled.size === 0) return [];
+    const resumed = [...this.#throttled].filter((channel) => !isThrottled(channel));
+    for (const channel of resumed) this.#updateRing(channel);
     return resumed;
   }
 
   /** The next channel in round-robin order. Undefined if none has credit. */
-  nextWithCredit(): DemandLink | undefined {
+  nextWithCredit(): DemandChannel | undefined {
     if (this.#cursor >= this.#ring.length) this.#cursor = 0;
     return this.#ring[this.#cursor];
   }
 
   /** Adds a delivery to the channel from `nextWithCredit`, and advances the cursor. */
-  countDelivery(link: DemandLink, delivery: Delivery): void {
-    link.delivered += 1;
-    link.outbox.push(delivery);
+  countDelivery(channel: DemandChannel, delivery: Delivery): void {
+    channel.delivered += 1;
+    channel.outbox.push(delivery);
     this.#cursor += 1;
-    this.#placeInRing(link);
+    this.#updateRing(channel);
   }
 
   /** The channels to notify of a backlog. Each is returned only once until `clearBacklog`. */
-  takeUntold(): DemandLink[] {
-    if (this.#untold.size === 0) return [];
-    const links = [...this.#untold];
-    this.#untold.clear();
-    for (const link of links) link.backlogTold = true;
-    return links;
+  takeUnnotified(): DemandChannel[] {
+    if (this.#unnotified.size === 0) return [];
+    const channels = [...this.#unnotified];
+    this.#unnotified.clear();
+    for (const channel of channels) channel.backlogNotified = true;
+    return channels;
   }
 
   /** Records that the provider is being notified that no items are waiting. */
-  backlogOver(link: DemandLink): void {
-    link.backlogTold = false;
-    this.#placeInRing(link);
+  clearBacklog(channel: DemandChannel): void {
+    channel.backlogNotified = false;
+    this.#updateRing(channel);
   }
 
-  #placeInRing(link: DemandLink): void {
-    this.#withEnough.delete(link);
-    if (link.phase === "admitted" && creditOf(link) > 0) {
-      this.#untold.delete(link);
-      if (hasEnough(link)) {
-        this.#leaveRing(link);
-        this.#withEnough.add(link);
+  #updateRing(channel: DemandChannel): void {
+    this.#throttled.delete(channel);
+    if (channel.phase === "admitted" && creditOf(channel) > 0) {
+      this.#unnotified.delete(channel);
+      if (isThrottled(channel)) {
+        this.#leaveRing(channel);
+        this.#throttled.add(channel);
         return;
       }
-      if (link.ringIndex < 0) {
-        link.ringIndex = this.#ring.length;
-        this.#ring.push(link);
+      if (channel.ringIndex < 0) {
+        channel.ringIndex = this.#ring.length;
+        this.#ring.push(channel);
       }
       return;
     }
-    this.#leaveRing(link);
-    if (link.phase === "admitted" && !link.backlogTold) this.#untold.add(link);
+    this.#leaveRing(channel);
+    if (channel.phase === "admitted" && !channel.backlogNotified) this.#unnotified.add(channel);
   }
 
-  #leaveRing(link: DemandLink): void {
-    if (link.ringIndex < 0) return;
+  #leaveRing(channel: DemandChannel): void {
+    if (channel.ringIndex < 0) return;
     const last = this.#ring.pop();
-    if (last !== undefined && last !== link) {
-      this.#ring[link.ringIndex] = last;
-      last.ringIndex = link.ringIndex;
+    if (last !== undefined && last !== channel) {
+      this.#ring[channel.ringIndex] = last;
+      last.ringIndex = channel.ringIndex;
     }
-    link.ringIndex = -1;
+    channel.ringIndex = -1;
   }
 }
 
 /** The number of deliveries that the channel would accept now. */
-export function creditOf(link: DemandLink): number {
-  return Math.max(0, link.limit - link.delivered);
+export function creditOf(channel: DemandChannel): number {
+  return Math.max(0, channel.limit - channel.delivered);
 }
 
 /** Whether the provider must start some of its items before it gets more. */
-export function hasEnough({ provider }: DemandLink): boolean {
+export function isThrottled({ provider }: DemandChannel): boolean {
   return provider !== undefined && provider.unstartedBytes >= maxUnstartedBytes;
 }
 

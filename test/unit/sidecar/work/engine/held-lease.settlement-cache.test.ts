@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { RememberedVerbs } from "../../../../../sidecar/work/engine/held-lease.ts";
+import { SettlementCache } from "../../../../../sidecar/work/engine/held-lease.ts";
 
 describe("RememberedVerbs", () => {
   test("holds the latest 1,024 verbs at least and 2,048 at most", () => {
-    const verbs = new RememberedVerbs();
+    const verbs = new SettlementCache();
     for (let number = 1; number <= 5_000; number += 1) {
       verbs.add(String(number), { name: "complete", state: "done" });
       const oldest = Math.max(1, number - 1_023);

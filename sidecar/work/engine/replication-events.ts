@@ -5,16 +5,16 @@ import type {
   ToQueue,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { MemoryLevel, NodeId } from "../../../runtime/pure/ports.ts";
-import type { GivenItem } from "./adoption.ts";
+import type { AdoptableItem } from "./adoption.ts";
 import type { DemandEffect, DemandInput, WorkPeer } from "./demand-events.ts";
 
 /** The requests between the pods of a Demand about replicas and receipts. */
-export type CopyRequest = Extract<
+export type ReplicationRequest = Extract<
   ToQueue["kind"],
   { readonly case: "offer" | "records" | "give" | "forget" | "claim" | "findReceipts" }
 >;
 
-export type CopyAnswer = Extract<
+export type ReplicationResponse = Extract<
   FromQueue["kind"],
   { readonly case: "offered" | "kept" | "taken" | "claimed" | "receipts" | "refused" }
 >;
@@ -23,7 +23,7 @@ export type CopyAnswer = Extract<
  * Sends a request to another pod.
  * @returns the call number that the response will have.
  */
-export type AskPod = (to: NodeId, request: CopyRequest) => number;
+export type SendRequest = (to: NodeId, request: ReplicationRequest) => number;
 
 /** Another pod that has a queue of the Demand. */
 export interface OtherPod {
@@ -31,15 +31,15 @@ export interface OtherPod {
   /** Absent if it is not known yet. */
   readonly incarnation?: number;
   /** The pod is on the same host, so both can be lost together. Absent if unknown. */
-  readonly isNear?: boolean;
+  readonly isSameHost?: boolean;
 }
 
-export type LastingInput =
+export type ReplicatedQueueInput =
   | DemandInput
   /** The items of an earlier incarnation, read from the disk. This must be the first input. */
-  | { readonly type: "restored"; readonly items: readonly GivenItem[] }
+  | { readonly type: "restored"; readonly items: readonly AdoptableItem[] }
   /** A write to the log has finished. A failed write is retried later. */
-  | { readonly type: "written"; readonly write: number; readonly isGood: boolean }
+  | { readonly type: "written"; readonly write: number; readonly succeeded: boolean }
   /** The other pods that have a queue of the Demand. */
   | { readonly type: "pods"; readonly pods: readonly OtherPod[] }
   /** The API server has confirmed that these pods have terminated. */
@@ -50,27 +50,27 @@ export type LastingInput =
   | { readonly type: "handOver" }
   /** The response to `sendRequest`. Undefined after a timeout or a lost connection. */
   | {
-      readonly type: "podAnswered";
+      readonly type: "podResponse";
       readonly call: number;
-      readonly answer: CopyAnswer | undefined;
+      readonly response: ReplicationResponse | undefined;
     }
   /** Another pod is stopping, so it should no longer be the backup. */
-  | { readonly type: "podEnding"; readonly nodeId: NodeId }
+  | { readonly type: "podStopping"; readonly nodeId: NodeId }
   /** The channel for requests to another pod was lost, with all requests in flight. */
   | { readonly type: "podLost"; readonly nodeId: NodeId }
   /** The channel for requests from another pod was lost. This pod may hold its replica. */
-  | { readonly type: "ownerLost"; readonly nodeId: NodeId }
+  | { readonly type: "primaryLost"; readonly nodeId: NodeId }
   /**
    * This process needs the memory that replicas use. The host also closes their primaries'
    * channels.
    */
-  | { readonly type: "dropCopies" }
+  | { readonly type: "dropReplicas" }
   /** A request from another pod. `sendResponse` responds to it with the same `call`. */
   | {
-      readonly type: "podAsked";
+      readonly type: "podRequest";
       readonly peer: WorkPeer;
       readonly call: number;
-      readonly request: CopyRequest;
+      readonly request: ReplicationRequest;
       /** The level of this process's memory alarm. */
       readonly memory: MemoryLevel;
     };
@@ -78,25 +78,25 @@ export type LastingInput =
 /** Why a primary has given up a backup. */
 export type BackupLossCause = "slow" | "noResponse" | "refused" | "takenOver";
 
-export type LastingEffect =
+export type ReplicatedQueueEffect =
   | DemandEffect
   /** Write these records to the log, and respond with a `written` input. */
   | {
-      readonly type: "keep";
+      readonly type: "writeLog";
       readonly write: number;
       readonly records: readonly QueueRecord[];
       /** The records replace the whole log. */
-      readonly isWhole: boolean;
+      readonly isSnapshot: boolean;
     }
   | {
-      readonly type: "askPod";
+      readonly type: "sendRequest";
       readonly to: NodeId;
       readonly call: number;
-      readonly request: CopyRequest;
+      readonly request: ReplicationRequest;
     }
-  | { readonly type: "answerPod"; readonly call: number; readonly answer: CopyAnswer }
+  | { readonly type: "sendResponse"; readonly call: number; readonly response: ReplicationResponse }
   /** Notify the primaries of this pod's replicas that it is stopping. */
-  | { readonly type: "tellEnding" }
+  | { readonly type: "announceStopping" }
   /** The hand-over is complete, and this queue is finished. */
   | { readonly type: "handedOver"; readonly to: NodeId }
   /** With durability `Copy`: the queue no longer uses its replica at this pod. */

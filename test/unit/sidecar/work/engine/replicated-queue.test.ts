@@ -14,13 +14,13 @@ import {
   RunningLeaseSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  type CopyAnswer,
-  type LastingEffect,
-  type LastingInput,
-  LastingQueue,
-  mostWords,
+  type ReplicationResponse,
+  type ReplicatedQueueEffect,
+  type ReplicatedQueueInput,
+  ReplicatedQueue,
+  maxErrorChars,
   Tickets,
-  wordsOf,
+  countErrorChars,
 } from "../../../../../sidecar/work/engine/index.ts";
 import {
   encodeRequest,
@@ -38,13 +38,16 @@ function lasting(
   const rig = new DemandRig({ ...options, queue: { ...bounds, durability } });
   const { queue } = rig;
   const self = { nodeId: "web-0", incarnation: 7 };
-  const whole = new LastingQueue(queue, {
+  const whole = new ReplicatedQueue(queue, {
     self,
     isStateKept,
     random: { next: () => 0.5 },
     pods: noPods,
   });
-  const turn = (nowMs: number, ...inputs: readonly LastingInput[]): readonly LastingEffect[] => {
+  const turn = (
+    nowMs: number,
+    ...inputs: readonly ReplicatedQueueInput[]
+  ): readonly ReplicatedQueueEffect[] => {
     whole.begin(nowMs);
     for (const input of inputs) whole.take(input, nowMs);
     return whole.finish(nowMs);
@@ -52,33 +55,33 @@ function lasting(
   return { rig, queue, whole, turn };
 }
 
-const add = (call: number): LastingInput => ({
+const add = (call: number): ReplicatedQueueInput => ({
   ...{ type: "add", call, request: new Uint8Array([call]) },
   options: { delayMs: 1_000 },
 });
 
-function keptBy(effects: readonly LastingEffect[]): readonly QueueRecord[] {
-  return effects.flatMap((effect) => (effect.type === "keep" ? effect.records : []));
+function keptBy(effects: readonly ReplicatedQueueEffect[]): readonly QueueRecord[] {
+  return effects.flatMap((effect) => (effect.type === "writeLog" ? effect.records : []));
 }
 
 describe("a queue on a disk", () => {
   test("has an item there before whoever added it hears of it", () => {
     const { turn } = lasting();
-    const typesOf = (effects: readonly LastingEffect[]) => effects.map(({ type }) => type);
-    expect(typesOf(turn(0, add(1)))).toEqual(["keep"]);
+    const typesOf = (effects: readonly ReplicatedQueueEffect[]) => effects.map(({ type }) => type);
+    expect(typesOf(turn(0, add(1)))).toEqual(["writeLog"]);
     // What changes during a write goes together, in the next one.
     expect(typesOf(turn(1, add(2)))).toEqual([]);
     expect(typesOf(turn(1, add(3)))).toEqual([]);
-    const second = turn(2, { type: "written", write: 1, isGood: true });
-    expect(typesOf(second)).toEqual(["keep", "reply"]);
+    const second = turn(2, { type: "written", write: 1, succeeded: true });
+    expect(typesOf(second)).toEqual(["writeLog", "reply"]);
     expect(keptBy(second).length).toBe(2);
-    const replies = turn(3, { type: "written", write: 2, isGood: true });
+    const replies = turn(3, { type: "written", write: 2, succeeded: true });
     expect(typesOf(replies)).toEqual(["reply", "reply"]);
   });
 
   test("has it there first, also when it is added while something else is being written", () => {
     const { turn } = lasting();
-    expect(turn(0)).toMatchObject([{ type: "keep", records: [] }]);
+    expect(turn(0)).toMatchObject([{ type: "writeLog", records: [] }]);
     expect(turn(1, add(1))).toEqual([]);
   });
 
@@ -86,17 +89,17 @@ describe("a queue on a disk", () => {
     const { rig, turn } = lasting();
     rig.provider("worker", 1);
     turn(1_000, add(1));
-    turn(1_001, { type: "written", write: 1, isGood: true });
-    const granted = turn(2_000).filter(({ type }) => type === "keep" || type === "send");
-    expect(granted).toMatchObject([{ type: "keep", records: [{ item: { state: "leased" } }] }]);
-    const sent = turn(2_001, { type: "written", write: 2, isGood: true });
+    turn(1_001, { type: "written", write: 1, succeeded: true });
+    const granted = turn(2_000).filter(({ type }) => type === "writeLog" || type === "send");
+    expect(granted).toMatchObject([{ type: "writeLog", records: [{ item: { state: "leased" } }] }]);
+    const sent = turn(2_001, { type: "written", write: 2, succeeded: true });
     expect(sent.some((it) => it.type === "send" && it.message.kind.case === "deliver")).toBe(true);
   });
 
   test("that fails holds up nobody", () => {
     const { turn } = lasting();
     turn(0, add(1));
-    expect(turn(1, { type: "written", write: 1, isGood: false })).toMatchObject([
+    expect(turn(1, { type: "written", write: 1, succeeded: false })).toMatchObject([
       { type: "reply" },
     ]);
     expect(turn(2, add(2))).toMatchObject([{ type: "reply" }]);
@@ -105,7 +108,7 @@ describe("a queue on a disk", () => {
   test("is written again when the disk failed, but not at once", () => {
     const { whole, turn } = lasting();
     turn(0, add(1));
-    turn(1, { type: "written", write: 1, isGood: false });
+    turn(1, { type: "written", write: 1, succeeded: false });
     expect(keptBy(turn(2, add(2)))).toEqual([]);
     expect(whole.nextDeadlineMs()).toBeLessThanOrEqual(5_001);
     expect(keptBy(turn(5_001)).length).toBe(2);
@@ -123,7 +126,7 @@ describe("a queue on a disk", () => {
     const before = lasting();
     const records = keptBy(before.turn(0, add(1), add(2)));
     const items = records.flatMap(({ item: record }) =>
-      record === undefined ? [] : { record, toldAtMs: 0, lease: undefined },
+      record === undefined ? [] : { record, recordedAtMs: 0, lease: undefined },
     );
     const after = lasting();
     expect(keptBy(after.turn(500, { type: "restored", items }))).toEqual([]);
@@ -145,12 +148,12 @@ test("an item that came with nearly impossible numbers and texts can be told to 
   const item = create(ItemSchema, { ticket, state: "ready", errors, ...nearly });
   expect(told(create(RecordSchema, { sequence: 1n, item }))).toBeDefined();
   const { queue } = lasting("memory");
-  queue.adopt([{ record: item, toldAtMs: 0, lease: undefined }], 0);
+  queue.adopt([{ record: item, recordedAtMs: 0, lease: undefined }], 0);
   const [sequence = 0] = queue.sequences();
   const next = queue.record(sequence, 60_000);
   if (next === undefined) throw new Error("it does not exist");
   // There is room for those that follow.
-  expect(wordsOf(next)).toBeLessThan(mostWords / 3);
+  expect(countErrorChars(next)).toBeLessThan(maxErrorChars / 3);
   expect(told(create(RecordSchema, { sequence: 1n, item: next }))).toBeDefined();
 });
 
@@ -165,7 +168,7 @@ test("an item that was delayed when it was told, and is at a provider since, sta
     delivery: 1,
     runningMs: 5,
   });
-  const [moved] = queue.adopt([{ record: told.item, toldAtMs: 0, lease }], 100);
+  const [moved] = queue.adopt([{ record: told.item, recordedAtMs: 0, lease }], 100);
   expect(moved).toMatchObject({ fromSequence: 1n, fromDelivery: 1 });
   expect(queue.snapshot(100).counts).toMatchObject({ leased: 1 });
 });
@@ -176,7 +179,7 @@ test("who works on an item that another pod gave does not lose it by a Hello wit
   const rig = new DemandRig();
   const provider = { nodeId: "worker", incarnation: 1n, capability: "resize" };
   const lease = create(RunningLeaseSchema, { ...provider, sequence: 1n, delivery: 1 });
-  rig.queue.adopt([{ record: told.item, toldAtMs: 0, lease }], rig.nowMs);
+  rig.queue.adopt([{ record: told.item, recordedAtMs: 0, lease }], rig.nowMs);
   // It has not heard yet who goes on with the queue.
   rig.provider("worker");
   expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ leased: 1 });
@@ -194,15 +197,15 @@ describe("the copy of a queue whose pod has ended", () => {
     const value = create(RecordsSchema, { copy: 4, records: [...records], isWhole });
     const request = { case: "records", value } as const;
     here.turn(0, { type: "pods", pods });
-    here.turn(1, { type: "podAsked", peer: owner, call: 1, request, memory: "ok" });
-    here.turn(2, { type: "ownerLost", nodeId: owner.nodeId });
+    here.turn(1, { type: "podRequest", peer: owner, call: 1, request, memory: "ok" });
+    here.turn(2, { type: "primaryLost", nodeId: owner.nodeId });
     const asked = here
       .turn(3, { type: "podsEnded", nodeIds: [owner.nodeId] })
-      .flatMap((effect) => (effect.type === "askPod" ? effect : []));
+      .flatMap((effect) => (effect.type === "sendRequest" ? effect : []));
     const answer = (claimed: { isOlder?: boolean; tickets?: string[] }) => {
       const call = asked[0]?.call ?? 0;
       const said = { case: "claimed", value: create(ClaimedSchema, claimed) } as const;
-      return here.turn(4, { type: "podAnswered", call, answer: said });
+      return here.turn(4, { type: "podResponse", call, response: said });
     };
     return { ...here, asked, answer, tickets, records };
   }
@@ -250,8 +253,8 @@ test("a pod cannot give away more than some queues hold", () => {
     const record = { ...told, sequence: BigInt(index + 1) };
     const value = create(RecordsSchema, { copy: 1, records: [record], isWhole: true });
     const request = { case: "records", value } as const;
-    const [answer] = turn(index, { type: "podAsked", peer, call: index, request, memory: "ok" });
-    return answer?.type === "answerPod" ? answer.answer.case : undefined;
+    const [answer] = turn(index, { type: "podRequest", peer, call: index, request, memory: "ok" });
+    return answer?.type === "sendResponse" ? answer.response.case : undefined;
   });
   expect(answers).toEqual([...Array.from({ length: 9 }, () => "kept"), "refused"]);
 });
@@ -260,13 +263,15 @@ test("a pod that gives its queue again and again gets one list of leases, not co
   const { turn } = lasting("memory");
   const peer = { nodeId: "web-1", incarnation: 3 };
   const records = keptBy(lasting().turn(0, add(1)));
-  const asked = { type: "podAsked", peer, memory: "ok" } as const;
+  const asked = { type: "podRequest", peer, memory: "ok" } as const;
   const whole = create(RecordsSchema, { copy: 1, records: [...records], isWhole: true });
   turn(0, { ...asked, call: 1, request: { case: "records", value: whole } });
   const request = { case: "give", value: create(GiveSchema, { copy: 1 }) } as const;
   const lists = [2, 3]
     .flatMap((call) => turn(call, { ...asked, call, request }))
-    .flatMap((it) => (it.type === "answerPod" && it.answer.case === "taken" ? it.answer : []))
+    .flatMap((it) =>
+      it.type === "sendResponse" && it.response.case === "taken" ? it.response : [],
+    )
     .map(({ value }) => value.leases);
   expect([lists.length, new Set(lists).size]).toEqual([2, 1]);
 });
@@ -284,10 +289,10 @@ test("a pod that gives under ever new starts leaves only its last list of leases
   const give = create(GiveSchema, { copy: 1, leases });
   const movedLeases = (incarnation: number): number | undefined => {
     const peer = { nodeId: "web-1", incarnation };
-    const asked = { type: "podAsked", peer, call: 1, memory: "ok" } as const;
+    const asked = { type: "podRequest", peer, call: 1, memory: "ok" } as const;
     turn(0, { ...asked, request: { case: "records", value: records } });
     const effects = turn(0, { ...asked, request: { case: "give", value: give } });
-    const answer = effects.find((it) => it.type === "answerPod")?.answer;
+    const answer = effects.find((it) => it.type === "sendResponse")?.response;
     return answer?.case === "taken" ? answer.value.leases.length : undefined;
   };
   expect([movedLeases(3), movedLeases(3)]).toEqual([1, 1]);
@@ -298,23 +303,26 @@ test("a pod that gives under ever new starts leaves only its last list of leases
 test("with durability Copy nothing is said before another pod has it", () => {
   const { whole, turn } = lasting("copy");
   const web = { nodeId: "web-1", incarnation: 3 };
-  const offer = turn(0, { type: "pods", pods: [web] }).find(({ type }) => type === "askPod");
-  if (offer?.type !== "askPod") throw new Error("nobody was asked");
+  const offer = turn(0, { type: "pods", pods: [web] }).find(({ type }) => type === "sendRequest");
+  if (offer?.type !== "sendRequest") throw new Error("nobody was asked");
   const said = { isWilling: true, runningMs: 1, isEnding: false };
   const value = { $typeName: "spillway.queues.v1.Offered", ...said } as const;
-  turn(1, { type: "podAnswered", call: offer.call, answer: { case: "offered", value } });
+  turn(1, { type: "podResponse", call: offer.call, response: { case: "offered", value } });
   expect(whole.isRedundant).toBe(true);
   const added = turn(2, add(1));
-  expect(added).toMatchObject([{ type: "askPod", request: { case: "records" } }]);
-  const call = added[0]?.type === "askPod" ? added[0].call : 0;
+  expect(added).toMatchObject([{ type: "sendRequest", request: { case: "records" } }]);
+  const call = added[0]?.type === "sendRequest" ? added[0].call : 0;
   const kept = { case: "kept", value: { $typeName: "spillway.queues.v1.Kept" } } as const;
-  expect(turn(3, { type: "podAnswered", call, answer: kept })).toMatchObject([{ type: "reply" }]);
+  expect(turn(3, { type: "podResponse", call, response: kept })).toMatchObject([{ type: "reply" }]);
 });
 
 /** The answer to the first thing that a turn asked. */
-function answerTo(effects: readonly LastingEffect[], answer: CopyAnswer): LastingInput {
-  const asked = effects.find((it) => it.type === "askPod") ?? expect.fail("nobody was asked");
-  return { type: "podAnswered", call: asked.call, answer };
+function answerTo(
+  effects: readonly ReplicatedQueueEffect[],
+  response: ReplicationResponse,
+): ReplicatedQueueInput {
+  const asked = effects.find((it) => it.type === "sendRequest") ?? expect.fail("nobody was asked");
+  return { type: "podResponse", call: asked.call, response };
 }
 
 const willing = { case: "offered", value: create(OfferedSchema, { isWilling: true }) } as const;
@@ -329,8 +337,8 @@ test("a pod that is ending does not wait for a silent pod when another one is wi
 });
 
 describe("a pod that loses each copy", () => {
-  const asked = (effects: readonly LastingEffect[], what: string) =>
-    effects.filter((it) => it.type === "askPod" && it.request.case === what);
+  const asked = (effects: readonly ReplicatedQueueEffect[], what: string) =>
+    effects.filter((it) => it.type === "sendRequest" && it.request.case === what);
 
   const refused = { case: "refused", value: create(RefusedSchema) } as const;
 
@@ -385,38 +393,38 @@ test("a pod that is about to drop items tells nobody that it has them", () => {
   const value = create(RefusedSchema, { code: "TAKEN_OVER" });
   turn(3, answerTo(turn(2, add(1)), { case: "refused", value }));
   const request = { case: "claim", value: create(ClaimSchema) } as const;
-  expect(turn(4, { type: "podAsked", peer, call: 1, request, memory: "ok" })).toMatchObject([
-    { type: "answerPod", answer: { case: "refused" } },
+  expect(turn(4, { type: "podRequest", peer, call: 1, request, memory: "ok" })).toMatchObject([
+    { type: "sendResponse", response: { case: "refused" } },
   ]);
 });
 
 test("a copy goes to another machine where there is one", () => {
   const { whole, turn } = lasting("copy");
   const pods = [
-    { nodeId: "near", isNear: true },
-    { nodeId: "far", isNear: false },
+    { nodeId: "near", isSameHost: true },
+    { nodeId: "far", isSameHost: false },
   ];
   const offers = turn(0, { type: "pods", pods });
   // The one on the same machine started last.
-  const answers = offers.flatMap((effect): LastingInput[] => {
-    if (effect.type !== "askPod") return [];
+  const answers = offers.flatMap((effect): ReplicatedQueueInput[] => {
+    if (effect.type !== "sendRequest") return [];
     const said = { isWilling: true, runningMs: effect.to === "near" ? 1 : 9_000, isEnding: false };
     const value = { $typeName: "spillway.queues.v1.Offered", ...said } as const;
-    return [{ type: "podAnswered", call: effect.call, answer: { case: "offered", value } }];
+    return [{ type: "podResponse", call: effect.call, response: { case: "offered", value } }];
   });
   expect(answers.length).toBe(2);
   turn(1, ...answers);
-  expect(whole.copy?.nodeId).toBe("far");
+  expect(whole.backup?.nodeId).toBe("far");
 });
 
 test("a pod that starts again and again fills no list of those that keep its queue", () => {
   const { whole, turn } = lasting("memory");
   const value = create(RecordsSchema, { copy: 1, isWhole: true });
-  const asked = (incarnation: number): LastingInput => ({
-    ...{ type: "podAsked", peer: { nodeId: "web-1", incarnation }, call: 1, memory: "ok" },
+  const asked = (incarnation: number): ReplicatedQueueInput => ({
+    ...{ type: "podRequest", peer: { nodeId: "web-1", incarnation }, call: 1, memory: "ok" },
     request: { case: "records", value },
   });
   for (let start = 1; start <= 50; start += 1) turn(start, asked(start));
-  turn(50, { type: "ownerLost", nodeId: "web-1" });
+  turn(50, { type: "primaryLost", nodeId: "web-1" });
   expect(whole.lostPods().length).toBe(10);
 });

@@ -1,28 +1,28 @@
-import type { LastingEffect } from "./lasting-events.ts";
+import type { ReplicatedQueueEffect } from "./replication-events.ts";
 
 /** Estimated sizes in bytes. `message` includes the `HeldTick` around it. */
 const sizes = { message: 1_024, lease: 128 } as const;
 
 /** A position in both commit sequences: a tick at the backup, and a write to the log. */
-export interface Saved {
-  readonly turn: number;
+export interface CommitPosition {
+  readonly tick: number;
   readonly write: number;
 }
 
 /** The effects of one tick, and the position that must be committed before they are released. */
-interface HeldTurn extends Saved {
-  readonly effects: readonly LastingEffect[];
+interface HeldTick extends CommitPosition {
+  readonly effects: readonly ReplicatedQueueEffect[];
 }
 
 /**
  * Replies and other effects that wait until the backup and the log have committed their changes.
  */
-export class HeldTurns {
-  #turns: HeldTurn[] = [];
+export class UncommittedEffects {
+  #ticks: HeldTick[] = [];
   #bytes = 0;
 
   get isEmpty(): boolean {
-    return this.#turns.length === 0;
+    return this.#ticks.length === 0;
   }
 
   /** The size of the held results and messages to providers, without requests. */
@@ -31,36 +31,37 @@ export class HeldTurns {
   }
 
   /** Holds the effects of a tick, behind those of earlier ticks. */
-  add(effects: readonly LastingEffect[], { turn, write }: Saved): void {
+  add(effects: readonly ReplicatedQueueEffect[], { tick, write }: CommitPosition): void {
     if (effects.length === 0) return;
     this.#count(effects, 1);
-    this.#turns.push({ turn, write, effects });
+    this.#ticks.push({ tick, write, effects });
   }
 
   /** Removes and returns the effects that are committed, in order. */
-  release(saved: Saved): LastingEffect[] {
-    const isReady = ({ turn, write }: Saved): boolean => turn <= saved.turn && write <= saved.write;
-    const firstHeld = this.#turns.findIndex((it) => !isReady(it));
-    const ready = this.#turns.splice(0, firstHeld === -1 ? Infinity : firstHeld);
+  release(committed: CommitPosition): ReplicatedQueueEffect[] {
+    const isReady = ({ tick, write }: CommitPosition): boolean =>
+      tick <= committed.tick && write <= committed.write;
+    const firstHeld = this.#ticks.findIndex((it) => !isReady(it));
+    const ready = this.#ticks.splice(0, firstHeld === -1 ? Infinity : firstHeld);
     const effects = ready.flatMap((it) => it.effects);
     this.#count(effects, -1);
     return effects;
   }
 
   /** Discards the effects that do not match. */
-  keepOnly(isKept: (effect: LastingEffect) => boolean): void {
-    const turns = this.#turns;
-    this.#turns = [];
+  retain(matches: (effect: ReplicatedQueueEffect) => boolean): void {
+    const ticks = this.#ticks;
+    this.#ticks = [];
     this.#bytes = 0;
-    for (const held of turns) this.add(held.effects.filter(isKept), held);
+    for (const held of ticks) this.add(held.effects.filter(matches), held);
   }
 
-  #count(effects: readonly LastingEffect[], sign: 1 | -1): void {
-    for (const effect of effects) this.#bytes += sign * bytesOf(effect);
+  #count(effects: readonly ReplicatedQueueEffect[], sign: 1 | -1): void {
+    for (const effect of effects) this.#bytes += sign * sizeOf(effect);
   }
 }
 
-function bytesOf(effect: LastingEffect): number {
+function sizeOf(effect: ReplicatedQueueEffect): number {
   if (effect.type === "outcome") {
     const { outcome } = effect.item;
     return outcome?.kind === "result" ? outcome.result.length : 0;

@@ -1,12 +1,12 @@
 /** The four verbs and the heartbeat at the provider. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { WorkVerb } from "../../../../../sidecar/work/engine/index.ts";
+import type { LeaseAction } from "../../../../../sidecar/work/engine/index.ts";
 import { LeaseTokenWriter } from "../../../../../sidecar/work/engine/ticket.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
-const complete: WorkVerb = { verb: "complete", result: new Uint8Array([1]) };
+const complete: LeaseAction = { verb: "complete", result: new Uint8Array([1]) };
 
 /** A pool that works on item 1 of web-0. */
 function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): {
@@ -98,8 +98,8 @@ describe("a verb", () => {
   test("is kept and said again after a reconnect", () => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, complete);
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 1 });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastLink("web-0");
     expect(again.link).not.toBe(demand.link);
     expect(again.said("hello")).toMatchObject([
@@ -112,9 +112,9 @@ describe("a verb", () => {
   });
 
   test("is given up when the demand cannot be reached for too long", () => {
-    const { rig, lease } = working({ verbTimeoutMs: 5_000 });
+    const { rig, lease } = working({ settlementTimeoutMs: 5_000 });
     const call = rig.verb(lease, complete);
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(5_000);
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
     expect(rig.snapshot().unsettled).toBe(0);
@@ -123,8 +123,8 @@ describe("a verb", () => {
   test("is lost with the queue when the demand's node starts again", () => {
     const { rig, lease } = working();
     const call = rig.verb(lease, complete);
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
-    rig.handle({ type: "sessionUp", nodeId: "web-0", incarnation: 2 });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
   });
 
@@ -246,7 +246,7 @@ describe("heartbeat", () => {
 
   test("that runs out because its Demand cannot be reached is not blamed on the worker", () => {
     const { rig, lease } = working();
-    rig.handle({ type: "sessionDown", nodeId: "web-0" });
+    rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(10_000);
     rig.verb(lease, { verb: "heartbeat" });
     rig.pass(5_000);

@@ -9,13 +9,13 @@ import type {
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import type { CapabilityInput, WorkVerb } from "./capability-events.ts";
-import { closeIfIdle } from "./capability-links.ts";
+import type { CapabilityInput, LeaseAction } from "./capability-events.ts";
+import { closeIfIdle } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import { type HeldLease, leaseKey, type PoolLink } from "./held-lease.ts";
-import { type ApplicationErrorFacts, type ItemState, itemStates } from "./item.ts";
-import { staleOf } from "./lapsed-lease.ts";
-import { renewOf } from "./lease-renewal.ts";
+import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
+import { type ApplicationErrorInfo, type ItemState, itemStates } from "./item.ts";
+import { staleRefusal } from "./lapsed-lease.ts";
+import { renewMessage } from "./lease-renewal.ts";
 import { toDemand } from "./messages.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { leaseRefusal } from "./ticket.ts";
@@ -23,32 +23,32 @@ import { leaseRefusal } from "./ticket.ts";
 /** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;
 
-type Heartbeat = Extract<WorkVerb, { readonly verb: "heartbeat" }>;
-type SettlingVerb = Exclude<WorkVerb, Heartbeat>;
+type Heartbeat = Extract<LeaseAction, { readonly verb: "heartbeat" }>;
+type Settlement = Exclude<LeaseAction, Heartbeat>;
 
 /** Handles a settlement or a heartbeat from the application. */
-export function takeVerb(
+export function handleLeaseAction(
   state: CapabilityState,
-  input: Extract<CapabilityInput, { readonly type: "verb" }>,
+  input: Extract<CapabilityInput, { readonly type: "leaseAction" }>,
   nowMs: number,
 ): void {
-  const { call, verb } = input;
-  const lease = state.book.get(input.lease);
+  const { call, action } = input;
+  const lease = state.leases.get(input.lease);
   if (lease === undefined || lease.phase === "parked") {
-    const known = state.remembered.get(input.lease);
-    if (known !== undefined && "name" in known && known.name === verb.verb) {
-      state.reply(call, { kind: "settled", state: known.state, cancelled: false });
+    const cached = state.settlementCache.get(input.lease);
+    if (cached !== undefined && "name" in cached && cached.name === action.verb) {
+      state.reply(call, { kind: "settled", state: cached.state, cancelled: false });
     } else {
-      const stale = known !== undefined && "code" in known ? known : leaseRefusal(input.lease);
+      const stale = cached !== undefined && "code" in cached ? cached : leaseRefusal(input.lease);
       refuse(state, call, stale);
     }
     return;
   }
-  if (verb.verb === "heartbeat") {
-    takeHeartbeat(state, lease, { verb, call }, nowMs);
+  if (action.verb === "heartbeat") {
+    handleHeartbeat(state, lease, { heartbeat: action, call }, nowMs);
     return;
   }
-  const tooLarge = resultTooLarge(state, verb);
+  const tooLarge = resultTooLarge(state, action);
   if (tooLarge !== undefined) {
     state.resultRefused(lease, tooLarge.detail, nowMs);
     refuse(state, call, tooLarge);
@@ -56,13 +56,13 @@ export function takeVerb(
   }
   switch (lease.phase) {
     case "running":
-      settle(state, lease, { verb, calls: [call] }, nowMs);
+      settle(state, lease, { settlement: action, calls: [call] }, nowMs);
       return;
     case "settling":
-      joinVerb(state, lease, call, verb);
+      joinSettlement(state, lease, call, action);
       return;
     case "ended":
-      takeLateVerb(state, lease, { verb, call }, nowMs);
+      handleLateSettlement(state, lease, { settlement: action, call }, nowMs);
       return;
     default:
       assertNever(lease.phase);
@@ -76,58 +76,63 @@ export function takeVerb(
 export function settle(
   state: CapabilityState,
   lease: HeldLease,
-  said: { readonly verb: SettlingVerb; readonly calls: number[] },
+  request: { readonly settlement: Settlement; readonly calls: number[] },
   nowMs: number,
 ): void {
-  const message = verbMessage(lease, said.verb);
-  lease.verb = { name: said.verb.verb, message, calls: said.calls };
-  state.book.setPhase(lease, "settling");
-  state.book.look(lease, nowMs + state.options.verbTimeoutMs);
-  state.say(lease.target, message);
+  const message = settlementMessage(lease, request.settlement);
+  lease.settlement = { name: request.settlement.verb, message, calls: request.calls };
+  state.leases.setPhase(lease, "settling");
+  state.leases.schedule(lease, nowMs + state.options.settlementTimeoutMs);
+  state.trySend(lease.target, message);
 }
 
 /** Handles Settled, which responds to settlements or reports that leases are lost. */
-export function takeSettled(
+export function handleSettled(
   state: CapabilityState,
-  link: PoolLink,
+  channel: PoolChannel,
   settled: Settled,
   nowMs: number,
 ): void {
-  for (const each of settled.leases) {
-    const lease = link.target.leases.get(leaseKey(each));
-    if (lease?.wire.delivery === each.delivery) takeWord(state, lease, settled, nowMs);
+  for (const wire of settled.leases) {
+    const lease = channel.target.leases.get(leaseKey(wire));
+    if (lease?.wire.delivery === wire.delivery) applySettled(state, lease, settled, nowMs);
   }
-  closeIfIdle(state, link);
+  closeIfIdle(state, channel);
 }
 
-function takeWord(state: CapabilityState, lease: HeldLease, settled: Settled, nowMs: number): void {
-  if (settled.status !== SettledStatus.LEASE_LOST) {
-    answerVerb(state, lease, settled, nowMs);
-    return;
-  }
-  // A settlement in flight gets its own response, and its result may still be accepted.
-  if (lease.verb !== undefined) return;
-  const detail = "the demand has ended the lease (it was not renewed in time, or ran too long)";
-  state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
-}
-
-function answerVerb(
+function applySettled(
   state: CapabilityState,
   lease: HeldLease,
   settled: Settled,
   nowMs: number,
 ): void {
-  const { verb } = lease;
-  if (verb === undefined) return;
+  if (settled.status !== SettledStatus.LEASE_LOST) {
+    finishSettlement(state, lease, settled, nowMs);
+    return;
+  }
+  // A settlement in flight gets its own response, and its result may still be accepted.
+  if (lease.settlement !== undefined) return;
+  const detail = "the demand has ended the lease (it was not renewed in time, or ran too long)";
+  state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
+}
+
+function finishSettlement(
+  state: CapabilityState,
+  lease: HeldLease,
+  settled: Settled,
+  nowMs: number,
+): void {
+  const { settlement } = lease;
+  if (settlement === undefined) return;
   if (settled.status === SettledStatus.INVALID_RESULT) {
     const reason = `The Demand ${lease.target.demand} refused it: it is too large, or not its response message.`;
     state.resultRefused(lease, reason, nowMs);
   }
   const itemState = stateOf(settled.state);
   if (settled.status === SettledStatus.ACCEPTED) {
-    state.remembered.add(lease.token, { name: verb.name, state: itemState });
+    state.settlementCache.add(lease.token, { name: settlement.name, state: itemState });
   }
-  for (const call of verb.calls) {
+  for (const call of settlement.calls) {
     if (settled.status === SettledStatus.ACCEPTED) {
       state.reply(call, { kind: "settled", state: itemState, cancelled: false });
     } else if (settled.status === SettledStatus.INVALID_RESULT) {
@@ -136,47 +141,50 @@ function answerVerb(
         detail: "The result is not a valid response message, so the attempt has failed.",
       });
     } else {
-      refuse(state, call, { ...staleOf(lease, settled.state || undefined), value: settled.state });
+      refuse(state, call, {
+        ...staleRefusal(lease, settled.state || undefined),
+        value: settled.state,
+      });
     }
   }
-  state.book.forget(lease);
+  state.leases.remove(lease);
 }
 
-function takeHeartbeat(
+function handleHeartbeat(
   state: CapabilityState,
   lease: HeldLease,
-  { verb, call }: { readonly verb: Heartbeat; readonly call: number },
+  { heartbeat, call }: { readonly heartbeat: Heartbeat; readonly call: number },
   nowMs: number,
 ): void {
   if (lease.phase === "running") {
-    if (state.say(lease.target, renewOf([lease.wire], true, verb.progress))) {
+    if (state.trySend(lease.target, renewMessage([lease.wire], true, heartbeat.progress))) {
       lease.untilMs = nowMs + lease.target.leaseDurationMs;
-      state.book.look(lease, lease.untilMs);
+      state.leases.schedule(lease, lease.untilMs);
     }
     state.reply(call, { kind: "settled", state: "leased", cancelled: false });
   } else if (lease.phase === "ended" && lease.endReason === "CANCELLED") {
     state.reply(call, { kind: "settled", state: "cancelled", cancelled: true });
   } else {
-    refuse(state, call, staleOf(lease));
+    refuse(state, call, staleRefusal(lease));
   }
 }
 
 /**
  * A duplicate of the settlement in flight waits for the same response. A different one is stale.
  */
-function joinVerb(
+function joinSettlement(
   state: CapabilityState,
   lease: HeldLease,
   call: number,
-  verb: SettlingVerb,
+  settlement: Settlement,
 ): void {
-  if (lease.verb?.name !== verb.verb) {
-    refuse(state, call, staleOf(lease));
-  } else if (lease.verb.calls.length >= maxCalls) {
+  if (lease.settlement?.name !== settlement.verb) {
+    refuse(state, call, staleRefusal(lease));
+  } else if (lease.settlement.calls.length >= maxCalls) {
     const detail = `${String(maxCalls)} calls are already waiting for this answer.`;
     refuse(state, call, { code: "TOO_MANY_WAITERS", detail, bound: maxCalls });
   } else {
-    lease.verb.calls.push(call);
+    lease.settlement.calls.push(call);
   }
 }
 
@@ -184,28 +192,28 @@ function joinVerb(
  * Handles a settlement of an ended lease. The result of a lost lease is still sent, because the
  * demand accepts it if the item has not been granted again.
  */
-function takeLateVerb(
+function handleLateSettlement(
   state: CapabilityState,
   lease: HeldLease,
-  said: { readonly verb: SettlingVerb; readonly call: number },
+  request: { readonly settlement: Settlement; readonly call: number },
   nowMs: number,
 ): void {
-  if (lease.endReason === "LEASE_LOST" && said.verb.verb === "complete") {
-    settle(state, lease, { verb: said.verb, calls: [said.call] }, nowMs);
+  if (lease.endReason === "LEASE_LOST" && request.settlement.verb === "complete") {
+    settle(state, lease, { settlement: request.settlement, calls: [request.call] }, nowMs);
     return;
   }
-  refuse(state, said.call, staleOf(lease));
-  state.forgetEnded(lease);
+  refuse(state, request.call, staleRefusal(lease));
+  state.removeEnded(lease);
 }
 
-function resultTooLarge(state: CapabilityState, verb: WorkVerb): WorkRefusal | undefined {
+function resultTooLarge(state: CapabilityState, action: LeaseAction): WorkRefusal | undefined {
   const bound = state.options.maxResultBytes;
-  if (verb.verb !== "complete" || verb.result.length <= bound) return undefined;
+  if (action.verb !== "complete" || action.result.length <= bound) return undefined;
   return {
     code: "PAYLOAD_TOO_LARGE",
-    detail: `The result has ${String(verb.result.length)} bytes, but at most ${String(bound)} are allowed. Send less, or fail the item.`,
+    detail: `The result has ${String(action.result.length)} bytes, but at most ${String(bound)} are allowed. Send less, or fail the item.`,
     bound,
-    value: verb.result.length,
+    value: action.result.length,
   };
 }
 
@@ -213,18 +221,18 @@ function refuse(state: CapabilityState, call: number, refusal: WorkRefusal): voi
   state.reply(call, { kind: "refused", refusal });
 }
 
-function verbMessage(lease: HeldLease, verb: SettlingVerb): ToDemand {
+function settlementMessage(lease: HeldLease, settlement: Settlement): ToDemand {
   const { wire } = lease;
-  switch (verb.verb) {
+  switch (settlement.verb) {
     case "complete": {
-      const { result } = verb;
+      const { result } = settlement;
       const value = { $typeName: "spillway.work.v1.Complete", lease: wire, result } as const;
       return toDemand({ case: "complete", value });
     }
     case "fail": {
-      const error = errorMessage(verb.error);
+      const error = errorMessage(settlement.error);
       const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error } as const;
-      const { delayMs } = verb;
+      const { delayMs } = settlement;
       return toDemand({
         case: "fail",
         value:
@@ -232,13 +240,13 @@ function verbMessage(lease: HeldLease, verb: SettlingVerb): ToDemand {
       });
     }
     case "reject": {
-      const error = errorMessage(verb.error);
+      const error = errorMessage(settlement.error);
       const value = { $typeName: "spillway.work.v1.Reject", lease: wire, error } as const;
       return toDemand({ case: "reject", value });
     }
     case "release": {
-      const reason = verb.reason.slice(0, 4_096);
-      const { delayMs } = verb;
+      const reason = settlement.reason.slice(0, 4_096);
+      const { delayMs } = settlement;
       const value = { $typeName: "spillway.work.v1.Release", lease: wire, reason } as const;
       return toDemand({
         case: "release",
@@ -246,11 +254,11 @@ function verbMessage(lease: HeldLease, verb: SettlingVerb): ToDemand {
       });
     }
     default:
-      return assertNever(verb);
+      return assertNever(settlement);
   }
 }
 
-function errorMessage(error: ApplicationErrorFacts): ApplicationError {
+function errorMessage(error: ApplicationErrorInfo): ApplicationError {
   return {
     $typeName: "spillway.work.v1.ApplicationError",
     code: error.code.slice(0, 64),
