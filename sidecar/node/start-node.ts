@@ -27,7 +27,7 @@ import type { Incompatible } from "../work/host-components.ts";
 import { loadAnnouncementKey, loadCredentials } from "./identity.ts";
 import { collectNodeMetrics, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
 import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
-import type { NamedPeer } from "../peers/neighbourhood.ts";
+import { type NamedPeer, Neighbourhood } from "../peers/neighbourhood.ts";
 import { createWorkService, Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
@@ -225,6 +225,7 @@ async function assembleNode(
       // Close the tiers first, because the fronts say goodbye on their channels.
       const tiersClosed = tiers.close();
       node.close(reason);
+      node.neighbourhood.close();
       await Promise.all([queueFile.close(), tiersClosed]);
       await announcing?.announcements.stop();
       await transport.close(reason);
@@ -255,12 +256,11 @@ function createNode(
 ): Node {
   const { self, transport, handles, queueFile } = open;
   const logger = components.logger.forComponent("sidecar:node");
+  const common = { self, clock: realClock, timers: realTimers, random: realRandom, logger };
   const node = new Node({
-    clock: realClock,
-    timers: realTimers,
-    random: realRandom,
-    self,
-    transport,
+    ...common,
+    neighbourhood: new Neighbourhood({ ...common, transport }),
+    receiveBudget: transport.receiveBudget,
     wallClock: realWallClock,
     endsRemoved: components.endsRemoved ?? false,
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
@@ -268,7 +268,6 @@ function createNode(
     memory: components.memory,
     openStore: queueFile.open,
     isStateKept: queueFile.isStateKept,
-    logger,
     announceDemands: (demands) => {
       announcer.setDemands(demands);
     },

@@ -64,7 +64,7 @@ const permanentFailures: ReadonlySet<TransportErrorCode> = new Set([
 export class Neighbourhood {
   readonly channels: Channels;
   readonly #components: NeighbourhoodComponents;
-  readonly #events: NeighbourhoodEvents;
+  #events: NeighbourhoodEvents | undefined;
   readonly #list: NeighbourList;
   readonly #neighbours: EnginePump<NeighbourInput, NeighbourEffect>;
   readonly #dialler: EnginePump<DiallerInput, DiallerEffect>;
@@ -78,9 +78,8 @@ export class Neighbourhood {
   readonly #wantedByName = new Map<NamingSource, ReadonlySet<NodeId>>();
   #closed = false;
 
-  constructor(components: NeighbourhoodComponents, events: NeighbourhoodEvents) {
+  constructor(components: NeighbourhoodComponents) {
     this.#components = components;
-    this.#events = events;
     this.#list = new NeighbourList(components.self.nodeId);
     this.#neighbours = new EnginePump(this.#list, {
       ...components,
@@ -109,6 +108,11 @@ export class Neighbourhood {
     components.transport.onConnection((connection) => {
       this.#opened(connection);
     });
+  }
+
+  /** Sets the one listener for changes of neighbours and connections. Nothing is replayed. */
+  listen(events: NeighbourhoodEvents): void {
+    this.#events = events;
   }
 
   /** Passes a source's report to the neighbour list. */
@@ -180,12 +184,12 @@ export class Neighbourhood {
       case "appeared":
       case "changed":
         this.#dialler.handle({ type: "neighbour", ...endpointsOf(effect.neighbour) });
-        this.#events.demandsChanged();
+        this.#events?.demandsChanged();
         break;
       case "vanished":
         this.#whyNotConnected.delete(effect.nodeId);
         this.#dialler.handle({ type: "neighbourGone", nodeId: effect.nodeId });
-        this.#events.demandsChanged();
+        this.#events?.demandsChanged();
         break;
       case "refused":
         this.#components.logger.warn(
@@ -227,7 +231,7 @@ export class Neighbourhood {
       );
       this.#recordFailure(nodeId, reason);
       this.#dialler.handle({ type: "dialFailed", nodeId, refused: permanentFailures.has(code) });
-      this.#events.dialFailed(nodeId);
+      this.#events?.dialFailed(nodeId);
     }
   }
 
@@ -253,13 +257,13 @@ export class Neighbourhood {
   #ready(connection: PeerConnection): void {
     const { nodeId } = connection.peer;
     if (this.#connections.has(nodeId)) {
-      this.#events.connectionDown(nodeId);
+      this.#events?.connectionDown(nodeId);
     }
     this.#connections.set(nodeId, connection);
     if (this.#ownAnnouncement !== undefined) {
       this.channels.announceTo(connection, this.#ownAnnouncement);
     }
-    this.#events.connectionUp(connection);
+    this.#events?.connectionUp(connection);
   }
 
   #lost(connection: PeerConnection, reason: string): void {
@@ -271,7 +275,7 @@ export class Neighbourhood {
     this.#recordFailure(nodeId, reason);
     if (current === connection) {
       this.#connections.delete(nodeId);
-      this.#events.connectionDown(nodeId);
+      this.#events?.connectionDown(nodeId);
     }
     if (!this.#closed) {
       this.#neighbours.handle({ type: "connectionClosed", nodeId });

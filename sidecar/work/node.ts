@@ -18,11 +18,7 @@ import { Demands, type DemandsComponents } from "./demands.ts";
 import { type HostComponents, workService } from "./host-components.ts";
 import { IncomingChannel } from "./incoming-channel.ts";
 import type { ChannelId, ChannelHandler, ChannelPeer } from "../peers/channels.ts";
-import {
-  type NamedPeer,
-  Neighbourhood,
-  type NeighbourhoodComponents,
-} from "../peers/neighbourhood.ts";
+import type { NamedPeer, Neighbourhood } from "../peers/neighbourhood.ts";
 import { OutcomeWaiters } from "./outcome-streams.ts";
 import { type AnnouncingNode, encodePeerAnnouncement } from "../peers/peer-announcement.ts";
 import { QueueSharing } from "./sharing/queue-sharing.ts";
@@ -30,19 +26,9 @@ import { prepareWork } from "./work-options.ts";
 import type { WorkResources } from "./work-resource.ts";
 import type { WorkService } from "./work-service.ts";
 
-export interface NodeComponents
-  extends Omit<NeighbourhoodComponents, "self">,
-    Pick<
-      HostComponents,
-      | "wallClock"
-      | "memory"
-      | "ticks"
-      | "maxInputsPerTick"
-      | "onIncompatible"
-      | "onItemTimes"
-      | "openStore"
-      | "isStateKept"
-    > {
+export interface NodeComponents extends Omit<HostComponents, "tickets" | "channels"> {
+  /** The caller creates and closes it, because shared sessions use it too. */
+  readonly neighbourhood: Neighbourhood;
   /** The identity of the node. */
   readonly self: AnnouncingNode;
   /** Announces this node's Demands. It is called after each relevant change. */
@@ -87,7 +73,8 @@ export class Node {
   constructor(components: NodeComponents) {
     this.#components = components;
     this.#controlPeers = components.controlPeers;
-    this.neighbourhood = new Neighbourhood(components, {
+    this.neighbourhood = components.neighbourhood;
+    this.neighbourhood.listen({
       demandsChanged: () => {
         this.#scheduleCandidateUpdate();
       },
@@ -111,7 +98,6 @@ export class Node {
     const host: HostComponents = {
       ...components,
       channels: this.neighbourhood.channels,
-      receiveBudget: components.transport.receiveBudget,
       tickets: new Tickets(components.self, randomBytes(16)),
     };
     this.demands = new Demands({
@@ -195,9 +181,7 @@ export class Node {
     await Promise.all([this.capabilities.drain(), this.demands.drain()]);
   }
 
-  /**
-   * Closes every queue and pool. The connections close with the transport, which the caller owns.
-   */
+  /** Closes every queue and pool. The neighbourhood and its connections stay open. */
   close(reason: string): void {
     this.#cancelRtt();
     this.#cancelAnnounce?.();
@@ -205,7 +189,6 @@ export class Node {
     this.sharing.close();
     this.capabilities.close(reason);
     this.demands.close(reason);
-    this.neighbourhood.close();
   }
 
   #accept(channel: ChannelId, peer: ChannelPeer): ChannelHandler {

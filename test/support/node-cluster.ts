@@ -8,6 +8,7 @@ import { capabilitySettings, demandSettings } from "../../resources/settings/ind
 import type { AddOptions, PulledItem } from "../../sidecar/work/work-service.ts";
 import type { Incompatible } from "../../sidecar/node/index.ts";
 import type { QueueStore } from "../../sidecar/work/host-components.ts";
+import { Neighbourhood } from "../../sidecar/peers/neighbourhood.ts";
 import { Node } from "../../sidecar/work/node.ts";
 import type { QueueRoster, WorkResources } from "../../sidecar/work/work-resource.ts";
 import { type Logger, silentLogger } from "../../runtime/index.ts";
@@ -178,7 +179,8 @@ export class NodeCluster {
       memory,
       ...components,
       self,
-      transport,
+      neighbourhood: new Neighbourhood({ ...components, self, transport }),
+      receiveBudget: transport.receiveBudget,
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,
