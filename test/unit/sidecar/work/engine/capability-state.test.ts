@@ -11,7 +11,7 @@ function stateOfLeases(...phases: readonly ("joined" | "asking")[]) {
     { name: "resize", contract: rigContract, options: poolOptions() },
     { self: { nodeId: "worker-0", incarnation: 3 }, random: { next: () => 0.5 } },
   );
-  const targets = phases.map((phase, index) => ({ link: { link: index + 1, phase } }));
+  const targets = phases.map((phase, index) => ({ channel: { id: index + 1, phase } }));
   const lease = (sequence: number, place = 0): HeldLease =>
     ({ target: targets[place], wire: firstDelivery(sequence) }) as unknown as HeldLease;
   const named = (): number[][] =>
