@@ -91,11 +91,10 @@ import {
 import { sameContract } from "./contract-cache.ts";
 import { toRecord } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
-import type { ItemTimes } from "./item-times.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
 import type { AddedTicket, AddId } from "./receipts.ts";
-import type { DemandSnapshot, ItemPage, OutcomeEntry } from "./snapshot.ts";
+import type { DemandSnapshot, ItemPage, OutcomeEntry, ItemTimes } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
 

@@ -1,12 +1,17 @@
 /** Builds the snapshot of a DemandQueue. */
-import { formatDeadDropped, lastDeadOf } from "./dead-items.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { DemandProvider } from "./item.ts";
+import type { DemandProvider, Outcome } from "./item.ts";
+import type { ItemStore } from "./item-store.ts";
+import { oneLine } from "./one-line.ts";
 import { formatFullRefusals } from "./queue-full.ts";
 import { isRecent } from "./recent-errors.ts";
 import { progressAge } from "./progress.ts";
-import type { DemandSnapshot, ItemProgress, ProviderSnapshot } from "./snapshot.ts";
+import type { DemandSnapshot, ItemProgress, LastDead, ProviderSnapshot } from "./snapshot.ts";
+
+/** Status shows at most this many characters of an application's error code. */
+const maxCodeLength = 64;
 
 /** Scans all providers and their leased items. */
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
@@ -68,4 +73,28 @@ function longestProgress(state: DemandState, nowMs: number): ItemProgress | unde
     }
   }
   return longest;
+}
+
+/** The most recent dead item. Undefined if no item that is still dead has died recently. */
+function lastDeadOf(store: ItemStore, nowMs: number): LastDead | undefined {
+  const last = store.lastDead();
+  if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
+  const { ticket, outcome } = last.item;
+  return { ticket, code: oneLine(codeOf(outcome), maxCodeLength), ageMs: nowMs - last.atMs };
+}
+
+/** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */
+function formatDeadDropped(store: ItemStore, nowMs: number): string | undefined {
+  const { deadOverflowAtMs } = store;
+  if (!isRecent(deadOverflowAtMs, nowMs)) return undefined;
+  return (
+    `the last one ${formatSeconds(nowMs - deadOverflowAtMs)} ago. Their work is lost. ` +
+    "Redrive dead items sooner, or raise deadLetter.maxItems of the Demand. If the items are " +
+    "large, raise the annotation spillway.dev/memory-limit"
+  );
+}
+
+function codeOf(outcome: Outcome | undefined): string {
+  if (outcome?.kind === "error") return outcome.error.code;
+  return outcome?.kind === "system" ? outcome.system.code : "";
 }

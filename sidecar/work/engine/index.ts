@@ -64,7 +64,6 @@ export type {
 export { contractTagOf } from "./contract-cache.ts";
 export { ReplicatedQueue } from "./replicated-queue.ts";
 export { outcomeFromRecord, outcomeToRecord, countErrorChars } from "./item-record.ts";
-export type { ItemTimes } from "./item-times.ts";
 export { oneLine } from "./one-line.ts";
 export { largestPayloadBytes, maxErrorChars } from "./limits.ts";
 export { type ProgressAge, progressAge } from "./progress.ts";
@@ -78,6 +77,7 @@ export type {
   DemandTotals,
   ItemCounts,
   ItemPage,
+  ItemTimes,
   LastDead,
   OutcomeEntry,
   ProviderSnapshot,

@@ -14,11 +14,10 @@ import {
 } from "./item.ts";
 import { errorBytes, truncateErrors } from "./item-errors.ts";
 import { OutcomeLog } from "./outcome-log.ts";
-import type { ItemTimes } from "./item-times.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
-import type { ItemCounts } from "./snapshot.ts";
+import type { ItemCounts, ItemTimes } from "./snapshot.ts";
 
 /** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";

@@ -1,9 +1,9 @@
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import type { ApplicationErrorInfo, Item, ItemLease, LeaseEnd, SystemCode } from "./item.ts";
 import type { EndState, ItemStore } from "./item-store.ts";
-import { backoffMs } from "./retry.ts";
 
 export interface SettlerListener {
   /** An outcome was recorded. */
@@ -131,4 +131,16 @@ export class Settler {
     this.#store.end(item, state, outcome, nowMs);
     this.#listener.ended(item);
   }
+}
+
+/**
+ * The delay after a failed attempt: exponential backoff with full jitter, rounded to an integer.
+ * @param failed the number of failed attempts so far, at least 1.
+ */
+export function backoffMs(
+  backoff: DemandOptions["retry"]["backoff"],
+  failed: number,
+  random: Random,
+): number {
+  return Math.round(random.next() * backoffCeilingMs(backoff, failed));
 }

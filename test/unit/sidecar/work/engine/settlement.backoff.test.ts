@@ -1,6 +1,6 @@
 /** "Backoff: exponential, full jitter, cap". */
 import { describe, expect, test } from "vitest";
-import { backoffMs } from "../../../../../sidecar/work/engine/retry.ts";
+import { backoffMs } from "../../../../../sidecar/work/engine/settlement.ts";
 
 const backoff = { initialMs: 200, maxMs: 60_000, factor: 2 };
 
