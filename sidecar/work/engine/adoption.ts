@@ -79,8 +79,11 @@ export function runningLeases({ channels }: DemandState, nowMs: number): Running
       if (lease === undefined) return [];
       const { startedAtMs } = lease;
       const running = create(RunningLeaseSchema, {
-        ...{ sequence: BigInt(sequence), delivery: lease.wire.delivery },
-        ...{ nodeId, incarnation: BigInt(incarnation), capability },
+        sequence: BigInt(sequence),
+        delivery: lease.wire.delivery,
+        nodeId,
+        incarnation: BigInt(incarnation),
+        capability,
         ...(startedAtMs !== undefined && { runningMs: nowMs - startedAtMs }),
       });
       return [running];
@@ -121,12 +124,17 @@ function resumeLease(state: DemandState, item: Item, running: RunningLease, nowM
   if (provider.incarnation !== incarnation) return;
   const { durationMs, maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
   const lease: ItemLease = {
-    ...{ wire: leaseOf(item.sequence, item.delivery), provider },
-    ...{ isMoved: true, startedAtMs: undefined },
+    wire: leaseOf(item.sequence, item.delivery),
+    provider,
+    isMoved: true,
+    startedAtMs: undefined,
     channelId: undefined,
     untilMs: nowMs + durationMs,
-    ...{ runtimeUntilMs: Infinity, progressUntilMs: Infinity },
-    ...{ progress: undefined, end: undefined, previous: undefined },
+    runtimeUntilMs: Infinity,
+    progressUntilMs: Infinity,
+    progress: undefined,
+    end: undefined,
+    previous: undefined,
   };
   state.store.lease(item, lease);
   if (runningMs === undefined) return;

@@ -97,7 +97,10 @@ export function readySinceOf({ readyMsAgo }: ItemRecord, recordedAtMs: number): 
 export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
   const item = new Item(
     {
-      ...{ sequence, ticket: record.ticket, isAdopted: true, digest: record.digest },
+      sequence,
+      ticket: record.ticket,
+      isAdopted: true,
+      digest: record.digest,
       priority: Math.min(9, record.priority),
       createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),
       deadlineAtMs:

@@ -108,14 +108,16 @@ export class RepeatLookups {
     let lookup = this.#lookups.get(producerId);
     if (lookup === undefined) {
       if (this.#isDecided(origin)) return false;
-      const untilMs = nowMs + timeoutMs;
-      const round = {
+      lookup = {
+        producerId,
+        confirmedThrough,
+        untilMs: nowMs + timeoutMs,
+        held: [],
         inFlight: new Map(),
         responded: new Set<NodeId>(),
         hasGap: false,
         nextRoundAtMs: nowMs,
       };
-      lookup = { producerId, confirmedThrough, untilMs, held: [], ...round };
       this.#lookups.set(producerId, lookup);
     }
     const { held } = lookup;
