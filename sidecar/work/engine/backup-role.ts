@@ -214,7 +214,7 @@ export class BackupRole {
     takeover.adopted += batch.length;
     if (takeover.adopted < items.length) return [];
     this.#adopting.shift();
-    Object.assign(takeover, { calls: [], items: [], here: 0 });
+    Object.assign(takeover, { calls: [], items: [], adopted: 0 });
     if (calls.length === 0) {
       const realItems = items.filter(({ record }) => !isReceipt(record));
       this.#queue.countRescued(
