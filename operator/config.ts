@@ -107,29 +107,29 @@ export function readConfig(
   return {
     namespace: matching(namespace, namespacePattern, {
       option: "--namespace (or POD_NAMESPACE)",
-      bound: "the namespace that the operator runs in",
+      expected: "the namespace that the operator runs in",
     }),
     podName: values["pod-name"] ?? environment.POD_NAME ?? hostname(),
-    podIp: podIpOf(podIp),
+    podIp: parsePodIp(podIp),
     clusterId: matching(values["cluster-id"], /^[-a-z0-9.]{1,63}$/, {
       option: "--cluster-id",
-      bound: "1 to 63 of a-z, 0-9, - and .",
+      expected: "1 to 63 of a-z, 0-9, - and .",
     }),
-    controlPort: portOf(values, "control-port"),
-    healthPort: portOf(values, "health-port"),
-    injection: injectionOf(values.injection),
-    webhookPort: portOf(values, "webhook-port"),
-    watchNamespaces: watchNamespacesOf(values["watch-namespaces"]),
-    namespaceQuotaPercent: quotaPercentOf(values["namespace-quota-percent"]),
-    discoveryAgentNamespace: discoveryAgentNamespaceOf(values["discovery-agent-namespace"]),
-    lease: leaseOf(values),
-    logLevel: logLevelOf(values["log-level"]),
+    controlPort: parsePort(values, "control-port"),
+    healthPort: parsePort(values, "health-port"),
+    injection: parseInjection(values.injection),
+    webhookPort: parsePort(values, "webhook-port"),
+    watchNamespaces: parseWatchNamespaces(values["watch-namespaces"]),
+    namespaceQuotaPercent: parseQuotaPercent(values["namespace-quota-percent"]),
+    discoveryAgentNamespace: parseDiscoveryAgentNamespace(values["discovery-agent-namespace"]),
+    lease: parseLease(values),
+    logLevel: parseLogLevel(values["log-level"]),
     apiServer: apiServerOf(values, environment),
   };
 }
 
 /** The wildcard address of the pod's IP family. */
-export function anyAddressOf({ podIp }: Pick<OperatorConfig, "podIp">): string {
+export function wildcardAddress({ podIp }: Pick<OperatorConfig, "podIp">): string {
   return isIPv6(podIp) ? "::" : "0.0.0.0";
 }
 
@@ -150,50 +150,54 @@ function parse(args: readonly string[]) {
 function matching(
   value: string | undefined,
   pattern: RegExp,
-  { option, bound }: { readonly option: string; readonly bound: string },
+  { option, expected }: { readonly option: string; readonly expected: string },
 ): string {
   if (value !== undefined && pattern.test(value)) return value;
-  throw new ConfigError(`${option} is ${told(value)}. Set it to ${bound}`);
+  throw new ConfigError(`${option} is ${formatValue(value)}. Set it to ${expected}`);
 }
 
-function podIpOf(text: string | undefined): string {
+function parsePodIp(text: string | undefined): string {
   if (text !== undefined && isIP(text) !== 0) return text;
-  throw new ConfigError(`--pod-ip (or POD_IP) is ${told(text)}. Set it to the pod's IP address`);
-}
-
-function told(value: string | undefined): string {
-  return value === undefined ? "missing" : JSON.stringify(value);
-}
-
-function portOf(values: Values, name: "control-port" | "health-port" | "webhook-port"): number {
-  const port = Number(values[name]);
-  if (/^\d+$/.test(values[name]) && port >= 1 && port <= 65_535) return port;
-  throw new ConfigError(`--${name} is ${told(values[name])}. Set it to a port from 1 to 65535`);
-}
-
-function injectionOf(text: string): InjectionMode {
-  const way = injectionModes.find((it) => it === text);
-  if (way !== undefined) return way;
   throw new ConfigError(
-    `--injection is ${told(text)}. Set it to one of ${injectionModes.join(", ")}`,
+    `--pod-ip (or POD_IP) is ${formatValue(text)}. Set it to the pod's IP address`,
   );
 }
 
-function discoveryAgentNamespaceOf(text: string | undefined): string | undefined {
+function formatValue(value: string | undefined): string {
+  return value === undefined ? "missing" : JSON.stringify(value);
+}
+
+function parsePort(values: Values, name: "control-port" | "health-port" | "webhook-port"): number {
+  const port = Number(values[name]);
+  if (/^\d+$/.test(values[name]) && port >= 1 && port <= 65_535) return port;
+  throw new ConfigError(
+    `--${name} is ${formatValue(values[name])}. Set it to a port from 1 to 65535`,
+  );
+}
+
+function parseInjection(text: string): InjectionMode {
+  const way = injectionModes.find((it) => it === text);
+  if (way !== undefined) return way;
+  throw new ConfigError(
+    `--injection is ${formatValue(text)}. Set it to one of ${injectionModes.join(", ")}`,
+  );
+}
+
+function parseDiscoveryAgentNamespace(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   return matching(text, namespacePattern, {
     option: "--discovery-agent-namespace",
-    bound: "the namespace of the discovery agents, or leave it out if there are none",
+    expected: "the namespace of the discovery agents, or leave it out if there are none",
   });
 }
 
-function watchNamespacesOf(text: string): readonly string[] {
+function parseWatchNamespaces(text: string): readonly string[] {
   if (text === "") return [];
   const names = [...new Set(text.split(","))];
   const bad = names.find((name) => !namespacePattern.test(name));
   if (bad !== undefined) {
     throw new ConfigError(
-      `--watch-namespaces has ${told(bad)}. Write names of namespaces with commas between them, or leave it out for all`,
+      `--watch-namespaces has ${formatValue(bad)}. Write names of namespaces with commas between them, or leave it out for all`,
     );
   }
   if (names.length > maxWatchNamespaces) {
@@ -204,16 +208,16 @@ function watchNamespacesOf(text: string): readonly string[] {
   return names;
 }
 
-function quotaPercentOf(text: string): number {
+function parseQuotaPercent(text: string): number {
   const { min, max } = namespaceQuotaPercent;
   const percent = Number(text);
   if (percent >= min && percent <= max) return percent;
   throw new ConfigError(
-    `--namespace-quota-percent is ${told(text)}. Set it to a number from ${min} to ${max}`,
+    `--namespace-quota-percent is ${formatValue(text)}. Set it to a number from ${min} to ${max}`,
   );
 }
 
-function leaseOf(values: Values): LeaseConfig {
+function parseLease(values: Values): LeaseConfig {
   const leaseDurationMs = durationOf(values, "lease-duration");
   const renewDeadlineMs = durationOf(values, "renew-deadline");
   const retryPeriodMs = durationOf(values, "retry-period");
@@ -226,7 +230,7 @@ function leaseOf(values: Values): LeaseConfig {
   // Source: Kubernetes API, Lease: `leaseDurationSeconds` is an integer.
   if (leaseDurationMs % 1_000 !== 0) {
     throw new ConfigError(
-      `--lease-duration is ${told(values["lease-duration"])}. Set it to whole seconds, such as 15s`,
+      `--lease-duration is ${formatValue(values["lease-duration"])}. Set it to whole seconds, such as 15s`,
     );
   }
   return { name: values.lease, leaseDurationMs, renewDeadlineMs, retryPeriodMs };
@@ -238,13 +242,17 @@ function durationOf(
 ): number {
   const parsed = parseDuration(values[name]);
   if (parsed.ok) return parsed.valueMs;
-  throw new ConfigError(`--${name} is ${told(values[name])}. Set it to a duration such as 15s`);
+  throw new ConfigError(
+    `--${name} is ${formatValue(values[name])}. Set it to a duration such as 15s`,
+  );
 }
 
-function logLevelOf(text: string): LogLevel {
+function parseLogLevel(text: string): LogLevel {
   const level = logLevels.find((it) => it === text);
   if (level !== undefined) return level;
-  throw new ConfigError(`--log-level is ${told(text)}. Set it to one of ${logLevels.join(", ")}`);
+  throw new ConfigError(
+    `--log-level is ${formatValue(text)}. Set it to one of ${logLevels.join(", ")}`,
+  );
 }
 
 function apiServerOf(values: Values, environment: Environment): ApiServerConfig {

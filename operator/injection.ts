@@ -3,16 +3,16 @@ import { packageVersion } from "../runtime/package-version.ts";
 import type { OperatorConfig } from "./config.ts";
 import type { ControlPlane } from "./control/index.ts";
 import {
-  discoveryAgentPlace,
-  injectionPlace,
+  discoveryAgentTarget,
+  injectionTarget,
   type InjectionSettingsCache,
-  isTrustPlaced,
+  isTrustPublished,
   MissingSidecarsLoop,
   TrustBundle,
-  webhookPlace,
+  webhookTarget,
 } from "./controller/index.ts";
 import { InjectionWebhook } from "./injection-webhook.ts";
-import type { ApiClient, EventRecorder, Surroundings } from "./kubernetes/index.ts";
+import type { ApiClient, EventRecorder, RuntimeDependencies } from "./kubernetes/index.ts";
 
 export interface InjectionComponents {
   /** For reads, which every replica makes. */
@@ -21,7 +21,7 @@ export interface InjectionComponents {
   readonly guarded: ApiClient;
   /** The current settings for all sidecars. */
   readonly settings: InjectionSettingsCache;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: Metrics;
   readonly logger: RootLogger;
   /** Writes with `guarded`. */
@@ -31,7 +31,7 @@ export interface InjectionComponents {
 }
 
 /** How often to check whether the trust bundle has been published, until it has. */
-const lookMs = 500;
+const pollMs = 500;
 
 /**
  * The operator's part in sidecar injection. It publishes the trust bundle, serves the webhook if
@@ -46,38 +46,43 @@ export class Injection {
   /** Undefined if pods get their sidecar in another way. */
   readonly #webhook: InjectionWebhook | undefined;
   /** The trust bundle was found where injection reads it, so opted-in pods can be created. */
-  #isPlaced = false;
+  #isTrustPublished = false;
   #isStopped = false;
 
   constructor(config: OperatorConfig, components: InjectionComponents) {
     this.#components = components;
     this.#namespace = config.namespace;
-    const { namespace, injection, watchNamespaces, discoveryAgentNamespace: ofAgents } = config;
-    const { client, guarded, settings, surroundings, metrics, recorder } = components;
+    const {
+      namespace,
+      injection,
+      watchNamespaces,
+      discoveryAgentNamespace: agentNamespace,
+    } = config;
+    const { client, guarded, settings, dependencies, metrics, recorder } = components;
     const hasWebhook = injection === "webhook";
     this.#trustBundle = new TrustBundle({
-      surroundings,
-      places: [
-        injectionPlace(guarded, { namespace, operatorVersion: packageVersion() }),
-        ...(hasWebhook ? [webhookPlace(guarded)] : []),
-        ...(ofAgents === undefined ? [] : [discoveryAgentPlace(guarded, ofAgents)]),
+      dependencies,
+      targets: [
+        injectionTarget(guarded, { namespace, operatorVersion: packageVersion() }),
+        ...(hasWebhook ? [webhookTarget(guarded)] : []),
+        ...(agentNamespace === undefined ? [] : [discoveryAgentTarget(guarded, agentNamespace)]),
       ],
       bundlePem: components.bundlePem,
     });
     this.#missing = new MissingSidecarsLoop(
       { operatorNamespace: namespace, watchNamespaces, injects: injection !== "none" },
-      { client, surroundings, metrics, recorder },
+      { client, dependencies, metrics, recorder },
     );
     const log = components.logger.forComponent("operator:webhook");
     this.#webhook = hasWebhook
-      ? new InjectionWebhook(config, { settings, surroundings, metrics, log })
+      ? new InjectionWebhook(config, { settings, dependencies, metrics, log })
       : undefined;
   }
 
   /** Why opted-in pods cannot be created yet. Undefined if they can. */
-  get trouble(): string | undefined {
-    if (this.#webhook?.trouble !== undefined) return this.#webhook.trouble;
-    return this.#isPlaced
+  get notReadyReason(): string | undefined {
+    if (this.#webhook?.notReadyReason !== undefined) return this.#webhook.notReadyReason;
+    return this.#isTrustPublished
       ? undefined
       : "pods that opted in cannot be made: the leading operator has not written the trust bundle yet";
   }
@@ -108,8 +113,8 @@ export class Injection {
   }
 
   /** Begins the shutdown: clients of the webhook move to another replica. */
-  leave(): void {
-    this.#webhook?.leave();
+  drain(): void {
+    this.#webhook?.drain();
   }
 
   /** Stops the leader's loops for good. */
@@ -125,12 +130,12 @@ export class Injection {
 
   /** Never rejects. One success is enough, because the leader reverts changes by others. */
   async #awaitTrust(): Promise<void> {
-    const { client, surroundings } = this.#components;
+    const { client, dependencies } = this.#components;
     while (!this.#isStopped) {
-      this.#isPlaced = await isTrustPlaced(client, this.#namespace).catch(() => false);
-      if (this.#isPlaced) return;
+      this.#isTrustPublished = await isTrustPublished(client, this.#namespace).catch(() => false);
+      if (this.#isTrustPublished) return;
       await new Promise<void>((resolve) => {
-        surroundings.timers.after(lookMs, resolve);
+        dependencies.timers.after(pollMs, resolve);
       });
     }
   }

@@ -35,7 +35,7 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
     return await Operator.start(config, {
       logger,
       // No cleanup: another replica leads by now, and any write could undo its work.
-      onLeadLost: () => {
+      onLeadershipLost: () => {
         log.fatal({}, "the lead was lost: stopping without further writes");
         void logger.flush().finally(() => process.exit(exitCode.failed));
       },
@@ -51,21 +51,21 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
 }
 
 /** The first signal starts a graceful shutdown. A second one exits at once. */
-function endOnSignals(operator: Operator, logger: RootLogger): void {
-  let ending = false;
-  const end = (signal: string): void => {
-    if (ending) process.exit(exitCode.failed);
-    ending = true;
+function shutDownOnSignals(operator: Operator, logger: RootLogger): void {
+  let isShuttingDown = false;
+  const shutDown = (signal: string): void => {
+    if (isShuttingDown) process.exit(exitCode.failed);
+    isShuttingDown = true;
     void operator.end(signal).then(async (clean) => {
       await logger.flush();
       process.exit(clean ? 0 : exitCode.failed);
     });
   };
-  process.on("SIGTERM", end);
-  process.on("SIGINT", end);
+  process.on("SIGTERM", shutDown);
+  process.on("SIGINT", shutDown);
 }
 
 keepHeapSmall();
 const config = configOrRefuse();
 const logger = createLogger({ level: config.logLevel });
-endOnSignals(await start(config, logger), logger);
+shutDownOnSignals(await start(config, logger), logger);

@@ -9,18 +9,18 @@ import { createMetrics, type Logger, type RootLogger, Shutdown } from "../runtim
 import { memoryLimitBytes } from "../runtime/memory-limit.ts";
 import { boundedHealthServer } from "./bounded-health-server.ts";
 import {
-  anyAddressOf,
+  wildcardAddress,
   type ApiServerConfig,
   controlAddressOf,
   type OperatorConfig,
 } from "./config.ts";
 import { CertificateAuthority, ControlPlane } from "./control/index.ts";
 import {
-  authoritySecret,
+  caSecret,
   DiscoveryAgents,
   InjectionSettingsCache,
   OperatorLoops,
-  SidecarsOfPlane,
+  ControlPlaneSidecars,
   tokenReviews,
 } from "./controller/index.ts";
 import { Injection } from "./injection.ts";
@@ -36,28 +36,28 @@ import {
   kubeconfigCredentials,
   LeaderElection,
   type Log,
-  realSurroundings,
+  realDependencies,
   RuntimeMetrics,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "./kubernetes/index.ts";
 
 export interface OperatorComponents {
   readonly logger: RootLogger;
   /** Called if the leadership is lost involuntarily. The process must exit at once. */
-  readonly onLeadLost: () => void;
+  readonly onLeadershipLost: () => void;
   /** Called after a fatal error. */
   readonly onFailed: (error: unknown) => void;
 }
 
 /** How often to try to load the CA while it does not exist. */
-const authorityRetryMs = 1_000;
+const caRetryMs = 1_000;
 /** Only every nth attempt is logged. A new installation has its CA after a few seconds. */
-const authorityTriesPerLine = 15;
+const logEveryAttempts = 15;
 /** The first attempt that is logged. On a first start, the leader creates the CA before that. */
-const quietTries = 3;
+const firstLoggedAttempt = 3;
 
 /** Timeouts of the shutdown steps. Together they fit into a pod's grace period of 30 s. */
-const endMs = {
+const shutdownTimeoutsMs = {
   loops: 12_000,
   events: 2_000,
   control: 4_000,
@@ -71,12 +71,12 @@ export class Operator {
   readonly #config: OperatorConfig;
   readonly #components: OperatorComponents;
   readonly #logger: Logger;
-  readonly #surroundings: Surroundings;
+  readonly #dependencies: RuntimeDependencies;
   readonly #client: ApiClient;
   /** Writes only while this process leads. */
   readonly #guarded: ApiClient;
   readonly #election: LeaderElection;
-  readonly #sidecars = new SidecarsOfPlane();
+  readonly #sidecars = new ControlPlaneSidecars();
   /** Spillway's own metrics. `operator/kubernetes` has a separate registry. */
   readonly #metrics = createMetrics();
   readonly #loops: OperatorLoops;
@@ -87,9 +87,9 @@ export class Operator {
   readonly #shutdown: Shutdown;
   #control: { readonly plane: ControlPlane; readonly authority: CertificateAuthority } | undefined;
   /** Why `#control` is still undefined. */
-  #controlObstacle = "its listener is not open yet";
+  #controlNotReadyReason = "its listener is not open yet";
   #isLeading = false;
-  #isEnding = false;
+  #isShuttingDown = false;
 
   private constructor(
     config: OperatorConfig,
@@ -100,12 +100,12 @@ export class Operator {
     this.#components = components;
     const { logger } = components;
     this.#logger = logger.forComponent("operator:main");
-    this.#surroundings = realSurroundings(logOf(logger.forComponent("operator:runtime")));
-    const surroundings = this.#surroundings;
+    this.#dependencies = realDependencies(adaptLogger(logger.forComponent("operator:runtime")));
+    const dependencies = this.#dependencies;
     const metrics = new RuntimeMetrics();
-    const shared = { surroundings, metrics };
+    const shared = { dependencies, metrics };
     this.#client = ApiClient.connect(access.credentials, shared);
-    this.#election = this.#candidate(metrics, access.accountUid);
+    this.#election = this.#createElection(metrics, access.accountUid);
     this.#guarded = this.#client.guardedBy(this.#election.isLeader);
     const acting = { ...shared, client: this.#guarded };
     const bundlePem = (): string => this.#control?.authority.bundlePem ?? "";
@@ -130,7 +130,7 @@ export class Operator {
       client: this.#client,
       guarded: this.#guarded,
       settings,
-      surroundings,
+      dependencies,
       metrics: this.#metrics,
       logger,
       recorder,
@@ -146,9 +146,9 @@ export class Operator {
             sidecars: this.#sidecars,
             namespace: discoveryAgentNamespace,
           });
-    this.#healthServer = this.#health(metrics);
-    this.#shutdown = new Shutdown({ timers: surroundings.timers, logger: this.#logger });
-    this.#endSteps(recorder);
+    this.#healthServer = this.#createHealthServer(metrics);
+    this.#shutdown = new Shutdown({ timers: dependencies.timers, logger: this.#logger });
+    this.#addShutdownSteps(recorder);
   }
 
   /**
@@ -173,13 +173,13 @@ export class Operator {
    * @returns whether every step succeeded in time.
    */
   end(reason: string): Promise<boolean> {
-    this.#isEnding = true;
-    this.#injection.leave();
+    this.#isShuttingDown = true;
+    this.#injection.drain();
     this.#logger.info({ reason }, "ending");
     return this.#shutdown.run();
   }
 
-  #candidate(metrics: RuntimeMetrics, uid: string | undefined): LeaderElection {
+  #createElection(metrics: RuntimeMetrics, uid: string | undefined): LeaderElection {
     const { namespace, lease } = this.#config;
     const { account: annotation } = annotations;
     return new LeaderElection(
@@ -195,43 +195,43 @@ export class Operator {
         },
         onLost: (why) => {
           this.#isLeading = false;
-          if (why !== "released") this.#components.onLeadLost();
+          if (why !== "released") this.#components.onLeadershipLost();
         },
         onLeaderChanged: () => {
           this.#follow();
         },
       },
-      { client: this.#client, surroundings: this.#surroundings, metrics },
+      { client: this.#client, dependencies: this.#dependencies, metrics },
     );
   }
 
-  #health(metrics: RuntimeMetrics): HealthServer {
+  #createHealthServer(metrics: RuntimeMetrics): HealthServer {
     return boundedHealthServer({
-      host: anyAddressOf(this.#config),
+      host: wildcardAddress(this.#config),
       port: this.#config.healthPort,
       readiness: {
-        caches: () => notWhole(this.#loops.unsynced),
-        control: () => (this.#control === undefined ? this.#controlObstacle : undefined),
-        injection: () => this.#injection.trouble,
-        ending: () => (this.#isEnding ? "this process ends" : undefined),
+        caches: () => unsyncedReason(this.#loops.unsynced),
+        control: () => (this.#control === undefined ? this.#controlNotReadyReason : undefined),
+        injection: () => this.#injection.notReadyReason,
+        ending: () => (this.#isShuttingDown ? "this process ends" : undefined),
       },
       metrics: [metrics, this.#metrics],
     });
   }
 
   /** The steps run in reverse order. */
-  #endSteps(recorder: EventRecorder): void {
+  #addShutdownSteps(recorder: EventRecorder): void {
     const step = (name: string, timeoutMs: number, end: () => Promise<void> | void): void => {
       this.#shutdown.add({ name, timeoutMs, end });
     };
-    step("connections to the API server", endMs.other, () => this.#client.close());
-    step("health", endMs.other, () => this.#healthServer.close());
+    step("connections to the API server", shutdownTimeoutsMs.other, () => this.#client.close());
+    step("health", shutdownTimeoutsMs.other, () => this.#healthServer.close());
     // Runs after the Lease is released, so that the next leader need not wait for it.
-    step("webhook", endMs.webhook, () => this.#injection.close());
-    step("lease", endMs.lease, () => this.#election.release());
-    step("control stream", endMs.control, () => this.#control?.plane.close());
-    step("events", endMs.events, () => recorder.stop());
-    step("loops", endMs.loops, async () => {
+    step("webhook", shutdownTimeoutsMs.webhook, () => this.#injection.close());
+    step("lease", shutdownTimeoutsMs.lease, () => this.#election.release());
+    step("control stream", shutdownTimeoutsMs.control, () => this.#control?.plane.close());
+    step("events", shutdownTimeoutsMs.events, () => recorder.stop());
+    step("loops", shutdownTimeoutsMs.loops, async () => {
       await Promise.all([this.#loops.stop(), this.#agents?.stop(), this.#injection.stop()]);
     });
   }
@@ -239,9 +239,9 @@ export class Operator {
   /** The first leader creates the CA, and the other replicas wait for it. Never rejects. */
   async #openControl(): Promise<void> {
     try {
-      const authority = await this.#authority();
+      const authority = await this.#openCa();
       if (authority === undefined) return;
-      const plane = await this.#controlPlane(authority);
+      const plane = await this.#startControlPlane(authority);
       await this.#injection.open(plane);
       this.#control = { plane, authority };
       this.#sidecars.connect(plane);
@@ -252,32 +252,32 @@ export class Operator {
     }
   }
 
-  async #authority(): Promise<CertificateAuthority | undefined> {
-    const { wallClock, timers } = this.#surroundings;
+  async #openCa(): Promise<CertificateAuthority | undefined> {
+    const { wallClock, timers } = this.#dependencies;
     const { clusterId, namespace } = this.#config;
-    const secrets = authoritySecret(this.#guarded, namespace);
-    for (let attempt = 1; !this.#isEnding; attempt += 1) {
+    const secrets = caSecret(this.#guarded, namespace);
+    for (let attempt = 1; !this.#isShuttingDown; attempt += 1) {
       try {
         return await CertificateAuthority.open({ secrets, wallClock }, { clusterId });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         // Only the leader may create it, and only while the API server is available.
-        this.#controlObstacle =
+        this.#controlNotReadyReason =
           `the Secret ${namespace}/${ownObjects.caSecret} is missing (${error.code}). The leading ` +
           "operator writes it within 2 minutes";
-        if (attempt % authorityTriesPerLine === quietTries) {
-          this.#logger.warn({ err: error, attempt }, this.#controlObstacle);
+        if (attempt % logEveryAttempts === firstLoggedAttempt) {
+          this.#logger.warn({ err: error, attempt }, this.#controlNotReadyReason);
         }
         await new Promise<void>((resolve) => {
-          timers.after(authorityRetryMs, resolve);
+          timers.after(caRetryMs, resolve);
         });
       }
     }
     return undefined;
   }
 
-  async #controlPlane(ca: CertificateAuthority): Promise<ControlPlane> {
-    const { clock, wallClock, timers } = this.#surroundings;
+  async #startControlPlane(ca: CertificateAuthority): Promise<ControlPlane> {
+    const { clock, wallClock, timers } = this.#dependencies;
     const { controlPort } = this.#config;
     return await ControlPlane.start(
       {
@@ -295,13 +295,13 @@ export class Operator {
           this.#injection.bundleChanged();
         },
       },
-      { listen: { host: anyAddressOf(this.#config), port: controlPort } },
+      { listen: { host: wildcardAddress(this.#config), port: controlPort } },
     );
   }
 
   /** Starts to act when this process is the leader and its control plane is open. */
   #lead(): void {
-    if (!this.#isLeading || this.#control === undefined || this.#isEnding) return;
+    if (!this.#isLeading || this.#control === undefined || this.#isShuttingDown) return;
     const { plane } = this.#control;
     plane.lead();
     this.#agents?.lead();
@@ -317,7 +317,7 @@ export class Operator {
         this.#injection.lead();
       });
     this.#loops.lead().catch((error: unknown) => {
-      if (!this.#isEnding) this.#components.onFailed(error);
+      if (!this.#isShuttingDown) this.#components.onFailed(error);
     });
   }
 
@@ -329,7 +329,7 @@ export class Operator {
   }
 }
 
-function notWhole(caches: readonly string[]): string | undefined {
+function unsyncedReason(caches: readonly string[]): string | undefined {
   return caches.length === 0 ? undefined : `still loading: ${caches.join(", ")}`;
 }
 
@@ -340,7 +340,7 @@ function credentialsOf(apiServer: ApiServerConfig): Promise<Credentials> {
 }
 
 /** `operator/kubernetes` logs a caught error as `error`, but our logger expects `err`. */
-function logOf(logger: Logger): Log {
+function adaptLogger(logger: Logger): Log {
   const line =
     (write: Logger["info"]): Log["info"] =>
     ({ error, ...fields }, message) => {

@@ -5,9 +5,9 @@ import {
   type Credentials,
   kubeconfigCredentials,
   type KubeconfigOptions,
-  type ObjectPlace,
+  type ObjectLocator,
   type RawRequest,
-  realSurroundings,
+  realDependencies,
   type ResourceType,
   RuntimeMetrics,
   type Selection,
@@ -43,7 +43,7 @@ export class ClusterAccess {
     try {
       const credentials = await kubeconfigCredentials(options);
       if (credentials.server === fallbackServer) throw noKubeconfig();
-      const components = { surroundings: realSurroundings(), metrics: new RuntimeMetrics() };
+      const components = { dependencies: realDependencies(), metrics: new RuntimeMetrics() };
       return new ClusterAccess(credentials, ApiClient.connect(credentials, components));
     } catch (error) {
       throw toClusterError(error, "");
@@ -51,7 +51,10 @@ export class ClusterAccess {
   }
 
   /** Returns undefined if the object does not exist. */
-  async find<T extends ApiObject>(type: ResourceType<T>, key: ObjectPlace): Promise<T | undefined> {
+  async find<T extends ApiObject>(
+    type: ResourceType<T>,
+    key: ObjectLocator,
+  ): Promise<T | undefined> {
     try {
       return await this.#client.get(type, key, { timeoutMs });
     } catch (error) {

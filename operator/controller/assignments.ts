@@ -23,26 +23,26 @@ import {
 } from "../control/index.ts";
 import type { Capability, Demand, SessionTier } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, tierKeptBy } from "./cluster-objects.ts";
+import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
 import { assignedPod } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { byUid } from "./reported.ts";
 import { sharingOf } from "./sharing.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 export interface AssignmentsComponents {
-  readonly world: Pick<
-    World,
-    "selecting" | "unreadIn" | "keeperPodsOf" | "podsSelectedBy" | "ringOf"
+  readonly cluster: Pick<
+    ClusterCache,
+    "selecting" | "invalidIn" | "reliefSlotsOf" | "podsSelectedBy" | "ringOf"
   >;
   readonly quota: Pick<NamespaceQuota, "charge">;
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
 }
 
 /** If a namespace has more invalid resources than this, its pods get no assignments. */
-const maxUnread = 1_024;
+const maxInvalid = 1_024;
 
 /** One list entry: 8 bytes, plus the spare capacity of the list and the heap. */
 const entryBytes = 16;
@@ -54,49 +54,49 @@ export class Assignments {
   readonly tiers: KindAssignments<SessionTier, DesiredTier>;
   readonly #components: AssignmentsComponents;
   /** What each pod's assignment is charged to its namespace's quota, by uid. */
-  readonly #countedBytes = new Map<string, number>();
+  readonly #chargedBytes = new Map<string, number>();
 
   constructor(components: AssignmentsComponents) {
     const { quota } = components;
     this.#components = components;
-    this.demands = new KindAssignments({ told: desiredDemand, kept: retainedDemand }, quota);
+    this.demands = new KindAssignments({ served: desiredDemand, retained: retainedDemand }, quota);
     this.capabilities = new KindAssignments(
-      { told: desiredCapability, kept: retainedCapability },
+      { served: desiredCapability, retained: retainedCapability },
       quota,
     );
-    this.tiers = new KindAssignments({ told: desiredTier, kept: retainedTier }, quota);
+    this.tiers = new KindAssignments({ served: desiredTier, retained: retainedTier }, quota);
   }
 
   /** Sends a pod's assignment, once all resources that may select it have been reconciled. */
   assign(pod: CachedPod): void {
-    const { world, sidecars } = this.#components;
+    const { cluster, sidecars } = this.#components;
     // We cannot know what selects it, so its sidecar continues with what it has. Release its last
     // assignment, which would keep old contracts in memory.
     if (pod.hasTooManyLabels === true) return this.release(pod);
-    const selecting = world.selecting(pod);
-    const unread = world.unreadIn(pod.metadata.namespace ?? "");
+    const selecting = cluster.selecting(pod);
+    const invalid = cluster.invalidIn(pod.metadata.namespace ?? "");
     const [demands, capabilities, tiers] = [
-      this.demands.told(pod, { selecting: selecting.demands, unread: unread.demands }),
-      this.capabilities.told(pod, {
+      this.demands.forPod(pod, { selecting: selecting.demands, invalid: invalid.demands }),
+      this.capabilities.forPod(pod, {
         selecting: selecting.capabilities,
-        unread: unread.capabilities,
+        invalid: invalid.capabilities,
       }),
-      this.tiers.told(pod, { selecting: selecting.tiers, unread: unread.tiers }),
+      this.tiers.forPod(pod, { selecting: selecting.tiers, invalid: invalid.tiers }),
     ];
     if (demands === undefined || capabilities === undefined || tiers === undefined) return;
     const unreadUids = [demands, capabilities, tiers].flatMap((it) => it.unreadUids);
-    if (unreadUids.length > maxUnread) return;
-    const [kept] = tierKeptBy(pod) === undefined ? [] : selecting.tiers;
+    if (unreadUids.length > maxInvalid) return;
+    const [reliefTier] = reliefTierOf(pod) === undefined ? [] : selecting.tiers;
     const assignment: PodAssignment = {
       pod: assignedPod(pod),
       demands: demands.desired,
       capabilities: capabilities.desired,
-      tiers: this.#shared(tiers.desired, selecting.tiers, pod),
-      ...(kept === undefined ? {} : { reliefTierUid: kept.metadata.uid }),
+      tiers: this.#withSharing(tiers.desired, selecting.tiers, pod),
+      ...(reliefTier === undefined ? {} : { reliefTierUid: reliefTier.metadata.uid }),
       unreadUids,
     };
     sidecars.assign(assignment);
-    this.#count(pod, this.#bytesOf(assignment, kept));
+    this.#charge(pod, this.#estimateBytes(assignment, reliefTier));
   }
 
   /**
@@ -104,34 +104,35 @@ export class Assignments {
    * it now. Otherwise the namespace would stay full after its resources were deleted.
    */
   recount(pod: CachedPod): void {
-    const { world } = this.#components;
-    const selecting = world.selecting(pod);
-    const [kept] = tierKeptBy(pod) === undefined ? [] : selecting.tiers;
-    const countedBytes = this.#countedBytes.get(pod.metadata.uid ?? "") ?? 0;
-    this.#count(pod, Math.min(countedBytes, this.#bytesOf(selecting, kept)));
+    const { cluster } = this.#components;
+    const selecting = cluster.selecting(pod);
+    const [reliefTier] = reliefTierOf(pod) === undefined ? [] : selecting.tiers;
+    const chargedBytes = this.#chargedBytes.get(pod.metadata.uid ?? "") ?? 0;
+    this.#charge(pod, Math.min(chargedBytes, this.#estimateBytes(selecting, reliefTier)));
   }
 
   /** @param reliefTier the tier of which the pod is a relief pod. */
-  #bytesOf(lists: PodLists, kept: CachedTier | undefined): number {
+  #estimateBytes(lists: PodLists, reliefTier: CachedTier | undefined): number {
     // A relief pod gets a list of all pods of its tier. Measured: about 80 B for each.
-    const fronts = kept === undefined ? 0 : this.#components.world.podsSelectedBy(kept).length;
+    const fronts =
+      reliefTier === undefined ? 0 : this.#components.cluster.podsSelectedBy(reliefTier).length;
     return entryBytes * (entriesOf(lists) + 6 * fronts);
   }
 
   /** Makes the control stream forget a pod. */
   release(pod: CachedPod): void {
     this.#components.sidecars.release(pod.metadata.uid ?? "");
-    this.#count(pod, 0);
+    this.#charge(pod, 0);
   }
 
-  #count({ metadata: { namespace = "", uid = "" } }: CachedPod, sizeBytes: number): void {
-    this.#components.quota.charge(namespace, sizeBytes - (this.#countedBytes.get(uid) ?? 0));
-    if (sizeBytes === 0) this.#countedBytes.delete(uid);
-    else this.#countedBytes.set(uid, sizeBytes);
+  #charge({ metadata: { namespace = "", uid = "" } }: CachedPod, sizeBytes: number): void {
+    this.#components.quota.charge(namespace, sizeBytes - (this.#chargedBytes.get(uid) ?? 0));
+    if (sizeBytes === 0) this.#chargedBytes.delete(uid);
+    else this.#chargedBytes.set(uid, sizeBytes);
   }
 
   /** Adds the participants to the tiers whose pods share their sessions. */
-  #shared(
+  #withSharing(
     desired: readonly DesiredTier[],
     selecting: readonly CachedTier[],
     pod: CachedPod,
@@ -141,7 +142,7 @@ export class Assignments {
     return firstByName(desired).flatMap((tier) => {
       const cached = known.get(tier.uid);
       if (cached === undefined || tier.route === undefined) return [tier];
-      const sharing = sharingOf(cached, this.#components.world, pod);
+      const sharing = sharingOf(cached, this.#components.cluster, pod);
       return sharing === undefined ? [] : [sharedTier(tier, sharing)];
     });
   }

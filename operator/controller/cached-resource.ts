@@ -33,7 +33,7 @@ import {
   storedKinds,
   type StoredMetadata,
 } from "../../resources/index.ts";
-import { targetOf, type TargetPlace } from "./scale-client.ts";
+import { targetOf, type TargetRef } from "./scale-client.ts";
 import { Serialized, StringPool } from "./serialized.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
@@ -50,9 +50,9 @@ export interface CachedResource<
   readonly kind: Kind;
   readonly metadata: CachedMetadata;
   /** Absent only before the cache's transform has run. */
-  readonly kept?: KeptSpec<Resource["spec"]>;
+  readonly cachedSpec?: CachedSpec<Resource["spec"]>;
   /** The status in the API server. */
-  readonly shown?: Serialized<Status> | undefined;
+  readonly cachedStatus?: Serialized<Status> | undefined;
 }
 
 export type CachedDemand = CachedResource<"Demand", Demand, DemandStatus>;
@@ -64,11 +64,11 @@ export type CachedTier = CachedResource<"SessionTier", SessionTier, SessionTierS
 /** A cached resource of any kind. */
 export interface CachedAny {
   readonly metadata: CachedMetadata;
-  readonly kept?: Pick<KeptSpec<unknown>, "facts">;
+  readonly cachedSpec?: Pick<CachedSpec<unknown>, "summary">;
 }
 
 /** A valid spec, or why it is invalid. */
-type Judged<Spec> =
+type Validated<Spec> =
   | { readonly ok: true; readonly spec: Spec }
   | { readonly ok: false; readonly refusals: readonly FieldRefusal[] };
 
@@ -77,14 +77,14 @@ type Judged<Spec> =
  * `contract.schema.descriptorSet` is replaced by its SHA-256 in hex, and is fetched again when it
  * is needed.
  */
-export interface KeptSpec<Spec> {
-  readonly judged: Serialized<Judged<Spec>>;
+export interface CachedSpec<Spec> {
+  readonly validated: Serialized<Validated<Spec>>;
   /** Undefined if the spec is invalid. */
-  readonly facts: SpecFacts | undefined;
+  readonly summary: SpecSummary | undefined;
 }
 
 /** The relief settings of a SessionTier. `hashSeed` is as its author wrote it. */
-interface ReliefFacts extends ReliefStorage {
+interface ReliefSummary extends ReliefStorage {
   readonly hashSeed: string | undefined;
   readonly minReplicas: number;
   readonly maxReplicas: number;
@@ -92,7 +92,7 @@ interface ReliefFacts extends ReliefStorage {
 }
 
 /** The fields that are needed of many specs at once. */
-export interface SpecFacts {
+export interface SpecSummary {
   readonly selector: Selector;
   /** Only for kinds that have a contract. */
   readonly route?: string;
@@ -107,42 +107,42 @@ export interface SpecFacts {
   /** For a Demand, the limit of items in one queue. */
   readonly maxItems?: number;
   /** Only for a SessionTier whose pods share their sessions. */
-  readonly relief?: ReliefFacts;
+  readonly relief?: ReliefSummary;
 }
 
-const ours = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
+const ownApi = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
 
 export const demands: ResourceType<CachedDemand> = resourceType<CachedDemand>({
-  ...ours,
+  ...ownApi,
   plural: "demands",
   kind: "Demand",
 });
 
 export const capabilities: ResourceType<CachedCapability> = resourceType<CachedCapability>({
-  ...ours,
+  ...ownApi,
   plural: "capabilities",
   kind: "Capability",
 });
 
 export const sessionTiers: ResourceType<CachedTier> = resourceType<CachedTier>({
-  ...ours,
+  ...ownApi,
   plural: "sessiontiers",
   kind: "SessionTier",
 });
 
-const noWords: CachedMetadata["labels"] = {};
+const emptyRecord: CachedMetadata["labels"] = {};
 
 /** Namespaces, routes and ConfigMaps. */
 const strings = new StringPool();
 
 /** Metadata that reuses the previous version's strings for the immutable fields. */
-class KeptMetadata implements CachedMetadata {
+class CompactMetadata implements CachedMetadata {
   readonly name: string;
   readonly namespace: string;
   readonly uid: string;
   readonly resourceVersion: string;
   readonly generation: number;
-  readonly labels = noWords;
+  readonly labels = emptyRecord;
   readonly annotations: CachedMetadata["annotations"];
   readonly creationTimestamp?: string;
   readonly deletionTimestamp?: string;
@@ -155,9 +155,9 @@ class KeptMetadata implements CachedMetadata {
     this.uid = same?.uid ?? metadata.uid;
     this.resourceVersion = metadata.resourceVersion;
     this.generation = metadata.generation;
-    this.annotations = Object.keys(annotations).length === 0 ? noWords : annotations;
-    const madeAt = same?.creationTimestamp ?? creationTimestamp;
-    if (madeAt !== undefined) this.creationTimestamp = madeAt;
+    this.annotations = Object.keys(annotations).length === 0 ? emptyRecord : annotations;
+    const createdAt = same?.creationTimestamp ?? creationTimestamp;
+    if (createdAt !== undefined) this.creationTimestamp = createdAt;
     if (deletionTimestamp !== undefined) this.deletionTimestamp = deletionTimestamp;
   }
 }
@@ -170,35 +170,41 @@ type Incoming<Cached> = Cached & { readonly status?: unknown };
  * @param summarize extracts the summary of a valid spec.
  * @param slimSpec drops the parts of a spec that need not be cached.
  */
-function keeper<Kind extends string, Resource extends { readonly spec: unknown }, Status>(
+function createTransform<Kind extends string, Resource extends { readonly spec: unknown }, Status>(
   { kind, read, readStatus }: StoredKind<Kind, Resource, Status>,
-  factsOf: (resource: Stored<Resource, Status> & { readonly kind: Kind }) => SpecFacts,
+  summarize: (resource: Stored<Resource, Status> & { readonly kind: Kind }) => SpecSummary,
   slimSpec: (spec: Resource["spec"]) => Resource["spec"],
 ) {
   type Cached = CachedResource<Kind, Resource, Status>;
   return (object: Incoming<Cached>, known?: Cached): Cached => {
     const metadata = slimMetadata(object.metadata);
-    if (known?.kept !== undefined && isSameSpec(metadata, known)) {
-      const shown = serializedStatus(readStatus(object.status), known?.shown);
-      return { kind, metadata: nextMetadata(metadata, known), kept: known.kept, shown };
+    if (known?.cachedSpec !== undefined && isSameSpec(metadata, known)) {
+      const cachedStatus = serializedStatus(readStatus(object.status), known?.cachedStatus);
+      return {
+        kind,
+        metadata: nextMetadata(metadata, known),
+        cachedSpec: known.cachedSpec,
+        cachedStatus,
+      };
     }
     const found = read({ ...object, apiVersion, kind, metadata });
-    const facts = found.ok ? factsOf(found.resource) : undefined;
-    const judged: Judged<Resource["spec"]> = found.ok
+    const summary = found.ok ? summarize(found.resource) : undefined;
+    const validated: Validated<Resource["spec"]> = found.ok
       ? { ok: true, spec: slimSpec(found.resource.spec) }
       : { ok: false, refusals: found.refusals };
-    const spec = Serialized.of(judged, known?.kept?.judged);
-    const kept = known?.kept?.judged === spec ? known.kept : { judged: spec, facts };
-    const shown = serializedStatus(found.resource.status, known?.shown);
-    const keptMetadata = new KeptMetadata(found.resource.metadata, known?.metadata);
-    return { kind, metadata: keptMetadata, kept, shown };
+    const spec = Serialized.of(validated, known?.cachedSpec?.validated);
+    const cachedSpec =
+      known?.cachedSpec?.validated === spec ? known.cachedSpec : { validated: spec, summary };
+    const cachedStatus = serializedStatus(found.resource.status, known?.cachedStatus);
+    const compactMetadata = new CompactMetadata(found.resource.metadata, known?.metadata);
+    return { kind, metadata: compactMetadata, cachedSpec, cachedStatus };
   };
 }
 
-export const keepDemand = keeper(
+export const transformDemand = createTransform(
   storedKinds.Demand,
   (resource) => ({
-    ...contractFacts(resource),
+    ...contractSummary(resource),
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
@@ -206,17 +212,17 @@ export const keepDemand = keeper(
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
 
-export const keepCapability = keeper(
+export const transformCapability = createTransform(
   storedKinds.Capability,
   (resource) => {
     const target = targetOf(resource);
     const scaleTarget = target && strings.intern(scaleTargetOf(target));
-    return { ...contractFacts(resource), scaleTarget };
+    return { ...contractSummary(resource), scaleTarget };
   },
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
 
-export const keepTier = keeper(
+export const transformTier = createTransform(
   storedKinds.SessionTier,
   ({ spec }) => ({
     selector: spec.front.selector,
@@ -252,10 +258,10 @@ function isSameSpec(
 }
 
 function nextMetadata(metadata: ObjectMeta, known: { readonly metadata: CachedMetadata }) {
-  const { resourceVersion = "", annotations = noWords } = metadata;
+  const { resourceVersion = "", annotations = emptyRecord } = metadata;
   // Immutable fields come from the previous version. A `deletionTimestamp` is never unset.
   const next = { ...known.metadata, ...metadata, resourceVersion, annotations };
-  return new KeptMetadata(next, known.metadata);
+  return new CompactMetadata(next, known.metadata);
 }
 
 function serializedStatus<Status>(
@@ -265,9 +271,9 @@ function serializedStatus<Status>(
   return status === undefined ? undefined : Serialized.of(status, previous);
 }
 
-function contractFacts(
+function contractSummary(
   resource: Pick<StoredDemand | StoredCapability, "metadata" | "spec">,
-): SpecFacts {
+): SpecSummary {
   const { metadata, spec } = resource;
   const configMapRef = "json" in spec.contract ? undefined : spec.contract.schema.configMapRef;
   return {
@@ -278,23 +284,27 @@ function contractFacts(
 }
 
 /** Deserializes a cached resource. Each call creates new objects. */
-export function readOf<Kind extends string, Resource extends { readonly spec: unknown }, Status>({
+export function readCached<
+  Kind extends string,
+  Resource extends { readonly spec: unknown },
+  Status,
+>({
   kind,
   metadata,
-  kept,
-  shown,
+  cachedSpec,
+  cachedStatus,
 }: CachedResource<Kind, Resource, Status>): ReadStored<
   Stored<Resource, Status> & { readonly kind: Kind }
 > {
-  if (kept === undefined) throw new Error(`${metadata.name} was not read`);
-  const around = { kind, metadata, status: shown?.read() };
-  const judged = kept.judged.read();
-  return judged.ok
-    ? { ok: true, resource: { ...around, spec: judged.spec } }
-    : { ok: false, resource: around, refusals: judged.refusals };
+  if (cachedSpec === undefined) throw new Error(`${metadata.name} was not read`);
+  const common = { kind, metadata, status: cachedStatus?.read() };
+  const validated = cachedSpec.validated.read();
+  return validated.ok
+    ? { ok: true, resource: { ...common, spec: validated.spec } }
+    : { ok: false, resource: common, refusals: validated.refusals };
 }
 
 /** The value of a target in the index `scaleTarget`. */
-export function scaleTargetOf({ namespace, kind, name }: TargetPlace): string {
+export function scaleTargetOf({ namespace, kind, name }: TargetRef): string {
   return `${namespace}/${kind}/${name}`;
 }

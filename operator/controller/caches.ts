@@ -7,9 +7,9 @@ import {
   type CachedTier,
   capabilities,
   demands,
-  keepCapability,
-  keepDemand,
-  keepTier,
+  transformCapability,
+  transformDemand,
+  transformTier,
   sessionTiers,
 } from "./cached-resource.ts";
 import {
@@ -21,7 +21,7 @@ import {
   slimPod,
 } from "./cluster-objects.ts";
 import { NamespaceQuota, type NamespaceQuotaComponents } from "./quota/namespace-quota.ts";
-import { type CachedReliefSet, reliefSetsOf } from "./relief-sets.ts";
+import { type CachedReliefSet, reliefSetCache } from "./relief-sets.ts";
 
 export interface CachesComponents extends NamespaceQuotaComponents {
   /** The namespaces to watch. An empty list means all. */
@@ -50,35 +50,35 @@ export class Caches {
     this.demands = quota.cache<CachedDemand>({
       resource: demands,
       namespaces,
-      transform: keepDemand,
+      transform: transformDemand,
       indexes: {
         namespace: inNamespace,
-        contract: (it) => listed(it.kept?.facts?.contractMap),
-        route: (it) => listed(it.kept?.facts?.route),
-        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
+        contract: (it) => toList(it.cachedSpec?.summary?.contractMap),
+        route: (it) => toList(it.cachedSpec?.summary?.route),
+        invalid: (it) => (isValid(it) ? [] : inNamespace(it)),
       },
     });
     this.capabilities = quota.cache<CachedCapability>({
       resource: capabilities,
       namespaces,
-      transform: keepCapability,
+      transform: transformCapability,
       indexes: {
         namespace: inNamespace,
-        contract: (it) => listed(it.kept?.facts?.contractMap),
+        contract: (it) => toList(it.cachedSpec?.summary?.contractMap),
         scaledIn: (it) => (scales(it) ? inNamespace(it) : []),
-        route: (it) => listed(it.kept?.facts?.route),
-        scalesBy: (it) => (scales(it) ? listed(it.kept?.facts?.route) : []),
-        scaleTarget: (it) => listed(it.kept?.facts?.scaleTarget),
-        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
+        route: (it) => toList(it.cachedSpec?.summary?.route),
+        scalesBy: (it) => (scales(it) ? toList(it.cachedSpec?.summary?.route) : []),
+        scaleTarget: (it) => toList(it.cachedSpec?.summary?.scaleTarget),
+        invalid: (it) => (isValid(it) ? [] : inNamespace(it)),
       },
     });
     this.tiers = quota.cache<CachedTier>({
       resource: sessionTiers,
       namespaces,
-      transform: keepTier,
+      transform: transformTier,
       indexes: {
         namespace: inNamespace,
-        unread: (it) => (isReadable(it) ? [] : inNamespace(it)),
+        invalid: (it) => (isValid(it) ? [] : inNamespace(it)),
       },
     });
     this.pods = quota.cache<CachedPod>({
@@ -95,7 +95,7 @@ export class Caches {
       labelSelector: `${labels.contract}=true`,
       transform: slimContractMap,
     });
-    this.reliefSets = reliefSetsOf(quota, namespaces);
+    this.reliefSets = reliefSetCache(quota, namespaces);
   }
 
   get caches() {
@@ -112,15 +112,15 @@ export class Caches {
   }
 }
 
-function listed(value: string | undefined): readonly string[] {
+function toList(value: string | undefined): readonly string[] {
   return value === undefined ? [] : [value];
 }
 
-function isReadable({ kept }: CachedAny): boolean {
-  return kept?.facts !== undefined;
+function isValid({ cachedSpec }: CachedAny): boolean {
+  return cachedSpec?.summary !== undefined;
 }
 
 /** Whether a Capability scales a workload. */
-function scales({ kept }: CachedCapability): boolean {
-  return kept?.facts?.scaleTarget !== undefined;
+function scales({ cachedSpec }: CachedCapability): boolean {
+  return cachedSpec?.summary?.scaleTarget !== undefined;
 }

@@ -3,38 +3,38 @@ import { setImmediate as othersTurn } from "node:timers/promises";
 import {
   type Action,
   type CapabilityOutcome,
-  letGo,
+  releaseCandidates,
   type ObservedScaling,
   type QueuePod,
   reconcileCapability,
   routeOf,
-  type ScaleMemory,
-  scaledAlreadyBy,
+  type ScalingState,
+  findRivalScaler,
   type SelectedPod,
   workOfRoute,
 } from "../reconcile/index.ts";
-import { ApiError, type ReconcileAnswer, type ReconcileContext } from "../kubernetes/index.ts";
+import { ApiError, type ReconcileResult, type ReconcileContext } from "../kubernetes/index.ts";
 import type {
   Capability,
   CapabilityStatus,
   StoredCapability,
   StoredMetadata,
 } from "../../resources/index.ts";
-import { type CachedCapability, readOf } from "./cached-resource.ts";
+import { type CachedCapability, readCached } from "./cached-resource.ts";
 import { observedPod } from "./pod-view.ts";
 import type { QuiesceOrders } from "./quiesce-orders.ts";
 import {
-  comeAgain,
-  contractOf,
+  requeue,
+  resolveContract,
   contractStateOf,
   isReconcilePaused,
   keyOfStored,
   type LoopComponents,
-  record,
+  recordEvents,
   serve,
   withStatus,
 } from "./resource-loop.ts";
-import { isTerminal } from "./refused-slowly.ts";
+import { isTerminal } from "./rejections.ts";
 import { type ScaleClient, targetOf } from "./scale-client.ts";
 
 export interface CapabilityLoopComponents extends LoopComponents<Capability, CapabilityStatus> {
@@ -45,16 +45,16 @@ export interface CapabilityLoopComponents extends LoopComponents<Capability, Cap
 /** The requeue delay if the target was changed or deleted during the reconcile. */
 const conflictRetryMs = 1_000;
 /** The minimum requeue delay after the API server has rejected the scaling permanently. */
-const refusedLookMs = 15_000;
+const rejectedRequeueMs = 15_000;
 
 export class CapabilityLoop {
   readonly #components: CapabilityLoopComponents;
   /** By uid of the Capability. */
-  readonly #memories = new Map<string, ScaleMemory>();
+  readonly #states = new Map<string, ScalingState>();
   /** The state of deleted Capabilities whose deletion costs are still on pods, by key. */
-  readonly #leftovers = new Map<string, ScaleMemory>();
+  readonly #leftovers = new Map<string, ScalingState>();
   /** The generation whose scaling was rejected permanently, by uid. It is not attempted again. */
-  readonly #refused = new Map<string, number>();
+  readonly #rejected = new Map<string, number>();
 
   constructor(components: CapabilityLoopComponents) {
     this.#components = components;
@@ -65,30 +65,32 @@ export class CapabilityLoop {
    */
   forget(metadata: StoredMetadata): void {
     const { uid } = metadata;
-    const memory = this.#memories.get(uid);
-    if (memory !== undefined) this.#leftovers.set(keyOfStored({ metadata }), memory);
-    this.#memories.delete(uid);
-    this.#refused.delete(uid);
-    this.#components.orders.want(uid, []);
+    const state = this.#states.get(uid);
+    if (state !== undefined) this.#leftovers.set(keyOfStored({ metadata }), state);
+    this.#states.delete(uid);
+    this.#rejected.delete(uid);
+    this.#components.orders.setQuiesced(uid, []);
   }
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
-  async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileAnswer> {
-    await this.#takeMarksBack(key);
-    const object = this.#components.world.capabilities.get(key);
-    return object === undefined ? {} : await this.#look(object, signal);
+  async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileResult> {
+    await this.#cleanUpDeleted(key);
+    const object = this.#components.cluster.capabilities.get(key);
+    return object === undefined ? {} : await this.#reconcileObject(object, signal);
   }
 
-  async #takeMarksBack(key: string): Promise<void> {
-    const { world, scales } = this.#components;
-    const memory = this.#leftovers.get(key);
-    if (memory === undefined) return;
-    const candidates = memory.scaleIn.candidates.flatMap(({ podUid }) => world.podOf(podUid) ?? []);
+  async #cleanUpDeleted(key: string): Promise<void> {
+    const { cluster, scales } = this.#components;
+    const state = this.#leftovers.get(key);
+    if (state === undefined) return;
+    const candidates = state.scaleIn.candidates.flatMap(
+      ({ podUid }) => cluster.podOf(podUid) ?? [],
+    );
     const pods = candidates.map((it) => ({ pod: observedPod(it) }));
-    for (const action of letGo(pods, memory)) {
+    for (const action of releaseCandidates(pods, state)) {
       if (action.type !== "markPod") continue;
       try {
-        await scales.mark(namespaceOf(key), action);
+        await scales.setDeletionCost(namespaceOf(key), action);
       } catch (error) {
         // Give up, because no spec is left whose change could fix it.
         if (isTerminal(error)) this.#leftovers.delete(key);
@@ -98,19 +100,19 @@ export class CapabilityLoop {
     this.#leftovers.delete(key);
   }
 
-  async #look(object: CachedCapability, signal: AbortSignal): Promise<ReconcileAnswer> {
-    const { world, statuses, recorder, leaderSinceMs } = this.#components;
-    const read = readOf(object);
-    const { metadata, shown } = object;
+  async #reconcileObject(object: CachedCapability, signal: AbortSignal): Promise<ReconcileResult> {
+    const { cluster, statuses, recorder, leaderSinceMs } = this.#components;
+    const read = readCached(object);
+    const { metadata, cachedStatus } = object;
     const contract = read.ok
-      ? await contractOf(this.#components, object, {
+      ? await resolveContract(this.#components, object, {
           contract: read.resource.spec.contract,
           signal,
         })
       : undefined;
-    const previous = statuses.wanted(metadata) ?? read.resource.status;
-    const pods = read.ok ? world.poolsOf(object) : [];
-    const memory = this.#memories.get(metadata.uid);
+    const previous = statuses.desired(metadata) ?? read.resource.status;
+    const pods = read.ok ? cluster.poolsOf(object) : [];
+    const state = this.#states.get(metadata.uid);
     const outcome = reconcileCapability(
       withStatus(read, previous),
       {
@@ -118,52 +120,56 @@ export class CapabilityLoop {
         contract: contractStateOf(contract),
         leaderSinceMs: leaderSinceMs(),
         reconcilePaused: isReconcilePaused(metadata),
-        scaling: read.ok ? await this.#scaling(read.resource, pods, signal) : noScaling,
-        ...(memory === undefined ? {} : { memory }),
+        scaling: read.ok ? await this.#observeScaling(read.resource, pods, signal) : noScaling,
+        ...(state === undefined ? {} : { state }),
       },
-      world.nowMs(),
+      cluster.nowMs(),
     );
     serve(this.#components, object, { actions: outcome.actions, contract });
-    const isRefused = this.#refused.get(metadata.uid) === metadata.generation;
-    const failure = read.ok && !isRefused ? await this.#act(read.resource, outcome) : undefined;
-    const isDone = failure === undefined && !isRefused;
-    statuses.want(metadata, isDone ? outcome.status : unscaled(outcome, previous), shown);
+    const isRejected = this.#rejected.get(metadata.uid) === metadata.generation;
+    const failure = read.ok && !isRejected ? await this.#act(read.resource, outcome) : undefined;
+    const isDone = failure === undefined && !isRejected;
+    statuses.setDesired(
+      metadata,
+      isDone ? outcome.status : withPreviousScale(outcome, previous),
+      cachedStatus,
+    );
     if (failure === undefined) {
       if (isDone) {
-        this.#remember(metadata, outcome.memory);
-        record(recorder, { kind: "Capability", metadata }, outcome.events);
+        this.#saveState(metadata, outcome.state);
+        recordEvents(recorder, { kind: "Capability", metadata }, outcome.events);
       }
       // If scaling is refused, its deadlines stay overdue. The minimum delay prevents a hot loop.
-      const lookAfterMs = isDone ? 0 : refusedLookMs;
-      return comeAgain(
-        Math.max(outcome.requeueAfterMs, lookAfterMs),
-        contract?.againAfterMs ?? Number.POSITIVE_INFINITY,
+      const minRequeueMs = isDone ? 0 : rejectedRequeueMs;
+      return requeue(
+        Math.max(outcome.requeueAfterMs, minRequeueMs),
+        contract?.recheckAfterMs ?? Number.POSITIVE_INFINITY,
       );
     }
-    if (isTerminal(failure)) this.#refuse(metadata);
-    const isOld = failure.code === "CONFLICT" || failure.code === "NOT_FOUND";
-    if (isOld) return comeAgain(conflictRetryMs);
+    if (isTerminal(failure)) this.#markRejected(metadata);
+    const isStale = failure.code === "CONFLICT" || failure.code === "NOT_FOUND";
+    if (isStale) return requeue(conflictRetryMs);
     throw failure;
   }
 
-  async #scaling(
+  async #observeScaling(
     capability: StoredCapability,
     pods: readonly SelectedPod<unknown>[],
     signal: AbortSignal,
   ): Promise<ObservedScaling> {
     const target = targetOf(capability);
     if (target === undefined) return noScaling;
-    const { world, scales } = this.#components;
-    const others = world.scalingLike(capability, target);
-    const rival = scaledAlreadyBy(capability, others);
-    if (rival !== undefined) return { ...noScaling, scaledAlreadyBy: rival };
+    const { cluster, scales } = this.#components;
+    const others = cluster.oldestRivals(capability, target);
+    const rival = findRivalScaler(capability, others);
+    if (rival !== undefined) return { ...noScaling, rivalScaler: rival };
     const queues: QueuePod[] = [];
-    for (const ofPod of world.queuesIn(routeOf(capability))) {
-      queues.push(...ofPod);
+    for (const podQueues of cluster.queuesIn(routeOf(capability))) {
+      queues.push(...podQueues);
       // Yield, because thousands of Demands may be matched against each of thousands of pods.
       await othersTurn();
     }
-    const work = workOfRoute(queues, world.nowMs());
+    const work = workOfRoute(queues, cluster.nowMs());
     try {
       return { work, target: await scales.read(target, pods, signal) };
     } catch (error) {
@@ -194,10 +200,10 @@ export class CapabilityLoop {
       case "serve":
         return;
       case "quiesce":
-        orders.want(uid, action.podUids);
+        orders.setQuiesced(uid, action.podUids);
         return;
       case "markPod":
-        await scales.mark(namespace, action);
+        await scales.setDeletionCost(namespace, action);
         return;
       case "scale": {
         const target = targetOf(capability);
@@ -207,24 +213,24 @@ export class CapabilityLoop {
   }
 
   /** Lets the candidates resume work. The scaling state is retained for the next generation. */
-  #refuse(metadata: StoredMetadata): void {
+  #markRejected(metadata: StoredMetadata): void {
     const { uid, generation } = metadata;
-    this.#refused.set(uid, generation);
-    this.#components.orders.want(uid, []);
-    this.#forgetGone(metadata);
+    this.#rejected.set(uid, generation);
+    this.#components.orders.setQuiesced(uid, []);
+    this.#forgetIfDeleted(metadata);
   }
 
-  #remember(metadata: StoredMetadata, memory: ScaleMemory | undefined): void {
+  #saveState(metadata: StoredMetadata, state: ScalingState | undefined): void {
     const { uid } = metadata;
-    this.#refused.delete(uid);
-    if (memory === undefined) this.#memories.delete(uid);
-    else this.#memories.set(uid, memory);
-    this.#forgetGone(metadata);
+    this.#rejected.delete(uid);
+    if (state === undefined) this.#states.delete(uid);
+    else this.#states.set(uid, state);
+    this.#forgetIfDeleted(metadata);
   }
 
-  #forgetGone(metadata: StoredMetadata): void {
+  #forgetIfDeleted(metadata: StoredMetadata): void {
     // It was deleted during the reconcile. Its key is already enqueued again.
-    const now = this.#components.world.capabilities.get(keyOfStored({ metadata }));
+    const now = this.#components.cluster.capabilities.get(keyOfStored({ metadata }));
     if (now?.metadata.uid !== metadata.uid) this.forget(metadata);
   }
 }
@@ -238,7 +244,7 @@ const noScaling: ObservedScaling = {
 };
 
 /** The status if the scaling actions were not carried out: `scale` stays as it was. */
-function unscaled(
+function withPreviousScale(
   { status }: CapabilityOutcome,
   previous: CapabilityStatus | undefined,
 ): CapabilityStatus {

@@ -4,16 +4,16 @@
  */
 import { labels as ownLabels, podDeletionCost } from "../manifests/index.ts";
 import { type ApiObject, type ResourceType, resourceType } from "../kubernetes/index.ts";
-import { type GivenTrust, givenTrust } from "./given-trust.ts";
+import { type InjectedTrust, injectedTrust } from "./injected-trust.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
 export interface CachedPod extends ApiObject {
   /** Undefined if its sidecar was injected without a trust bundle. */
-  readonly trust?: GivenTrust;
+  readonly trust?: InjectedTrust;
   /** Its labels were dropped, so it is unknown which resources select it. */
   readonly hasTooManyLabels?: true;
   /** Retained only for relief pods. */
-  readonly spec?: NonNullable<Parameters<typeof givenTrust>[0]["spec"]> & {
+  readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
     readonly nodeName?: string;
   };
   readonly status?: {
@@ -44,9 +44,9 @@ const maxLabelBytes = 16 * 1_024;
 /** The overhead of a label besides its strings. */
 const labelBytes = 64;
 
-function areTooMany(words: Readonly<Record<string, string>>): boolean {
+function exceedsLabelLimit(labels: Readonly<Record<string, string>>): boolean {
   let sizeBytes = 0;
-  for (const [key, value] of Object.entries(words)) {
+  for (const [key, value] of Object.entries(labels)) {
     sizeBytes += labelBytes + key.length + value.length;
   }
   return sizeBytes > maxLabelBytes;
@@ -56,7 +56,7 @@ function areTooMany(words: Readonly<Record<string, string>>): boolean {
 export function slimPod(pod: CachedPod): CachedPod {
   const { metadata, spec: { nodeName } = {}, status } = pod;
   const { labels = {} } = metadata;
-  const hasTooManyLabels = areTooMany(labels);
+  const hasTooManyLabels = exceedsLabelLimit(labels);
   const cost = metadata.annotations?.[podDeletionCost];
   const annotations: Readonly<Record<string, string>> =
     cost === undefined ? {} : { [podDeletionCost]: cost };
@@ -65,19 +65,19 @@ export function slimPod(pod: CachedPod): CachedPod {
     ...(hasTooManyLabels ? {} : { labels }),
     annotations,
   };
-  const trust = givenTrust(pod);
-  const kept = {
+  const trust = injectedTrust(pod);
+  const cached = {
     metadata: slim,
     ...(trust === undefined ? {} : { trust }),
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
-    ...(nodeName !== undefined && tierKeptBy(pod) !== undefined ? { spec: { nodeName } } : {}),
+    ...(nodeName !== undefined && reliefTierOf(pod) !== undefined ? { spec: { nodeName } } : {}),
   };
-  if (status === undefined) return kept;
+  if (status === undefined) return cached;
   const ran = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])].some(
     hasRun,
   );
   return {
-    ...kept,
+    ...cached,
     status: {
       ...(status.phase === undefined ? {} : { phase: status.phase }),
       ...(isReady(pod) ? { conditions: ready } : {}),
@@ -88,7 +88,7 @@ export function slimPod(pod: CachedPod): CachedPod {
 }
 
 /** For a relief pod, the name of its SessionTier. Undefined for other pods. */
-export function tierKeptBy({ metadata }: CachedPod): string | undefined {
+export function reliefTierOf({ metadata }: CachedPod): string | undefined {
   return metadata.labels?.[ownLabels.relief];
 }
 

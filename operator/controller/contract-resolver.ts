@@ -24,7 +24,7 @@ export interface ContractSources {
   /** The `resourceVersion` of the ConfigMap `namespace/name`, or undefined if it is not watched. */
   watched(key: string): string | undefined;
   /** Fetches any ConfigMap. @throws {ApiError} `NOT_FOUND`, `FORBIDDEN` among others. */
-  read(place: Place, signal: AbortSignal): Promise<ContractMap>;
+  read(locator: NamespacedName, signal: AbortSignal): Promise<ContractMap>;
   /**
    * Fetches the current `spec.contract.schema.descriptorSet` of a resource.
    * @throws {ApiError} `NOT_FOUND` if it has none any more, among others.
@@ -33,19 +33,19 @@ export interface ContractSources {
   nowMs(): number;
 }
 
-export interface Place {
+export interface NamespacedName {
   readonly namespace: string;
   readonly name: string;
 }
 
 /** A resource that has a contract. */
-export interface ContractOwner extends Place {
+export interface ContractOwner extends NamespacedName {
   readonly kind: string;
 }
 
 export type ResolvedContract = {
   /** When to resolve it again. Infinity if a watch reports changes. */
-  readonly againAfterMs: number;
+  readonly recheckAfterMs: number;
 } & (
   | { readonly ok: true; readonly descriptorSet: DescriptorSetBytes }
   | { readonly ok: false; readonly problem: string }
@@ -56,7 +56,7 @@ const unwatchedReadMs = 300_000;
 /** The poll interval for a ConfigMap that does not exist or may not be read. */
 const missingReadMs = 30_000;
 /** The size of the lookup cache, and of the validation cache. About 10,000 usual entries fit. */
-const maxRememberedBytes = 8 * 1_024 * 1_024;
+const maxCacheBytes = 8 * 1_024 * 1_024;
 /** The size of the cache of recent descriptor sets. `ServedSets` holds those that are served. */
 const maxRecentSetBytes = 4 * 1_024 * 1_024;
 /** The overhead of a cache entry besides its strings. */
@@ -66,18 +66,18 @@ const nameBytes = 64;
 /** The number of whole ConfigMaps that are cached. */
 const maxRecentMaps = 4;
 /** When to retry a contract that exceeded the limit of served bytes. */
-const noRoomAgainMs = 60_000;
+const overLimitRetryMs = 60_000;
 
 /** The descriptor sets that resources of one kind are already served with. */
-export type ServedContracts = Pick<ServedSets, "setOf" | "hasRoomFor">;
+export type ServedContracts = Pick<ServedSets, "setOf" | "hasCapacityFor">;
 
 /** Descriptors in base64, or why there are none. */
-type Text =
+type EncodedSet =
   | { readonly ok: true; readonly text: string; readonly where: string }
   | { readonly ok: false; readonly problem: string };
 
 /** The result of looking up a contract's descriptors. */
-interface Source {
+interface Lookup {
   /** Their hash, or why there are none. */
   readonly found: Hashed | { readonly ok: false; readonly problem: string };
   /** When the result expires, on the monotonic clock. */
@@ -90,13 +90,13 @@ interface Hashed {
   readonly where: string;
 }
 
-interface Remembered extends Source {
+interface CachedLookup extends Lookup {
   /** The watched version before the ConfigMap was fetched. Undefined if it was not watched. */
   readonly version: string | undefined;
 }
 
 /** A descriptor set, with its messages or why sidecars could not read it. */
-interface KnownSet {
+interface DecodedSet {
   readonly descriptorSet: DescriptorSetBytes;
   readonly messages: readonly string[];
   /** Why it is unusable, as a clause. */
@@ -104,12 +104,12 @@ interface KnownSet {
 }
 
 /** The result of validating a contract, without its descriptors. */
-type Verdict =
+type Validation =
   | { readonly ok: true; readonly hash: string; readonly sizeBytes: number }
   | { readonly ok: false; readonly problem: string };
 
 /** A whole ConfigMap, which has at most 1 MiB. */
-interface KeptConfigMap {
+interface CachedConfigMap {
   readonly version: string;
   readonly map: Promise<ContractMap>;
 }
@@ -130,14 +130,14 @@ const inline = "spec.contract.schema.descriptorSet";
 export class ContractResolver {
   readonly #sources: ContractSources;
   /** By namespace, name and key. */
-  readonly #maps = new LRUCache<string, Remembered>({ maxSize: maxRememberedBytes });
+  readonly #lookups = new LRUCache<string, CachedLookup>({ maxSize: maxCacheBytes });
   /** By location, hash and message names. */
-  readonly #verdicts = new LRUCache<string, Verdict>({ maxSize: maxRememberedBytes });
+  readonly #validations = new LRUCache<string, Validation>({ maxSize: maxCacheBytes });
   /** By hash. */
-  readonly #sets = new LRUCache<string, KnownSet>({ maxSize: maxRecentSetBytes });
+  readonly #sets = new LRUCache<string, DecodedSet>({ maxSize: maxRecentSetBytes });
   readonly #decodingTime: DecodingTime;
   /** Recently fetched ConfigMaps. Hundreds of resources may refer to one that has changed. */
-  readonly #recent = new LRUCache<string, KeptConfigMap>({ max: maxRecentMaps });
+  readonly #recent = new LRUCache<string, CachedConfigMap>({ max: maxRecentMaps });
 
   constructor(sources: ContractSources, decodingTime: DecodingTime) {
     this.#decodingTime = decodingTime;
@@ -145,8 +145,10 @@ export class ContractResolver {
   }
 
   /** The estimated size of the caches. */
-  get rememberedBytes(): number {
-    return this.#maps.calculatedSize + this.#verdicts.calculatedSize + this.#sets.calculatedSize;
+  get cachedBytes(): number {
+    return (
+      this.#lookups.calculatedSize + this.#validations.calculatedSize + this.#sets.calculatedSize
+    );
   }
 
   /**
@@ -160,76 +162,76 @@ export class ContractResolver {
     { served, signal }: { readonly served: ServedContracts; readonly signal: AbortSignal },
   ): Promise<ResolvedContract> {
     const { configMapRef, descriptorSet: hash = "" } = contract.schema;
-    const { found, untilMs }: Source =
+    const { found, untilMs }: Lookup =
       configMapRef === undefined
         ? { found: { ok: true, hash, where: inline }, untilMs: Number.POSITIVE_INFINITY }
-        : await this.#lookAt(owner.namespace, configMapRef, signal);
-    const againAfterMs = untilMs - this.#sources.nowMs();
-    if (!found.ok) return { ...found, againAfterMs };
-    const read = async (): Promise<KnownSet | string> => {
+        : await this.#lookUp(owner.namespace, configMapRef, signal);
+    const recheckAfterMs = untilMs - this.#sources.nowMs();
+    if (!found.ok) return { ...found, recheckAfterMs };
+    const read = async (): Promise<DecodedSet | string> => {
       const known = this.#sets.get(found.hash);
       if (known !== undefined) return known;
       const text =
         configMapRef === undefined
-          ? textOf(await this.#sources.readInline(owner, signal), inline)
+          ? checkSize(await this.#sources.readInline(owner, signal), inline)
           : await this.#readAgain(owner.namespace, configMapRef, signal);
       if (!text.ok) return text.problem;
-      const set = this.#keep(owner.namespace, text.text);
+      const set = this.#decode(owner.namespace, text.text);
       if (set.descriptorSet.hash === found.hash) return set;
       // Cache entries under a hash apply to all namespaces, so the content must match the hash.
-      if (configMapRef !== undefined) this.#maps.delete(keyOf(owner.namespace, configMapRef));
+      if (configMapRef !== undefined) this.#lookups.delete(keyOf(owner.namespace, configMapRef));
       throw new ApiError("NOT_FOUND", "the descriptors have changed since the last look");
     };
-    const verdict = await this.#verdictOn(contract, found, read);
-    if (!verdict.ok) return { ...verdict, againAfterMs };
-    if (!served.hasRoomFor(owner.namespace, verdict)) {
-      return { ok: false, problem: tooMuch(owner.kind), againAfterMs: noRoomAgainMs };
+    const validation = await this.#validate(contract, found, read);
+    if (!validation.ok) return { ...validation, recheckAfterMs };
+    if (!served.hasCapacityFor(owner.namespace, validation)) {
+      return { ok: false, problem: overLimitMessage(owner.kind), recheckAfterMs: overLimitRetryMs };
     }
-    const before = served.setOf(owner.namespace, verdict.hash);
-    if (before !== undefined) return { ok: true, descriptorSet: before, againAfterMs };
+    const before = served.setOf(owner.namespace, validation.hash);
+    if (before !== undefined) return { ok: true, descriptorSet: before, recheckAfterMs };
     const set = await read();
     return typeof set === "string"
-      ? { ok: false, problem: set, againAfterMs }
-      : { ok: true, descriptorSet: set.descriptorSet, againAfterMs };
+      ? { ok: false, problem: set, recheckAfterMs }
+      : { ok: true, descriptorSet: set.descriptorSet, recheckAfterMs };
   }
 
-  async #lookAt(namespace: string, configMapRef: MapKey, signal: AbortSignal): Promise<Source> {
+  async #lookUp(namespace: string, configMapRef: MapKey, signal: AbortSignal): Promise<Lookup> {
     const { name } = configMapRef;
     const at = keyOf(namespace, configMapRef);
     const nowMs = this.#sources.nowMs();
     const version = this.#sources.watched(`${namespace}/${name}`);
-    const known = this.#maps.get(at);
+    const known = this.#lookups.get(at);
     if (known !== undefined && known.version === version && nowMs < known.untilMs) return known;
-    const { text, isThere } = await this.#readText(namespace, configMapRef, signal);
-    const found: Source["found"] = text.ok
-      ? { ok: true, hash: this.#keep(namespace, text.text).descriptorSet.hash, where: text.where }
+    const { text, exists } = await this.#readText(namespace, configMapRef, signal);
+    const found: Lookup["found"] = text.ok
+      ? { ok: true, hash: this.#decode(namespace, text.text).descriptorSet.hash, where: text.where }
       : text;
     const readAgainMs = version === undefined ? unwatchedReadMs : Number.POSITIVE_INFINITY;
-    const untilMs = this.#sources.nowMs() + (isThere ? readAgainMs : missingReadMs);
-    const remembered = { found, version, untilMs };
+    const untilMs = this.#sources.nowMs() + (exists ? readAgainMs : missingReadMs);
+    const lookup = { found, version, untilMs };
     const textBytes = at.length + (found.ok ? found.where : found.problem).length;
-    this.#maps.set(at, remembered, { size: entryBytes + textBytes });
-    return remembered;
+    this.#lookups.set(at, lookup, { size: entryBytes + textBytes });
+    return lookup;
   }
 
   /** @param read returns the set, or why there is none. */
-  async #verdictOn(
+  async #validate(
     contract: ProtobufContract,
     { hash, where }: Hashed,
-    read: () => Promise<KnownSet | string>,
-  ): Promise<Verdict> {
+    read: () => Promise<DecodedSet | string>,
+  ): Promise<Validation> {
     const key = [where, hash, contract.request, contract.response].join(" ");
-    const known = this.#verdicts.get(key);
+    const known = this.#validations.get(key);
     if (known !== undefined) return known;
     const set = await read();
-    const verdict = typeof set === "string" ? refused(set) : verdictOn(contract, set, where);
-    const textBytes = key.length + (verdict.ok ? 0 : verdict.problem.length);
-    this.#verdicts.set(key, verdict, { size: entryBytes + textBytes });
-    return verdict;
+    const validation = typeof set === "string" ? refused(set) : validate(contract, set, where);
+    const textBytes = key.length + (validation.ok ? 0 : validation.problem.length);
+    this.#validations.set(key, validation, { size: entryBytes + textBytes });
+    return validation;
   }
 
   /** Decodes and caches a set. @throws {LaterError} if the namespace has used up its time. */
-  #keep(namespace: string, text: string): KnownSet {
+  #decode(namespace: string, text: string): DecodedSet {
     const content = new Uint8Array(Buffer.from(text, "base64"));
     const hash = createHash("sha256").update(content).digest("hex");
     const known = this.#sets.get(hash);
@@ -242,20 +244,20 @@ export class ContractResolver {
   }
 
   /** @throws {ApiError} `NOT_FOUND` if the descriptors have vanished since the last lookup. */
-  async #readAgain(namespace: string, at: MapKey, signal: AbortSignal): Promise<Text> {
+  async #readAgain(namespace: string, at: MapKey, signal: AbortSignal): Promise<EncodedSet> {
     const { text } = await this.#readText(namespace, at, signal);
     if (text.ok) return text;
     throw new ApiError("NOT_FOUND", text.problem);
   }
 
   /** Consecutive callers share one request for each version of a watched ConfigMap. */
-  #readMap(place: Place, signal: AbortSignal): Promise<ContractMap> {
-    const at = `${place.namespace}/${place.name}`;
+  #readMap(locator: NamespacedName, signal: AbortSignal): Promise<ContractMap> {
+    const at = `${locator.namespace}/${locator.name}`;
     const version = this.#sources.watched(at);
     const recent = this.#recent.get(at);
     if (recent !== undefined && recent.version === version) return recent.map;
     this.#recent.delete(at);
-    const map = this.#sources.read(place, signal);
+    const map = this.#sources.read(locator, signal);
     if (version === undefined) return map;
     this.#recent.set(at, { version, map });
     map.catch(() => {
@@ -268,12 +270,12 @@ export class ContractResolver {
     namespace: string,
     at: MapKey,
     signal: AbortSignal,
-  ): Promise<{ readonly text: Text; readonly isThere: boolean }> {
+  ): Promise<{ readonly text: EncodedSet; readonly exists: boolean }> {
     const { name } = at;
-    const missing = (problem: string) => ({ text: refused(problem), isThere: false });
+    const missing = (problem: string) => ({ text: refused(problem), exists: false });
     try {
       const map = await this.#readMap({ namespace, name }, signal);
-      return { text: textIn(map, at), isThere: true };
+      return { text: encodedSetIn(map, at), exists: true };
     } catch (error) {
       const code = error instanceof ApiError ? error.code : undefined;
       if (code === "NOT_FOUND") {
@@ -296,7 +298,7 @@ function keyOf(namespace: string, { name, key }: MapKey): string {
 }
 
 /** Descriptors that are too large are neither cached nor decoded. */
-function textOf(text: string, where: string): Text {
+function checkSize(text: string, where: string): EncodedSet {
   const sizeBytes = Buffer.byteLength(text, "base64");
   if (sizeBytes <= maxDescriptorSetBytes) return { ok: true, text, where };
   const problem = `${where} has ${sizeBytes} bytes of descriptors (allowed: ${maxDescriptorSetBytes}). Use another key for large contracts.`;
@@ -313,11 +315,11 @@ function keysIn(map: ContractMap): readonly string[] {
   return keys;
 }
 
-function textIn(map: ContractMap, { name, key }: MapKey): Text {
+function encodedSetIn(map: ContractMap, { name, key }: MapKey): EncodedSet {
   const { binaryData = {}, data = {} } = map;
   const plain = data[key];
   const text = binaryData[key] ?? (plain && Buffer.from(plain).toString("base64"));
-  if (text !== undefined) return textOf(text, `ConfigMap ${name}, key ${key}`);
+  if (text !== undefined) return checkSize(text, `ConfigMap ${name}, key ${key}`);
   const near = nearestName(key, keysIn(map));
   const hint = near === undefined ? "" : ` (there is ${near})`;
   const problem = `ConfigMap ${name} has no key ${key}${hint}. Create it with \`spillway contract\`.`;
@@ -325,7 +327,7 @@ function textIn(map: ContractMap, { name, key }: MapKey): Text {
 }
 
 /** Uses the sidecars' own reader, so that they can use whatever is accepted here. */
-function messagesOf(content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
+function messagesOf(content: Uint8Array): Omit<DecodedSet, "descriptorSet"> {
   const read = readDescriptorSet(content);
   if (read.ok) {
     const messages = [...read.registry].flatMap((it) => (it.kind === "message" ? it.typeName : []));
@@ -340,11 +342,11 @@ function messagesOf(content: Uint8Array): Omit<KnownSet, "descriptorSet"> {
   return { messages: [], problem };
 }
 
-function verdictOn(
+function validate(
   { request, response }: ProtobufContract,
-  { descriptorSet, messages, problem }: KnownSet,
+  { descriptorSet, messages, problem }: DecodedSet,
   where: string,
-): Verdict {
+): Validation {
   if (problem !== undefined) {
     return refused(`${where} ${problem}. Create it again with \`spillway contract\`.`);
   }
@@ -365,7 +367,7 @@ function refused(problem: string): { readonly ok: false; readonly problem: strin
   return { ok: false, problem };
 }
 
-function tooMuch(kind: string): string {
-  const most = `${maxServedBytes / 1_024 / 1_024} MiB`;
-  return `This contract is too large: the contracts of every ${kind} in a namespace may take ${most} together. Delete some, or let them share a ConfigMap.`;
+function overLimitMessage(kind: string): string {
+  const limit = `${maxServedBytes / 1_024 / 1_024} MiB`;
+  return `This contract is too large: the contracts of every ${kind} in a namespace may take ${limit} together. Delete some, or let them share a ConfigMap.`;
 }

@@ -13,7 +13,7 @@ import {
   type ResourceType,
   resourceType,
   type RuntimeMetrics,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../kubernetes/index.ts";
 import type { Sidecars } from "./ports.ts";
 import { slimMetadata } from "./slim-metadata.ts";
@@ -37,7 +37,7 @@ const agentPods: ResourceType<AgentPod> = resourceType<AgentPod>({
 
 export interface DiscoveryAgentsComponents {
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
   /** The namespace that is reserved for the agents. */
@@ -64,7 +64,7 @@ export class DiscoveryAgents {
     );
     this.#cache.onChange((change) => {
       if (change.type === "removed") components.sidecars.release(change.object.metadata.uid ?? "");
-      else this.#tell(change.object);
+      else this.#register(change.object);
     });
   }
 
@@ -81,7 +81,7 @@ export class DiscoveryAgents {
   /** Starts to register the agents with the control stream. */
   lead(): void {
     this.#isLeading = true;
-    for (const pod of this.#cache.list()) this.#tell(pod);
+    for (const pod of this.#cache.list()) this.#register(pod);
   }
 
   /** Stops for good. */
@@ -90,7 +90,7 @@ export class DiscoveryAgents {
     await this.#cache.stop();
   }
 
-  #tell(pod: AgentPod): void {
+  #register(pod: AgentPod): void {
     const assigned = agentPodOf(pod);
     if (!this.#isLeading || assigned === undefined) return;
     this.#components.sidecars.assign({ pod: assigned, demands: [], capabilities: [], tiers: [] });
@@ -103,7 +103,7 @@ const agentSelector = "app.kubernetes.io/name=spillway,app.kubernetes.io/compone
 /** Reduces a pod to the fields that are read. */
 export function slimAgentPod({ metadata, spec, status }: AgentPod): AgentPod {
   const injected = metadata.labels?.[labels.injected];
-  const owner = metadata.ownerReferences?.find(isAgents);
+  const owner = metadata.ownerReferences?.find(isAgentDaemonSet);
   return {
     metadata: {
       ...slimMetadata(metadata),
@@ -118,7 +118,7 @@ export function slimAgentPod({ metadata, spec, status }: AgentPod): AgentPod {
   };
 }
 
-function isAgents({ controller, kind, name }: OwnerReference): boolean {
+function isAgentDaemonSet({ controller, kind, name }: OwnerReference): boolean {
   return controller === true && kind === "DaemonSet" && name === ownObjects.discoveryAgent;
 }
 
@@ -129,10 +129,10 @@ function isAgents({ controller, kind, name }: OwnerReference): boolean {
  */
 export function agentPodOf({ metadata, spec, status }: AgentPod): AssignedPod | undefined {
   const name = ownObjects.discoveryAgent;
-  const isOwned = metadata.ownerReferences?.some(isAgents) === true;
+  const isOwned = metadata.ownerReferences?.some(isAgentDaemonSet) === true;
   const isSidecar = metadata.labels?.[labels.injected] !== undefined;
-  const isOver = status?.phase === "Succeeded" || status?.phase === "Failed";
-  if (!isOwned || isSidecar || isOver || spec?.serviceAccountName !== name) return undefined;
+  const isTerminated = status?.phase === "Succeeded" || status?.phase === "Failed";
+  if (!isOwned || isSidecar || isTerminated || spec?.serviceAccountName !== name) return undefined;
   return {
     uid: metadata.uid ?? "",
     namespace: metadata.namespace ?? "",

@@ -6,7 +6,7 @@
  */
 export { DiscoveryAgents } from "./discovery-agents.ts";
 export { InjectionSettingsCache, type InjectionSettingsComponents } from "./injection-settings.ts";
-export { authoritySecret, tokenReviews } from "./kubernetes-ports.ts";
+export { caSecret, tokenReviews } from "./kubernetes-ports.ts";
 export {
   type MissingSidecarsComponents,
   MissingSidecarsLoop,
@@ -14,11 +14,11 @@ export {
 } from "./missing-sidecars-loop.ts";
 export { OperatorLoops, type OperatorLoopsComponents } from "./operator-loops.ts";
 export type { Sidecars, SidecarState } from "./ports.ts";
-export { type SidecarPlane, SidecarsOfPlane } from "./sidecars-of-plane.ts";
-export { TrustBundle, type TrustPlace } from "./trust-bundle.ts";
+export { type SidecarPlane, ControlPlaneSidecars } from "./control-plane-sidecars.ts";
+export { TrustBundle, type TrustTarget } from "./trust-bundle.ts";
 export {
-  discoveryAgentPlace,
-  injectionPlace,
-  isTrustPlaced,
-  webhookPlace,
-} from "./trust-places.ts";
+  discoveryAgentTarget,
+  injectionTarget,
+  isTrustPublished,
+  webhookTarget,
+} from "./trust-targets.ts";

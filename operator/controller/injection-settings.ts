@@ -6,7 +6,7 @@ import {
   type ResourceType,
   resourceType,
   type RuntimeMetrics,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../kubernetes/index.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
@@ -25,7 +25,7 @@ export const injectionMaps: ResourceType<InjectionMap> = resourceType<InjectionM
 
 export interface InjectionSettingsComponents {
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
   /** The operator's own namespace. */
   readonly namespace: string;

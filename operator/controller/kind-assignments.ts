@@ -1,25 +1,25 @@
 import type { DescriptorSetBytes, ResolvedResource, UnresolvedResource } from "../control/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
-import type { KeptSpec } from "./cached-resource.ts";
+import type { CachedSpec } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import { doesSelect } from "./pod-view.ts";
-import type { Specified } from "./resource-loop.ts";
+import type { AnyResource } from "./resource-loop.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { ServedSets } from "./quota/served-sets.ts";
 
 /** A reconciled resource. Its message for sidecars is built when the first pod needs it. */
-interface Decided<Resource extends Specified, Desired> {
+interface Reconciled<Resource extends AnyResource, Desired> {
   readonly names: Pick<StoredMetadata, "uid" | "namespace" | "name" | "generation">;
-  readonly spec: KeptSpec<Resource["spec"]>;
+  readonly spec: CachedSpec<Resource["spec"]>;
   /** Undefined if sidecars should retain what they have. */
   readonly set: DescriptorSetBytes | undefined;
-  made: Desired | undefined;
+  message: Desired | undefined;
 }
 
 /** Builds the message for a resource that is served, or that sidecars should retain as it is. */
-export interface Making<Resource extends Specified, Desired> {
-  readonly told: (resource: ResolvedResource<Resource>) => Desired;
-  readonly kept: (resource: UnresolvedResource<Resource>) => Desired;
+export interface MessageBuilders<Resource extends AnyResource, Desired> {
+  readonly served: (resource: ResolvedResource<Resource>) => Desired;
+  readonly retained: (resource: UnresolvedResource<Resource>) => Desired;
 }
 
 /** Anything with a uid. */
@@ -28,23 +28,23 @@ interface Named {
 }
 
 /** What is served to pods of the resources of one kind. */
-export class KindAssignments<Resource extends Specified, Desired> {
-  readonly #making: Making<Resource, Desired>;
+export class KindAssignments<Resource extends AnyResource, Desired> {
+  readonly #builders: MessageBuilders<Resource, Desired>;
   /** By uid. `invalid` means that this leader has never seen a valid spec of it. */
-  readonly #all = new Map<string, Decided<Resource, Desired> | "unread">();
+  readonly #all = new Map<string, Reconciled<Resource, Desired> | "invalid">();
 
   /** The descriptor sets that its resources are served with. */
   readonly served: ServedSets;
 
-  constructor(making: Making<Resource, Desired>, quota: Pick<NamespaceQuota, "charge">) {
-    this.#making = making;
+  constructor(builders: MessageBuilders<Resource, Desired>, quota: Pick<NamespaceQuota, "charge">) {
+    this.#builders = builders;
     this.served = new ServedSets(quota);
   }
 
   /** Whether this process has served a resource. */
   serves(uid: string): boolean {
-    const decided = this.#all.get(uid);
-    return decided !== undefined && decided !== "unread" && decided.set !== undefined;
+    const reconciled = this.#all.get(uid);
+    return reconciled !== undefined && reconciled !== "invalid" && reconciled.set !== undefined;
   }
 
   /**
@@ -52,24 +52,24 @@ export class KindAssignments<Resource extends Specified, Desired> {
    * by sidecars that got it from an earlier leader. An invalid spec changes nothing.
    * @returns whether its pods need a new assignment.
    */
-  decide(
+  update(
     {
       metadata,
-      kept,
-    }: { readonly metadata: StoredMetadata; readonly kept?: KeptSpec<Resource["spec"]> },
+      cachedSpec,
+    }: { readonly metadata: StoredMetadata; readonly cachedSpec?: CachedSpec<Resource["spec"]> },
     set: DescriptorSetBytes | undefined,
   ): boolean {
-    if (kept?.facts === undefined) return false;
+    if (cachedSpec?.summary === undefined) return false;
     const { uid, generation, namespace, name } = metadata;
     const known = this.#all.get(uid);
-    const before = known === "unread" ? undefined : known;
+    const before = known === "invalid" ? undefined : known;
     if (set === undefined && before?.set !== undefined) return false;
     const same = before !== undefined && before.set?.hash === set?.hash;
     if (same && before.names.generation === generation) return false;
     const names = { uid, generation, namespace, name };
     const shared = set && this.served.add(namespace, set);
     if (before?.set !== undefined) this.served.remove(namespace, before.set);
-    this.#all.set(uid, { names, spec: kept, set: shared, made: undefined });
+    this.#all.set(uid, { names, spec: cachedSpec, set: shared, message: undefined });
     return true;
   }
 
@@ -77,16 +77,16 @@ export class KindAssignments<Resource extends Specified, Desired> {
    * Records a resource with an invalid spec, which is served as before.
    * @returns whether all pods of its namespace need a new assignment, since any may have it.
    */
-  decideUnread(uid: string): boolean {
+  updateInvalid(uid: string): boolean {
     if (this.#all.has(uid)) return false;
-    this.#all.set(uid, "unread");
+    this.#all.set(uid, "invalid");
     return true;
   }
 
   /** Forgets a deleted resource. */
   forget(uid: string): void {
     const known = this.#all.get(uid);
-    if (known !== undefined && known !== "unread" && known.set !== undefined) {
+    if (known !== undefined && known !== "invalid" && known.set !== undefined) {
       this.served.remove(known.names.namespace, known.set);
     }
     this.#all.delete(uid);
@@ -99,39 +99,39 @@ export class KindAssignments<Resource extends Specified, Desired> {
    * @param resources.invalid the invalid resources of its namespace.
    * @returns undefined until all of them have been reconciled.
    */
-  told(
+  forPod(
     pod: CachedPod,
     {
       selecting,
-      unread,
-    }: { readonly selecting: readonly Named[]; readonly unread: readonly Named[] },
+      invalid,
+    }: { readonly selecting: readonly Named[]; readonly invalid: readonly Named[] },
   ) {
     const desired: Desired[] = [];
     const unreadUids: string[] = [];
     const selects = new Set(selecting);
-    for (const it of [...selecting, ...unread]) {
+    for (const it of [...selecting, ...invalid]) {
       const { metadata } = it;
-      const decided = this.#all.get(metadata.uid);
-      if (decided === undefined) return undefined;
-      if (decided === "unread") unreadUids.push(metadata.uid);
-      else if (selects.has(it) || doesSelect(asDecided(decided), pod)) {
-        decided.made ??= this.#make(decided);
-        desired.push(decided.made);
+      const reconciled = this.#all.get(metadata.uid);
+      if (reconciled === undefined) return undefined;
+      if (reconciled === "invalid") unreadUids.push(metadata.uid);
+      else if (selects.has(it) || doesSelect(lastValid(reconciled), pod)) {
+        reconciled.message ??= this.#build(reconciled);
+        desired.push(reconciled.message);
       }
     }
     return { desired, unreadUids };
   }
 
-  #make({ names, spec, set }: Decided<Resource, Desired>): Desired {
-    const judged = spec.judged.read();
-    if (!judged.ok) throw new Error(`${names.name} was decided about and cannot be read`);
-    const resource = { ...names, spec: judged.spec };
+  #build({ names, spec, set }: Reconciled<Resource, Desired>): Desired {
+    const validated = spec.validated.read();
+    if (!validated.ok) throw new Error(`${names.name} was decided about and cannot be read`);
+    const resource = { ...names, spec: validated.spec };
     return set === undefined
-      ? this.#making.kept(resource)
-      : this.#making.told({ ...resource, descriptorSet: set });
+      ? this.#builders.retained(resource)
+      : this.#builders.served({ ...resource, descriptorSet: set });
   }
 }
 
-function asDecided({ names, spec }: Pick<Decided<Specified, unknown>, "names" | "spec">) {
-  return { metadata: names, kept: spec };
+function lastValid({ names, spec }: Pick<Reconciled<AnyResource, unknown>, "names" | "spec">) {
+  return { metadata: names, cachedSpec: spec };
 }

@@ -32,7 +32,7 @@ const reviewTimeoutMs = 5_000;
 export function tokenReviews(client: ApiClient): TokenReviews {
   return {
     async review(token, audience) {
-      const answer = await client.request({
+      const response = await client.request({
         method: "POST",
         path: reviewsPath,
         body: {
@@ -44,22 +44,22 @@ export function tokenReviews(client: ApiClient): TokenReviews {
         idempotent: true,
         timeoutMs: reviewTimeoutMs,
       });
-      return reviewStatusOf(answer);
+      return parseReviewStatus(response);
     },
   };
 }
 
 /** Extracts the status of a TokenReview. Missing fields count as not authenticated. */
-export function reviewStatusOf(answer: unknown): TokenReviewStatus {
-  const status = recordOf(recordOf(answer)["status"]);
+export function parseReviewStatus(response: unknown): TokenReviewStatus {
+  const status = recordOf(recordOf(response)["status"]);
   const user = recordOf(status["user"]);
   const extra = Object.entries(recordOf(user["extra"]));
   const { error, username } = { error: status["error"], username: user["username"] };
   return {
     authenticated: status["authenticated"] === true,
-    audiences: textsOf(status["audiences"]),
+    audiences: stringsOf(status["audiences"]),
     username: typeof username === "string" ? username : "",
-    extra: Object.fromEntries(extra.map(([name, values]) => [name, textsOf(values)])),
+    extra: Object.fromEntries(extra.map(([name, values]) => [name, stringsOf(values)])),
     ...(typeof error === "string" ? { error } : {}),
   };
 }
@@ -68,7 +68,7 @@ function recordOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
-function textsOf(value: unknown): readonly string[] {
+function stringsOf(value: unknown): readonly string[] {
   const list: readonly unknown[] = Array.isArray(value) ? value : [];
   return list.filter((it) => typeof it === "string");
 }
@@ -77,12 +77,12 @@ function textsOf(value: unknown): readonly string[] {
  * The Secret of the CA.
  * @param client a guarded client, because only the leader may write the Secret.
  */
-export function authoritySecret(client: ApiClient, namespace: string): SecretStore {
-  const place = { namespace, name: ownObjects.caSecret };
+export function caSecret(client: ApiClient, namespace: string): SecretStore {
+  const locator = { namespace, name: ownObjects.caSecret };
   return {
     async read() {
       try {
-        return storedOf(await client.get(secrets, place));
+        return storedOf(await client.get(secrets, locator));
       } catch (error) {
         if (error instanceof ApiError && error.code === "NOT_FOUND") return undefined;
         throw error;
@@ -91,11 +91,11 @@ export function authoritySecret(client: ApiClient, namespace: string): SecretSto
     async write(data, expectedVersion) {
       const secret: Secret = {
         metadata: {
-          ...place,
+          ...locator,
           ...(expectedVersion === undefined ? {} : { resourceVersion: expectedVersion }),
         },
         type: "Opaque",
-        data: mapped(data, (text) => Buffer.from(text, "utf8").toString("base64")),
+        data: mapValues(data, (text) => Buffer.from(text, "utf8").toString("base64")),
       };
       try {
         const write = expectedVersion === undefined ? "create" : "update";
@@ -111,12 +111,12 @@ export function authoritySecret(client: ApiClient, namespace: string): SecretSto
 
 function storedOf({ metadata, data = {} }: Secret): StoredSecret {
   return {
-    data: mapped(data, (text) => Buffer.from(text, "base64").toString("utf8")),
+    data: mapValues(data, (text) => Buffer.from(text, "base64").toString("utf8")),
     version: metadata.resourceVersion ?? "",
   };
 }
 
-function mapped(
+function mapValues(
   data: Readonly<Record<string, string>>,
   change: (text: string) => string,
 ): Readonly<Record<string, string>> {

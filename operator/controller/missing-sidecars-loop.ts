@@ -16,13 +16,13 @@ import {
   maxPageBytes,
   type ResourceType,
   resourceType,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../kubernetes/index.ts";
 import { type ControllerHandles, controllerMetrics } from "./metrics.ts";
 
 export interface MissingSidecarsComponents {
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   /** Writes with a guarded client. */
   readonly recorder: EventRecorder;
   /** `controllerMetrics` are registered here, so each loop needs its own. */
@@ -55,19 +55,19 @@ const namespaces = resourceType({
 });
 
 /** The time from the end of one scan to the start of the next. */
-const lookEveryMs = 60_000;
+const scanIntervalMs = 60_000;
 /** Objects in a page. A pod has about 10 KB. */
 const pageSize = 250;
 
 const withoutSidecar = `${labels.injected}!=true`;
-const living = "status.phase!=Succeeded,status.phase!=Failed";
+const notTerminated = "status.phase!=Succeeded,status.phase!=Failed";
 
 /** Runs between `start` and `stop`. */
 export class MissingSidecarsLoop {
   readonly #options: MissingSidecarsOptions;
   readonly #components: MissingSidecarsComponents;
   readonly #missing: MissingSidecars;
-  readonly #figures: ControllerHandles;
+  readonly #gauges: ControllerHandles;
   readonly #stopping = new AbortController();
   #running: Promise<void> | undefined;
   #cancel: (() => void) | undefined;
@@ -76,14 +76,14 @@ export class MissingSidecarsLoop {
     this.#options = options;
     this.#components = components;
     this.#missing = new MissingSidecars(options.injects);
-    this.#figures = components.metrics.register(controllerMetrics);
+    this.#gauges = components.metrics.register(controllerMetrics);
   }
 
   /** Starts with a scan. Idempotent. */
   start(): void {
     if (this.#running !== undefined || this.#stopping.signal.aborted) return;
-    this.#running = this.#look().then(() => {
-      this.#cancel = this.#components.surroundings.timers.after(lookEveryMs, () => {
+    this.#running = this.#scan().then(() => {
+      this.#cancel = this.#components.dependencies.timers.after(scanIntervalMs, () => {
         this.#running = undefined;
         this.start();
       });
@@ -98,39 +98,39 @@ export class MissingSidecarsLoop {
   }
 
   /** Never rejects. A failed scan does not change the metrics. */
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const { watchNamespaces } = this.#options;
-    this.#missing.begin();
+    this.#missing.beginScan();
     try {
-      if (watchNamespaces.length === 0) await this.#lookEverywhere();
-      else for (const name of watchNamespaces) await this.#lookIntoOne(name);
+      if (watchNamespaces.length === 0) await this.#scanCluster();
+      else for (const name of watchNamespaces) await this.#scanNamespace(name);
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      const sentence = "cannot search for pods without a sidecar. Trying again in a minute";
-      this.#components.surroundings.log.warn({ error }, sentence);
+      const message = "cannot search for pods without a sidecar. Trying again in a minute";
+      this.#components.dependencies.log.warn({ error }, message);
       return;
     }
-    const { podsWithoutSidecar } = this.#figures;
+    const { podsWithoutSidecar } = this.#gauges;
     podsWithoutSidecar.reset();
-    for (const [namespace, count] of this.#missing.end()) {
+    for (const [namespace, count] of this.#missing.endScan()) {
       podsWithoutSidecar.set({ namespace }, count);
     }
   }
 
   /** Scans the namespaces that opted in, and then the pods that opted in by themselves. */
-  async #lookEverywhere(): Promise<void> {
+  async #scanCluster(): Promise<void> {
     const labelSelector = `${labels.inject}=true`;
     for await (const namespace of this.#each(namespaces, { labelSelector })) {
-      if (optedIn(namespace)) await this.#lookAtPods(true, namespace.metadata.name);
+      if (optedIn(namespace)) await this.#scanPods(true, namespace.metadata.name);
     }
-    await this.#lookAtPods(false);
+    await this.#scanPods(false);
   }
 
-  async #lookIntoOne(name: string): Promise<void> {
+  async #scanNamespace(name: string): Promise<void> {
     const { signal } = this.#stopping;
     try {
       const namespace = await this.#components.client.get(namespaces, { name }, { signal });
-      await this.#lookAtPods(optedIn(namespace), name);
+      await this.#scanPods(optedIn(namespace), name);
     } catch (error) {
       // The operator's Roles are in the namespace, so they are gone with it.
       const isGone = error instanceof ApiError && error.code === "NOT_FOUND";
@@ -139,21 +139,25 @@ export class MissingSidecarsLoop {
   }
 
   /** @param namespace undefined for all namespaces. */
-  async #lookAtPods(namespaceOptedIn: boolean, namespace?: string): Promise<void> {
+  async #scanPods(namespaceOptedIn: boolean, namespace?: string): Promise<void> {
     const { operatorNamespace } = this.#options;
-    const asked = namespaceOptedIn ? `${labels.inject}!=false` : `${labels.inject}=true`;
-    const labelSelector = `${withoutSidecar},${asked}`;
-    for await (const pod of this.#each(pods, { namespace, labelSelector, fieldSelector: living })) {
-      if (lacksSidecar(pod, { namespaceOptedIn, operatorNamespace })) this.#see(pod);
+    const optIn = namespaceOptedIn ? `${labels.inject}!=false` : `${labels.inject}=true`;
+    const labelSelector = `${withoutSidecar},${optIn}`;
+    for await (const pod of this.#each(pods, {
+      namespace,
+      labelSelector,
+      fieldSelector: notTerminated,
+    })) {
+      if (lacksSidecar(pod, { namespaceOptedIn, operatorNamespace })) this.#record(pod);
     }
   }
 
-  #see({ metadata }: SomePod): void {
+  #record({ metadata }: SomePod): void {
     const { uid = "", namespace = "", name, ownerReferences = [] } = metadata;
     const hasController = ownerReferences.some(({ controller }) => controller === true);
-    const { recorder, surroundings } = this.#components;
+    const { recorder, dependencies } = this.#components;
     const pod = { uid, namespace, name, hasController };
-    const event = this.#missing.see(pod, surroundings.clock.nowMs());
+    const event = this.#missing.record(pod, dependencies.clock.nowMs());
     if (event === undefined) return;
     const regarding = { apiVersion: "v1", kind: "Pod", namespace, name, uid };
     recorder.record({ regarding, action: "LookForSidecar", ...event });

@@ -44,7 +44,7 @@ import {
   type ResourceType,
   type RuntimeMetrics,
   type ScopedCache,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../kubernetes/index.ts";
 import type { WritableStatus } from "../reconcile/index.ts";
 import type {
@@ -66,8 +66,8 @@ import {
 } from "./cached-resource.ts";
 import { type CachedPod, contractMaps, type ContractMap } from "./cluster-objects.ts";
 import { ContractResolver, type ContractSources } from "./contract-resolver.ts";
-import { EndedPods } from "./ended-pods.ts";
-import { type Followed, FollowedKind } from "./followed-kind.ts";
+import { DownPods } from "./down-pods.ts";
+import { type ControlledObject, KindController } from "./kind-controller.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
 import { readInlineSet } from "./inline-set.ts";
 import { LossGauges } from "./loss-gauges.ts";
@@ -75,21 +75,21 @@ import { PodQueue } from "./pod-queue.ts";
 import { podDiffers } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import { QuiesceOrders } from "./quiesce-orders.ts";
-import { RefusalLog } from "./refusal-log.ts";
-import type { LoopComponents, Specified } from "./resource-loop.ts";
-import { refusedSlowly } from "./refused-slowly.ts";
+import { ErrorLog } from "./error-log.ts";
+import type { LoopComponents, AnyResource } from "./resource-loop.ts";
+import { withSlowRetry } from "./rejections.ts";
 import { ScaleClient } from "./scale-client.ts";
 import { ReliefSets } from "./relief-sets.ts";
 import { servedDemands } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
-import { StatusWrites } from "./status-writes.ts";
+import { StatusWriter } from "./status-writer.ts";
 import { TierLoop } from "./tier-loop.ts";
-import { World } from "./world.ts";
+import { ClusterCache } from "./cluster-cache.ts";
 
 export interface OperatorLoopsComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
   /** The metrics of losses are registered here. */
   readonly ownMetrics: Metrics;
@@ -111,12 +111,12 @@ export interface OperatorLoopsComponents {
 /** Concurrent reconciles of each kind. */
 const concurrency = 8;
 /** Reports arrive in bursts, so they are batched into one reconcile. */
-const gatherReportsMs = 100;
+const reportBatchMs = 100;
 /** A Demand's change makes its scaling Capability read the target, so these are batched longer. */
-const gatherWorkMs = 1_000;
+const workBatchMs = 1_000;
 
 /** The components that all loops share. */
-type Shared = Omit<LoopComponents<Specified, WritableStatus>, "assignments" | "statuses">;
+type Shared = Omit<LoopComponents<AnyResource, WritableStatus>, "assignments" | "statuses">;
 
 /** Reconciles the resources of one kind. */
 interface Loop {
@@ -126,52 +126,52 @@ interface Loop {
 }
 
 /** What differs between the controllers of the kinds. */
-interface Following<Cached extends Followed<Status>, Status extends WritableStatus> {
+interface KindOptions<Cached extends ControlledObject<Status>, Status extends WritableStatus> {
   readonly name: string;
   readonly resource: ResourceType<Cached>;
   readonly fieldManager: string;
   readonly cache: ScopedCache<Cached>;
   readonly assignments: { readonly forget: (uid: string) => void };
-  readonly loopOf: (statuses: StatusWrites<Status>) => Loop;
+  readonly createLoop: (statuses: StatusWriter<Status>) => Loop;
   /** Enqueues what depends on an object that has changed. */
-  readonly touch?: (object: Cached) => void;
+  readonly enqueueDependents?: (object: Cached) => void;
 }
 
 /** The loops watch the cluster after `watch`, and act after `lead`. */
 export class OperatorLoops {
   readonly #components: OperatorLoopsComponents;
-  readonly #world: World;
+  readonly #cluster: ClusterCache;
   readonly #assignments: Assignments;
-  readonly #demands: FollowedKind<CachedDemand, DemandStatus>;
-  readonly #capabilities: FollowedKind<CachedCapability, CapabilityStatus>;
-  readonly #tiers: FollowedKind<CachedTier, SessionTierStatus>;
+  readonly #demands: KindController<CachedDemand, DemandStatus>;
+  readonly #capabilities: KindController<CachedCapability, CapabilityStatus>;
+  readonly #tiers: KindController<CachedTier, SessionTierStatus>;
   readonly #pods: PodQueue;
-  readonly #refusals: RefusalLog;
+  readonly #errorLog: ErrorLog;
   readonly #lossGauges: LossGauges;
   #leaderSinceMs = Number.POSITIVE_INFINITY;
   /** The start enqueues every object, so earlier changes need not enqueue their dependents. */
   #isActing = false;
 
   constructor(components: OperatorLoopsComponents) {
-    const { surroundings, sidecars } = components;
+    const { dependencies, sidecars } = components;
     this.#components = components;
-    this.#refusals = new RefusalLog(surroundings);
+    this.#errorLog = new ErrorLog(dependencies);
     this.#lossGauges = new LossGauges(components.ownMetrics);
-    const world = new World(components);
-    const { quota } = world;
-    this.#world = world;
-    this.#assignments = new Assignments({ world, quota, sidecars });
+    const cluster = new ClusterCache(components);
+    const { quota } = cluster;
+    this.#cluster = cluster;
+    this.#assignments = new Assignments({ cluster, quota, sidecars });
     const shared = this.#shared();
-    this.#demands = this.#followDemands(shared);
-    this.#capabilities = this.#followCapabilities(shared);
-    this.#tiers = this.#followTiers(shared);
+    this.#demands = this.#demandController(shared);
+    this.#capabilities = this.#capabilityController(shared);
+    this.#tiers = this.#tierController(shared);
     this.#pods = new PodQueue({
-      world,
+      cluster,
       assignments: this.#assignments,
-      controller: (name, tell) =>
+      controller: (name, assign) =>
         this.#controller(
           name,
-          quota.unlessFull(world.pods, tell, (pod) => this.#assignments.recount(pod)),
+          quota.unlessFull(cluster.pods, assign, (pod) => this.#assignments.recount(pod)),
         ),
     });
     this.#listen();
@@ -184,12 +184,12 @@ export class OperatorLoops {
 
   /** The names of the caches that have not synced yet, such as `pods` or `pods/shop`. */
   get unsynced(): readonly string[] {
-    return this.#world.caches.flatMap(({ unsynced }) => unsynced);
+    return this.#cluster.caches.flatMap(({ unsynced }) => unsynced);
   }
 
   /** Starts the informer caches. It writes nothing. */
   watch(): void {
-    for (const cache of this.#world.caches) cache.start();
+    for (const cache of this.#cluster.caches) cache.start();
   }
 
   /**
@@ -197,49 +197,52 @@ export class OperatorLoops {
    * @throws {ApiError} `ABORTED` if the loops are stopped first.
    */
   async lead(): Promise<void> {
-    this.#leaderSinceMs = this.#world.nowMs();
-    await Promise.all(this.#world.caches.map((cache) => cache.synced()));
+    this.#leaderSinceMs = this.#cluster.nowMs();
+    await Promise.all(this.#cluster.caches.map((cache) => cache.synced()));
     this.#isActing = true;
     const { recorder } = this.#components;
-    this.#world.quota.lead({ recorder, objectIn: (namespace) => this.#world.objectIn(namespace) });
-    for (const part of this.#acting()) part.start();
+    this.#cluster.quota.lead({
+      recorder,
+      objectIn: (namespace) => this.#cluster.objectIn(namespace),
+    });
+    for (const part of this.#controllers()) part.start();
   }
 
   /** Stops for good. It waits for running reconciles, and then stops the caches. */
   async stop(): Promise<void> {
-    await Promise.all(this.#acting().map((part) => part.stop()));
-    this.#refusals.end();
-    this.#world.quota.stop();
-    await Promise.all(this.#world.caches.map((cache) => cache.stop()));
+    await Promise.all(this.#controllers().map((part) => part.stop()));
+    this.#errorLog.flush();
+    this.#cluster.quota.stop();
+    await Promise.all(this.#cluster.caches.map((cache) => cache.stop()));
   }
 
-  #acting() {
+  #controllers() {
     return [this.#demands, this.#capabilities, this.#tiers, this.#pods] as const;
   }
 
   #shared(): Shared {
     return {
-      world: this.#world,
+      cluster: this.#cluster,
       contracts: this.#contracts(),
       recorder: this.#components.recorder,
       leaderSinceMs: () => this.#leaderSinceMs,
-      tellPods: (namespace: string, names?: readonly string[]) => {
+      enqueuePods: (namespace: string, names?: readonly string[]) => {
         this.#pods.addNamed(namespace, names);
       },
     };
   }
 
-  #followDemands(shared: Shared): FollowedKind<CachedDemand, DemandStatus> {
-    const world = this.#world;
+  #demandController(shared: Shared): KindController<CachedDemand, DemandStatus> {
+    const cluster = this.#cluster;
     const assignments = this.#assignments.demands;
-    return this.#follow<CachedDemand, DemandStatus>({
+    return this.#kindController<CachedDemand, DemandStatus>({
       name: "demand",
       resource: demands,
       fieldManager: fieldManagers.demandStatus,
-      cache: world.demands,
+      cache: cluster.demands,
       assignments,
-      loopOf: (statuses) => {
-        const kind = servedDemands(world, this.#lossGauges);
+      createLoop: (statuses) => {
+        const kind = servedDemands(cluster, this.#lossGauges);
         const loop = new ServedLoop(kind, { ...shared, assignments, statuses });
         return {
           reconcile: (key, context) => loop.reconcile(key, context),
@@ -248,47 +251,47 @@ export class OperatorLoops {
           },
         };
       },
-      touch: (object) => {
-        this.#touchScaling([object]);
+      enqueueDependents: (object) => {
+        this.#enqueueScalers([object]);
       },
     });
   }
 
-  #followCapabilities(shared: Shared): FollowedKind<CachedCapability, CapabilityStatus> {
-    const { client, sidecars, surroundings, operatorNamespace } = this.#components;
-    const world = this.#world;
+  #capabilityController(shared: Shared): KindController<CachedCapability, CapabilityStatus> {
+    const { client, sidecars, dependencies, operatorNamespace } = this.#components;
+    const cluster = this.#cluster;
     const assignments = this.#assignments.capabilities;
-    return this.#follow<CachedCapability, CapabilityStatus>({
+    return this.#kindController<CachedCapability, CapabilityStatus>({
       name: "capability",
       resource: capabilities,
       fieldManager: fieldManagers.capabilityStatus,
-      cache: world.capabilities,
+      cache: cluster.capabilities,
       assignments,
-      loopOf: (statuses) =>
+      createLoop: (statuses) =>
         new CapabilityLoop({
           ...{ ...shared, assignments, statuses },
           scales: new ScaleClient(client, operatorNamespace),
-          orders: new QuiesceOrders({ world, sidecars, clock: surroundings.clock }),
+          orders: new QuiesceOrders({ cluster, sidecars, clock: dependencies.clock }),
         }),
       // These may compete with it for a route or a target.
-      touch: ({ metadata }) => {
-        if (this.#isActing) this.#capabilities.enqueue(world.scaledIn(metadata.namespace));
+      enqueueDependents: ({ metadata }) => {
+        if (this.#isActing) this.#capabilities.enqueue(cluster.scaledIn(metadata.namespace));
       },
     });
   }
 
-  #followTiers(shared: Shared): FollowedKind<CachedTier, SessionTierStatus> {
+  #tierController(shared: Shared): KindController<CachedTier, SessionTierStatus> {
     const { client, settings } = this.#components;
-    const world = this.#world;
+    const cluster = this.#cluster;
     const assignments = this.#assignments.tiers;
-    const reliefSets = new ReliefSets({ client, world, settings: () => settings.settings });
-    return this.#follow<CachedTier, SessionTierStatus>({
+    const reliefSets = new ReliefSets({ client, cluster, settings: () => settings.settings });
+    return this.#kindController<CachedTier, SessionTierStatus>({
       name: "sessiontier",
       resource: sessionTiers,
       fieldManager: fieldManagers.sessionTierStatus,
-      cache: world.tiers,
+      cache: cluster.tiers,
       assignments,
-      loopOf: (statuses) =>
+      createLoop: (statuses) =>
         new TierLoop({
           ...shared,
           assignments,
@@ -300,26 +303,26 @@ export class OperatorLoops {
     });
   }
 
-  #follow<Cached extends Followed<Status>, Status extends WritableStatus>({
+  #kindController<Cached extends ControlledObject<Status>, Status extends WritableStatus>({
     name,
     resource,
     fieldManager,
-    loopOf,
+    createLoop,
     ...rest
-  }: Following<Cached, Status>): FollowedKind<Cached, Status> {
-    const { client, surroundings } = this.#components;
-    const statuses = new StatusWrites<Status>(
+  }: KindOptions<Cached, Status>): KindController<Cached, Status> {
+    const { client, dependencies } = this.#components;
+    const statuses = new StatusWriter<Status>(
       { resource, fieldManager },
-      { client, surroundings, refusals: this.#refusals },
+      { client, dependencies, errorLog: this.#errorLog },
     );
-    const loop = loopOf(statuses);
+    const loop = createLoop(statuses);
     const reconcile: Reconcile = (key, context) => loop.reconcile(key, context);
-    return new FollowedKind<Cached, Status>({
+    return new KindController<Cached, Status>({
       ...rest,
       statuses,
-      reconcile: this.#world.quota.unlessFull(rest.cache, reconcile),
+      reconcile: this.#cluster.quota.unlessFull(rest.cache, reconcile),
       controller: (run) => this.#controller(name, run),
-      tellSelected: (object) => {
+      enqueueSelectedPods: (object) => {
         this.#pods.addSelected(object);
       },
       forget: loop.forget && ((metadata) => loop.forget?.(metadata)),
@@ -327,96 +330,97 @@ export class OperatorLoops {
   }
 
   #controller(name: string, reconcile: Reconcile): Controller {
-    const slowly = refusedSlowly(reconcile, { kind: name, refusals: this.#refusals });
-    return new Controller({ name, reconcile: slowly, concurrency }, this.#components);
+    const wrapped = withSlowRetry(reconcile, { kind: name, errorLog: this.#errorLog });
+    return new Controller({ name, reconcile: wrapped, concurrency }, this.#components);
   }
 
   #contracts(): ContractResolver {
-    const { client, surroundings } = this.#components;
+    const { client, dependencies } = this.#components;
     const sources: ContractSources = {
-      watched: (key) => this.#world.contracts.get(key)?.metadata.resourceVersion,
-      read: (place, signal) => client.get(contractMaps, place, { signal }),
+      watched: (key) => this.#cluster.contracts.get(key)?.metadata.resourceVersion,
+      read: (locator, signal) => client.get(contractMaps, locator, { signal }),
       readInline: (owner, signal) => readInlineSet(client, owner, signal),
-      nowMs: () => surroundings.clock.nowMs(),
+      nowMs: () => dependencies.clock.nowMs(),
     };
-    return new ContractResolver(sources, this.#world.quota.decodingTime);
+    return new ContractResolver(sources, this.#cluster.quota.decodingTime);
   }
 
   #listen(): void {
     const { sidecars } = this.#components;
     for (const kind of [this.#demands, this.#capabilities, this.#tiers]) kind.listen();
-    this.#world.pods.onChange((change) => {
-      if (change.type === "removed") this.#podGone(change.object);
+    this.#cluster.pods.onChange((change) => {
+      if (change.type === "removed") this.#podRemoved(change.object);
       else if (podDiffers(change.previous, change.object)) {
         this.#podChanged(change.object, change.previous);
       }
     });
-    this.#world.capabilities.onChange((change) => {
+    this.#cluster.capabilities.onChange((change) => {
       const before = change.type === "removed" ? change.object : change.previous;
       const after = change.type === "removed" ? undefined : change.object;
       if (offerOf(before) === offerOf(after)) return;
-      const route = change.object.kept?.facts?.route ?? "";
-      this.#demands.enqueue(this.#world.demandsOf(route), gatherReportsMs);
+      const route = change.object.cachedSpec?.summary?.route ?? "";
+      this.#demands.enqueue(this.#cluster.demandsOf(route), reportBatchMs);
     });
-    this.#world.contracts.onChange(({ object }) => {
+    this.#cluster.contracts.onChange(({ object }) => {
       this.#contractChanged(object);
     });
-    this.#world.reliefSets.onChange(({ object: { metadata } }) => {
+    this.#cluster.reliefSets.onChange(({ object: { metadata } }) => {
       const key = `${metadata.namespace ?? ""}/${metadata.labels?.[labels.relief] ?? ""}`;
-      this.#tiers.enqueue([this.#world.tiers.get(key)].flatMap((it) => it ?? []));
+      this.#tiers.enqueue([this.#cluster.tiers.get(key)].flatMap((it) => it ?? []));
     });
     this.#components.settings.onChange(() => {
-      this.#tiers.enqueue(this.#world.tiers.list().filter(isShared));
+      this.#tiers.enqueue(this.#cluster.tiers.list().filter(isShared));
     });
-    const ended = new EndedPods({
-      quota: this.#world.quota,
-      ...{ world: this.#world, sidecars, recorder: this.#components.recorder },
-      clock: this.#components.surroundings.clock,
+    const downPods = new DownPods({
+      quota: this.#cluster.quota,
+      ...{ cluster: this.#cluster, sidecars, recorder: this.#components.recorder },
+      clock: this.#components.dependencies.clock,
       leaderSinceMs: () => this.#leaderSinceMs,
     });
     sidecars.onChange((podUid) => {
-      ended.answer(podUid);
-      const pod = this.#world.podOf(podUid);
-      if (pod !== undefined) this.#touch([pod], gatherReportsMs);
+      downPods.respond(podUid);
+      const pod = this.#cluster.podOf(podUid);
+      if (pod !== undefined) this.#enqueueSelecting([pod], reportBatchMs);
     });
   }
 
   #podChanged(pod: CachedPod, previous: CachedPod | undefined): void {
-    if (pod.hasTooManyLabels === true && previous?.hasTooManyLabels !== true) this.#notePod(pod);
+    if (pod.hasTooManyLabels === true && previous?.hasTooManyLabels !== true)
+      this.#warnTooManyLabels(pod);
     // After a gap in the watch, a list shows a new pod under the name of a removed one.
     if (previous !== undefined && previous.metadata.uid !== pod.metadata.uid) {
-      this.#podGone(previous);
+      this.#podRemoved(previous);
     }
     this.#pods.add(pod);
-    this.#touch(previous === undefined ? [pod] : [pod, previous]);
+    this.#enqueueSelecting(previous === undefined ? [pod] : [pod, previous]);
   }
 
-  #notePod({ metadata: { namespace, name } }: CachedPod): void {
-    this.#refusals.note({
+  #warnTooManyLabels({ metadata: { namespace, name } }: CachedPod): void {
+    this.#errorLog.report({
       ...{ level: "warn", kind: "pod", code: "TOO_MANY_LABELS", fields: { namespace, name } },
-      sentence: "ignored a pod, because it has more than 16 KiB of labels. Remove some",
+      message: "ignored a pod, because it has more than 16 KiB of labels. Remove some",
     });
   }
 
-  #podGone(pod: CachedPod): void {
-    this.#world.remember(pod);
+  #podRemoved(pod: CachedPod): void {
+    this.#cluster.rememberRemoved(pod);
     this.#assignments.release(pod);
-    this.#touch([pod]);
+    this.#enqueueSelecting([pod]);
   }
 
   #contractChanged(map: ContractMap): void {
-    const { demands: ofDemands, capabilities: ofCapabilities } = this.#world;
+    const { demands: ofDemands, capabilities: ofCapabilities } = this.#cluster;
     this.#demands.enqueue(ofDemands.byIndex("contract", keyOf(map)));
     this.#capabilities.enqueue(ofCapabilities.byIndex("contract", keyOf(map)));
   }
 
   /** Enqueues the resources that select a pod, and the Capabilities that scale for its Demands. */
-  #touch(versions: readonly CachedPod[], delayMs = 0): void {
+  #enqueueSelecting(versions: readonly CachedPod[], delayMs = 0): void {
     if (!this.#isActing) return;
-    const selecting = versions.map((pod) => this.#world.selecting(pod));
-    const touched = selecting.flatMap((it) => it.demands);
-    this.#demands.enqueue(touched, delayMs);
-    this.#touchScaling(touched);
+    const selecting = versions.map((pod) => this.#cluster.selecting(pod));
+    const selectingDemands = selecting.flatMap((it) => it.demands);
+    this.#demands.enqueue(selectingDemands, delayMs);
+    this.#enqueueScalers(selectingDemands);
     this.#capabilities.enqueue(
       selecting.flatMap((it) => it.capabilities),
       delayMs,
@@ -427,22 +431,22 @@ export class OperatorLoops {
     );
   }
 
-  #touchScaling(changed: readonly CachedDemand[]): void {
+  #enqueueScalers(changed: readonly CachedDemand[]): void {
     if (!this.#isActing) return;
-    const routes = new Set(changed.flatMap(({ kept }) => kept?.facts?.route ?? []));
+    const routes = new Set(changed.flatMap(({ cachedSpec }) => cachedSpec?.summary?.route ?? []));
     for (const route of routes) {
-      this.#capabilities.enqueue(this.#world.scalingBy(route), gatherWorkMs);
+      this.#capabilities.enqueue(this.#cluster.scalingBy(route), workBatchMs);
     }
   }
 }
 
-function isShared({ kept }: CachedTier): boolean {
-  return kept?.facts?.relief !== undefined;
+function isShared({ cachedSpec }: CachedTier): boolean {
+  return cachedSpec?.summary?.relief !== undefined;
 }
 
 /** The part of a Capability's status on which the Demands of its route depend. */
 function offerOf(capability: CachedCapability | undefined): string {
-  const conditions = capability?.shown?.read().conditions ?? [];
+  const conditions = capability?.cachedStatus?.read().conditions ?? [];
   return conditions
     .filter(({ reason }) => reason === "ScaledToZero" || reason === "ApplicationNotAccepting")
     .map(({ type, status }) => `${type} ${status}`)

@@ -1,30 +1,30 @@
-import { type Controller, keyOf, type ReconcileAnswer } from "../kubernetes/index.ts";
+import { type Controller, keyOf, type ReconcileResult } from "../kubernetes/index.ts";
 import type { Assignments } from "./assignments.ts";
 import type { CachedAny } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 export interface PodQueueComponents {
-  readonly world: Pick<World, "pods" | "podsSelectedBy">;
+  readonly cluster: Pick<ClusterCache, "pods" | "podsSelectedBy">;
   readonly assignments: Pick<Assignments, "assign">;
   /** Creates the controller that runs the queue. */
   readonly controller: (
     name: string,
-    tell: (key: string) => Promise<ReconcileAnswer>,
+    assign: (key: string) => Promise<ReconcileResult>,
   ) => Controller;
 }
 
 /** The work queue of pods whose sidecars need a new assignment. */
 export class PodQueue {
-  readonly #world: PodQueueComponents["world"];
+  readonly #cluster: PodQueueComponents["cluster"];
   readonly #queue: Controller;
   /** Keys are not collected before the start, or those of deleted pods would pile up. */
   #isStarted = false;
 
-  constructor({ world, assignments, controller }: PodQueueComponents) {
-    this.#world = world;
+  constructor({ cluster, assignments, controller }: PodQueueComponents) {
+    this.#cluster = cluster;
     this.#queue = controller("pod", (key) => {
-      const pod = world.pods.get(key);
+      const pod = cluster.pods.get(key);
       if (pod !== undefined) assignments.assign(pod);
       return Promise.resolve({});
     });
@@ -33,7 +33,7 @@ export class PodQueue {
   /** Enqueues every pod, and starts the queue. */
   start(): void {
     this.#isStarted = true;
-    for (const pod of this.#world.pods.list()) this.add(pod);
+    for (const pod of this.#cluster.pods.list()) this.add(pod);
     this.#queue.start();
   }
 
@@ -49,7 +49,7 @@ export class PodQueue {
   /** Enqueues the named pods of a namespace, or all of them if `names` is undefined. */
   addNamed(namespace: string, names?: readonly string[]): void {
     if (names === undefined) {
-      for (const pod of this.#world.pods.byIndex("namespace", namespace)) this.add(pod);
+      for (const pod of this.#cluster.pods.byIndex("namespace", namespace)) this.add(pod);
       return;
     }
     for (const name of names) this.#queue.enqueue(keyOf({ metadata: { namespace, name } }));
@@ -60,7 +60,7 @@ export class PodQueue {
    * namespace.
    */
   addSelected(object: CachedAny): void {
-    if (object.kept?.facts === undefined) return this.addNamed(object.metadata.namespace);
-    for (const pod of this.#world.podsSelectedBy(object)) this.add(pod);
+    if (object.cachedSpec?.summary === undefined) return this.addNamed(object.metadata.namespace);
+    for (const pod of this.#cluster.podsSelectedBy(object)) this.add(pod);
   }
 }

@@ -4,10 +4,10 @@
  */
 import type { Clock } from "../../runtime/pure/ports.ts";
 import type { Sidecars } from "./ports.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 export interface QuiesceOrdersComponents {
-  readonly world: Pick<World, "podOf" | "capabilityUidsOf">;
+  readonly cluster: Pick<ClusterCache, "podOf" | "capabilityUidsOf">;
   readonly sidecars: Pick<Sidecars, "quiesce">;
   readonly clock: Clock;
 }
@@ -17,7 +17,7 @@ const ttlMs = 120_000;
 /** An order is renewed after this time, and the sidecar must then confirm it again. */
 const renewAfterMs = ttlMs / 2;
 
-interface Given {
+interface Order {
   readonly capabilityUids: readonly string[];
   readonly atMs: number;
 }
@@ -26,35 +26,35 @@ interface Given {
 export class QuiesceOrders {
   readonly #components: QuiesceOrdersComponents;
   /** The pods that each Capability wants quiesced, by its uid. */
-  readonly #wanted = new Map<string, ReadonlySet<string>>();
-  readonly #given = new Map<string, Given>();
+  readonly #requested = new Map<string, ReadonlySet<string>>();
+  readonly #orders = new Map<string, Order>();
 
   constructor(components: QuiesceOrdersComponents) {
     this.#components = components;
   }
 
   /** Sets the complete list of pods that a Capability wants quiesced. */
-  want(capabilityUid: string, podUids: readonly string[]): void {
-    const before = this.#wanted.get(capabilityUid) ?? new Set();
-    if (podUids.length === 0) this.#wanted.delete(capabilityUid);
-    else this.#wanted.set(capabilityUid, new Set(podUids));
-    for (const podUid of new Set([...before, ...podUids])) this.#give(podUid);
+  setQuiesced(capabilityUid: string, podUids: readonly string[]): void {
+    const before = this.#requested.get(capabilityUid) ?? new Set();
+    if (podUids.length === 0) this.#requested.delete(capabilityUid);
+    else this.#requested.set(capabilityUid, new Set(podUids));
+    for (const podUid of new Set([...before, ...podUids])) this.#syncOrder(podUid);
   }
 
-  #give(podUid: string): void {
-    const { world, sidecars, clock } = this.#components;
-    const pod = world.podOf(podUid);
-    const isWanted = [...this.#wanted.values()].some((it) => it.has(podUid));
-    if (pod === undefined || !isWanted) {
-      if (this.#given.delete(podUid) && pod !== undefined) sidecars.quiesce(podUid, [], ttlMs);
+  #syncOrder(podUid: string): void {
+    const { cluster, sidecars, clock } = this.#components;
+    const pod = cluster.podOf(podUid);
+    const isRequested = [...this.#requested.values()].some((it) => it.has(podUid));
+    if (pod === undefined || !isRequested) {
+      if (this.#orders.delete(podUid) && pod !== undefined) sidecars.quiesce(podUid, [], ttlMs);
       return;
     }
-    const capabilityUids = world.capabilityUidsOf(pod).sort();
-    const given = this.#given.get(podUid);
+    const capabilityUids = cluster.capabilityUidsOf(pod).sort();
+    const order = this.#orders.get(podUid);
     const nowMs = clock.nowMs();
-    const same = given?.capabilityUids.join() === capabilityUids.join();
-    if (given !== undefined && same && nowMs < given.atMs + renewAfterMs) return;
-    this.#given.set(podUid, { capabilityUids, atMs: nowMs });
+    const same = order?.capabilityUids.join() === capabilityUids.join();
+    if (order !== undefined && same && nowMs < order.atMs + renewAfterMs) return;
+    this.#orders.set(podUid, { capabilityUids, atMs: nowMs });
     sidecars.quiesce(podUid, capabilityUids, ttlMs);
   }
 }

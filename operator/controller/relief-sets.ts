@@ -6,7 +6,7 @@ import {
   type ApiClient,
   ApiError,
   type ApiObject,
-  type ReconcileAnswer,
+  type ReconcileResult,
   resourceType,
   type ResourceType,
   type ScopedCache,
@@ -15,7 +15,7 @@ import type { StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 const statefulSets: ResourceType = resourceType({
   ...{ group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet" },
@@ -39,7 +39,7 @@ export interface CachedReliefSet extends ApiObject {
 }
 
 /** Creates the informer cache of relief StatefulSets. */
-export function reliefSetsOf(
+export function reliefSetCache(
   quota: NamespaceQuota,
   namespaces: readonly string[],
 ): ScopedCache<CachedReliefSet> {
@@ -48,20 +48,20 @@ export function reliefSetsOf(
     namespaces,
     labelSelector: labels.relief,
     transform: ({ metadata }: ApiObject): CachedReliefSet => {
-      const marks = { [labels.relief]: metadata.labels?.[labels.relief] ?? "" };
-      const ring = ringIn(metadata.annotations?.[annotations.ring] ?? "");
-      return { metadata: { ...slimMetadata(metadata), labels: marks }, ring };
+      const reliefLabel = { [labels.relief]: metadata.labels?.[labels.relief] ?? "" };
+      const ring = parseRing(metadata.annotations?.[annotations.ring] ?? "");
+      return { metadata: { ...slimMetadata(metadata), labels: reliefLabel }, ring };
     },
   };
   return quota.cache<CachedReliefSet>(options);
 }
 
 /** The annotation has the ring's numbers in the order of its fields. */
-function ringText({ epoch, members, next, pods }: Ring): string {
+function formatRing({ epoch, members, next, pods }: Ring): string {
   return [epoch, members, next, pods].join(" ");
 }
 
-function ringIn(text: string): Ring | undefined {
+function parseRing(text: string): Ring | undefined {
   const found = /^(\d{1,15}) (\d{1,2}) (\d{1,2}) (\d{1,2})$/.exec(text)?.map(Number);
   if (found === undefined) return undefined;
   const [, epoch = 0, members = 0, next = 0, pods = 0] = found;
@@ -73,7 +73,7 @@ function ringIn(text: string): Ring | undefined {
 export interface ReliefSetsComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
-  readonly world: Pick<World, "keepersOf" | "nowMs" | "reliefSets">;
+  readonly cluster: Pick<ClusterCache, "reliefPodsOf" | "nowMs" | "reliefSets">;
   /** The settings for all sidecars. Undefined until they are loaded. */
   readonly settings: () => InjectionSettings | undefined;
 }
@@ -103,34 +103,35 @@ export class ReliefSets {
   }
 
   /** @throws {ApiError} if a write fails. */
-  async keep({ metadata, kept }: CachedTier): Promise<ReconcileAnswer> {
-    const { client, world } = this.#components;
+  async reconcile({ metadata, cachedSpec }: CachedTier): Promise<ReconcileResult> {
+    const { client, cluster } = this.#components;
     const settings = this.#components.settings();
     if ((settings?.["trustBundle"] ?? "") === "") return { requeueAfterMs: settingsRetryMs };
     const { namespace, name, uid } = metadata;
-    const relief = kept?.facts?.relief;
+    const relief = cachedSpec?.summary?.relief;
     if (relief === undefined) return {};
-    const there = world.reliefSets.get(`${namespace}/${reliefSetName(metadata)}`);
-    const keepers = world.keepersOf(metadata);
-    const nowMs = world.nowMs();
+    const existing = cluster.reliefSets.get(`${namespace}/${reliefSetName(metadata)}`);
+    const reliefPods = cluster.reliefPodsOf(metadata);
+    const nowMs = cluster.nowMs();
     const grownAtMs = this.#grownAtMs.get(uid) ?? -Infinity;
-    const ring = nextRing(there?.ring, { ...relief, keepers, nowMs, grownAtMs });
-    if (ring.pods > (there?.ring?.pods ?? Infinity)) this.#grownAtMs.set(uid, nowMs);
+    const ring = nextRing(existing?.ring, { ...relief, reliefPods, nowMs, grownAtMs });
+    if (ring.pods > (existing?.ring?.pods ?? Infinity)) this.#grownAtMs.set(uid, nowMs);
     const { memory, storage, isElsewhere, podOptions } = relief;
-    const made = { memory, storage, isElsewhere, pods: ring.pods, ring: ringText(ring) };
-    const tier = { namespace, name, uid, podOptions, ...made };
+    const sizing = { memory, storage, isElsewhere, pods: ring.pods, ring: formatRing(ring) };
+    const tier = { namespace, name, uid, podOptions, ...sizing };
     const [set, budget] = reliefObjects(tier, settings ?? {});
     const digest = hash("sha256", JSON.stringify([set, budget]), "base64");
     const written = this.#written.get(uid);
-    const isThere = there !== undefined && there.metadata.generation === written?.generation;
-    if (written?.digest === digest && isThere) return {};
-    const mark = { fieldManager: fieldManagers.relief, force: true };
-    await client.apply(budgets, budget, mark);
+    const isUnchanged =
+      existing !== undefined && existing.metadata.generation === written?.generation;
+    if (written?.digest === digest && isUnchanged) return {};
+    const applyOptions = { fieldManager: fieldManagers.relief, force: true };
+    await client.apply(budgets, budget, applyOptions);
     // The write is conditional, so that an epoch from a stale cache cannot replace a newer one.
-    const { resourceVersion } = there?.metadata ?? {};
-    const based = { ...set, metadata: { ...set.metadata, resourceVersion } };
+    const { resourceVersion } = existing?.metadata ?? {};
+    const conditional = { ...set, metadata: { ...set.metadata, resourceVersion } };
     try {
-      const applied = await client.apply(statefulSets, based, mark);
+      const applied = await client.apply(statefulSets, conditional, applyOptions);
       this.#written.set(uid, { digest, generation: applied.metadata.generation });
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== "CONFLICT") throw error;

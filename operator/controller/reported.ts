@@ -4,7 +4,7 @@ import { doesSelect } from "./pod-view.ts";
 import type { SidecarState } from "./ports.ts";
 
 /** A pod and the state of its sidecar. */
-export interface Hosting {
+export interface PodState {
   readonly cached: CachedPod;
   readonly state: SidecarState | undefined;
 }

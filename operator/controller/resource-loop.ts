@@ -1,7 +1,7 @@
 /** The steps that the loops of all kinds share, before and after the pure reconcile function. */
 import type { Action, ContractState, Outcome, WritableStatus } from "../reconcile/index.ts";
 import { type DescriptorSetBytes, noDescriptors } from "../control/index.ts";
-import type { EventRecorder, ReconcileAnswer } from "../kubernetes/index.ts";
+import type { EventRecorder, ReconcileResult } from "../kubernetes/index.ts";
 import { annotations, reconcilePaused } from "../manifests/index.ts";
 import {
   apiVersion,
@@ -12,29 +12,29 @@ import {
   type SessionTier,
   type StoredMetadata,
 } from "../../resources/index.ts";
-import type { CachedMetadata, KeptSpec } from "./cached-resource.ts";
+import type { CachedMetadata, CachedSpec } from "./cached-resource.ts";
 import type { ContractResolver, ResolvedContract } from "./contract-resolver.ts";
 import type { KindAssignments } from "./kind-assignments.ts";
-import type { StatusWrites } from "./status-writes.ts";
-import type { World } from "./world.ts";
+import type { StatusWriter } from "./status-writer.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 /** A resource that has a loop. */
-export type Specified = Demand | Capability | SessionTier;
+export type AnyResource = Demand | Capability | SessionTier;
 
-export interface LoopComponents<Resource extends Specified, Status extends WritableStatus> {
-  readonly world: World;
+export interface LoopComponents<Resource extends AnyResource, Status extends WritableStatus> {
+  readonly cluster: ClusterCache;
   readonly contracts: ContractResolver;
   /** The assignments of the loop's kind. */
   readonly assignments: Pick<
     KindAssignments<Resource, unknown>,
-    "decide" | "decideUnread" | "served" | "serves"
+    "update" | "updateInvalid" | "served" | "serves"
   >;
-  readonly statuses: StatusWrites<Status>;
+  readonly statuses: StatusWriter<Status>;
   readonly recorder: EventRecorder;
   /** When this process became the leader, on the clock of `ClusterCache.nowMs`. */
   readonly leaderSinceMs: () => number;
   /** Enqueues the named pods of a namespace for a new assignment, or all if there are no names. */
-  readonly tellPods: (namespace: string, names?: readonly string[]) => void;
+  readonly enqueuePods: (namespace: string, names?: readonly string[]) => void;
 }
 
 /** Replaces the status of a resource, for example with the last desired one. */
@@ -58,29 +58,30 @@ export function contractStateOf(resolved: ResolvedContract | undefined): Contrac
 }
 
 /** The components that pass a decision on to pods. */
-type Telling<Resource extends Specified> = Pick<
+type ServingComponents<Resource extends AnyResource> = Pick<
   LoopComponents<Resource, WritableStatus>,
-  "assignments" | "tellPods" | "world"
+  "assignments" | "enqueuePods" | "cluster"
 >;
 
 /** An object of a loop's kind. */
-interface Told<Resource extends Specified> {
+interface ServedObject<Resource extends AnyResource> {
   readonly kind: string;
   readonly metadata: CachedMetadata;
-  readonly kept?: KeptSpec<Resource["spec"]>;
+  readonly cachedSpec?: CachedSpec<Resource["spec"]>;
 }
 
 /**
  * Resolves the contract of a resource. A resource without one counts as resolved.
  * @throws {ApiError} if a request fails. Its pods still get the rest of their assignments.
  */
-export async function contractOf<Resource extends Specified>(
-  components: Telling<Resource> & Pick<LoopComponents<Resource, WritableStatus>, "contracts">,
-  object: Told<Resource>,
+export async function resolveContract<Resource extends AnyResource>(
+  components: ServingComponents<Resource> &
+    Pick<LoopComponents<Resource, WritableStatus>, "contracts">,
+  object: ServedObject<Resource>,
   { contract, signal }: { readonly contract: Contract | undefined; readonly signal: AbortSignal },
 ): Promise<ResolvedContract> {
   if (contract === undefined || "json" in contract) {
-    return { ok: true, descriptorSet: noDescriptors, againAfterMs: Number.POSITIVE_INFINITY };
+    return { ok: true, descriptorSet: noDescriptors, recheckAfterMs: Number.POSITIVE_INFINITY };
   }
   const { kind, metadata } = object;
   const { namespace, name } = metadata;
@@ -89,24 +90,24 @@ export async function contractOf<Resource extends Specified>(
     const owner = { kind, namespace, name };
     return await components.contracts.resolve(owner, contract, { served, signal });
   } catch (error) {
-    tell(components, object, undefined);
+    updateAssignments(components, object, undefined);
     throw error;
   }
 }
 
 /** Updates what is served of a resource after its reconcile, and enqueues the affected pods. */
-export function serve<Resource extends Specified>(
-  components: Telling<Resource>,
-  object: Told<Resource>,
+export function serve<Resource extends AnyResource>(
+  components: ServingComponents<Resource>,
+  object: ServedObject<Resource>,
   {
     actions,
     contract,
   }: { readonly actions: readonly Action[]; readonly contract: ResolvedContract | undefined },
 ): void {
-  const { assignments, tellPods } = components;
-  const { kept, metadata } = object;
-  if (kept?.facts === undefined) {
-    if (assignments.decideUnread(metadata.uid)) tellPods(metadata.namespace);
+  const { assignments, enqueuePods } = components;
+  const { cachedSpec, metadata } = object;
+  if (cachedSpec?.summary === undefined) {
+    if (assignments.updateInvalid(metadata.uid)) enqueuePods(metadata.namespace);
     return;
   }
   // A new leader serves even a paused object once, because leaving it out of the assignments would
@@ -114,22 +115,26 @@ export function serve<Resource extends Specified>(
   const serves =
     actions.some(({ type }) => type === "serve") ||
     (isReconcilePaused(metadata) && !assignments.serves(metadata.uid));
-  tell(components, object, serves && contract?.ok === true ? contract.descriptorSet : undefined);
+  updateAssignments(
+    components,
+    object,
+    serves && contract?.ok === true ? contract.descriptorSet : undefined,
+  );
 }
 
 /** If `set` is undefined, the resource is served as before. */
-function tell<Resource extends Specified>(
-  { assignments, tellPods, world }: Telling<Resource>,
-  object: Told<Resource>,
+function updateAssignments<Resource extends AnyResource>(
+  { assignments, enqueuePods, cluster }: ServingComponents<Resource>,
+  object: ServedObject<Resource>,
   set: DescriptorSetBytes | undefined,
 ): void {
-  if (!assignments.decide(object, set)) return;
-  const names = world.podsSelectedBy(object).map(({ metadata }) => metadata.name);
-  tellPods(object.metadata.namespace, names);
+  if (!assignments.update(object, set)) return;
+  const names = cluster.podsSelectedBy(object).map(({ metadata }) => metadata.name);
+  enqueuePods(object.metadata.namespace, names);
 }
 
 /** Records Kubernetes events for an object. */
-export function record(
+export function recordEvents(
   recorder: Pick<EventRecorder, "record">,
   { kind, metadata }: { readonly kind: string; readonly metadata: StoredMetadata },
   events: Outcome<unknown>["events"],
@@ -140,7 +145,7 @@ export function record(
 }
 
 /** Requeues after the shortest of the delays. If all are infinite, only a change does. */
-export function comeAgain(...afterMs: readonly number[]): ReconcileAnswer {
+export function requeue(...afterMs: readonly number[]): ReconcileResult {
   const requeueAfterMs = Math.min(...afterMs);
   return Number.isFinite(requeueAfterMs) ? { requeueAfterMs: Math.max(0, requeueAfterMs) } : {};
 }

@@ -37,14 +37,14 @@ const targets = { Deployment: scalable("Deployment"), StatefulSet: scalable("Sta
 const subresource = "scale";
 
 /** Identifies a scale target. */
-export interface TargetPlace {
+export interface TargetRef {
   readonly kind: keyof typeof targets;
   readonly namespace: string;
   readonly name: string;
 }
 
 /** A Capability's scale target. Undefined if its spec has no `scale`. */
-export function targetOf({ metadata, spec }: StoredCapability): TargetPlace | undefined {
+export function targetOf({ metadata, spec }: StoredCapability): TargetRef | undefined {
   if (spec.scale === undefined) return undefined;
   const { kind, name } = spec.scale.targetRef;
   return { kind, namespace: metadata.namespace, name };
@@ -53,7 +53,7 @@ export function targetOf({ metadata, spec }: StoredCapability): TargetPlace | un
 /** Reads and writes the `scale` subresource of targets, and the deletion cost of their pods. */
 export class ScaleClient {
   readonly #client: ApiClient;
-  readonly #unscaled: readonly string[];
+  readonly #excludedNamespaces: readonly string[];
 
   /**
    * @param client a guarded client, so that only the leader writes.
@@ -61,7 +61,7 @@ export class ScaleClient {
    */
   constructor(client: ApiClient, operatorNamespace: string) {
     this.#client = client;
-    this.#unscaled = unscaledNamespaces(operatorNamespace);
+    this.#excludedNamespaces = unscaledNamespaces(operatorNamespace);
   }
 
   /**
@@ -70,13 +70,14 @@ export class ScaleClient {
    * @throws {ApiError} if the request fails.
    */
   async read(
-    { kind, ...place }: TargetPlace,
+    { kind, ...locator }: TargetRef,
     selected: readonly SelectedPod<unknown>[],
     signal: AbortSignal,
   ): Promise<ScaleTarget> {
-    if (this.#unscaled.includes(place.namespace)) return { found: false, why: "NotHere" };
+    if (this.#excludedNamespaces.includes(locator.namespace))
+      return { found: false, why: "NotHere" };
     try {
-      const found = await this.#client.get(targets[kind], { ...place, subresource }, { signal });
+      const found = await this.#client.get(targets[kind], { ...locator, subresource }, { signal });
       const selector = parseLabelSelector(found.status?.selector ?? "");
       const own = selector === undefined ? [] : selectedPods(selector, selected);
       return {
@@ -99,25 +100,28 @@ export class ScaleClient {
    * @throws {ApiError} `CONFLICT` if it has.
    */
   async scale(
-    { kind, ...place }: TargetPlace,
+    { kind, ...locator }: TargetRef,
     { replicas, resourceVersion }: Extract<Action, { type: "scale" }>,
   ): Promise<void> {
     const patch = { metadata: { resourceVersion }, spec: { replicas } };
     await this.#client.patch(
       targets[kind],
-      { ...place, subresource },
+      { ...locator, subresource },
       { type: "merge", patch, fieldManager: fieldManagers.scaleIn },
     );
   }
 
   /** Sets or removes a pod's deletion cost. It is not an error if the pod is gone. */
-  async mark(namespace: string, action: Extract<Action, { type: "markPod" }>): Promise<void> {
+  async setDeletionCost(
+    namespace: string,
+    action: Extract<Action, { type: "markPod" }>,
+  ): Promise<void> {
     const value = action.removedFirst ? removedFirst : null;
     const patch = { metadata: { annotations: { [podDeletionCost]: value } } };
-    const place = { namespace, name: action.podName };
+    const locator = { namespace, name: action.podName };
     try {
       const fieldManager = fieldManagers.scaleIn;
-      await this.#client.patch(pods, place, { type: "merge", patch, fieldManager });
+      await this.#client.patch(pods, locator, { type: "merge", patch, fieldManager });
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== "NOT_FOUND") throw error;
     }

@@ -7,7 +7,7 @@ import {
   routeOf,
   type StuckPods,
   stuckReliefPods,
-  unmadeRing,
+  initialRing,
 } from "../reconcile/index.ts";
 import type {
   Demand,
@@ -20,21 +20,21 @@ import type { CachedTier } from "./cached-resource.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 export function servedDemands(
-  world: World,
+  cluster: ClusterCache,
   gauges: LossGauges,
 ): ServedKind<"Demand", Demand, DemandStatus, QueueReport> {
   return {
-    find: (key) => world.demands.get(key),
-    podsOf: (object) => world.queuesOf(object),
+    find: (key) => cluster.demands.get(key),
+    podsOf: (object) => cluster.queuesOf(object),
     contractIn: ({ contract }) => contract,
     decide: (read, observed, nowMs) => {
-      const supply = read.ok ? { supply: world.supplyOf(routeOf(read.resource)) } : {};
+      const supply = read.ok ? { supply: cluster.supplyOf(routeOf(read.resource)) } : {};
       const { metadata } = read.resource;
-      const cached = world.demands.get(keyOfStored({ metadata }));
-      const removed = cached === undefined ? [] : world.removedQueuesOf(cached);
+      const cached = cluster.demands.get(keyOfStored({ metadata }));
+      const removed = cached === undefined ? [] : cluster.removedQueuesOf(cached);
       const outcome = reconcileDemand(read, { ...observed, ...supply, removed }, nowMs);
       const lost = (outcome.status.losses ?? []).reduce((sum, { items }) => sum + items, 0);
       gauges.set("items", metadata, lost);
@@ -44,19 +44,19 @@ export function servedDemands(
 }
 
 export function servedTiers(
-  world: World,
+  cluster: ClusterCache,
   gauges: LossGauges,
 ): ServedKind<"SessionTier", SessionTier, SessionTierStatus, FrontReport> {
   return {
-    find: (key) => world.tiers.get(key),
-    podsOf: (object) => world.frontsOf(object),
+    find: (key) => cluster.tiers.get(key),
+    podsOf: (object) => cluster.frontsOf(object),
     decide: (read, observed, nowMs) => {
       const isShared = read.ok && read.resource.spec.relief !== undefined;
-      const sharing = isShared ? keepingOf(world, read.resource.metadata) : {};
-      const isElsewhere = read.ok && read.resource.spec.relief?.valkey !== undefined;
-      const cached = isShared ? world.tiers.get(keyOfStored(read.resource)) : undefined;
-      const stuck = cached && stuckPodsOf(world, cached, nowMs);
-      const outcome = reconcileTier(read, { ...observed, ...sharing, stuck, isElsewhere }, nowMs);
+      const sharing = isShared ? ringMembersOf(cluster, read.resource.metadata) : {};
+      const usesValkey = read.ok && read.resource.spec.relief?.valkey !== undefined;
+      const cached = isShared ? cluster.tiers.get(keyOfStored(read.resource)) : undefined;
+      const stuck = cached && stuckPodsOf(cluster, cached, nowMs);
+      const outcome = reconcileTier(read, { ...observed, ...sharing, stuck, usesValkey }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
       return outcome;
     },
@@ -65,19 +65,19 @@ export function servedTiers(
 
 /** The relief pods of a tier that still exist long after their deletion. */
 export function stuckPodsOf(
-  world: World,
-  { metadata, kept }: CachedTier,
+  cluster: ClusterCache,
+  { metadata, cachedSpec }: CachedTier,
   nowMs: number,
 ): StuckPods {
-  const ring = world.ringOf(metadata) ?? unmadeRing;
-  const hasClaims = kept?.facts?.relief?.storage !== undefined;
-  const keepers = world.keepersOf(metadata);
-  return stuckReliefPods({ namespace: metadata.namespace, keepers, ring, hasClaims }, nowMs);
+  const ring = cluster.ringOf(metadata) ?? initialRing;
+  const hasClaims = cachedSpec?.summary?.relief?.storage !== undefined;
+  const reliefPods = cluster.reliefPodsOf(metadata);
+  return stuckReliefPods({ namespace: metadata.namespace, reliefPods, ring, hasClaims }, nowMs);
 }
 
 /** The current members of the ring, without pods that are joining or have left. */
-function keepingOf(world: World, tier: StoredMetadata) {
-  const ring = world.ringOf(tier);
-  const keepers = world.keepersOf(tier).slice(0, ring?.members);
-  return { keepers, ...(ring === undefined ? {} : { ring }) };
+function ringMembersOf(cluster: ClusterCache, tier: StoredMetadata) {
+  const ring = cluster.ringOf(tier);
+  const reliefPods = cluster.reliefPodsOf(tier).slice(0, ring?.members);
+  return { reliefPods, ...(ring === undefined ? {} : { ring }) };
 }

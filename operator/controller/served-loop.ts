@@ -3,25 +3,25 @@
  * and events.
  */
 import type { Observed, Outcome, SelectedPod, WritableStatus } from "../reconcile/index.ts";
-import type { ReconcileAnswer, ReconcileContext } from "../kubernetes/index.ts";
+import type { ReconcileResult, ReconcileContext } from "../kubernetes/index.ts";
 import type { Contract, DefinedKind, ReadStored, Stored } from "../../resources/index.ts";
-import { type CachedResource, readOf } from "./cached-resource.ts";
+import { type CachedResource, readCached } from "./cached-resource.ts";
 import {
-  comeAgain,
-  contractOf,
+  requeue,
+  resolveContract,
   contractStateOf,
   isReconcilePaused,
   type LoopComponents,
-  record,
+  recordEvents,
   serve,
-  type Specified,
+  type AnyResource,
   withStatus,
 } from "./resource-loop.ts";
 
 /** The parts of the loop that differ between kinds. */
 export interface ServedKind<
   Kind extends DefinedKind,
-  Resource extends Specified,
+  Resource extends AnyResource,
   Status extends WritableStatus,
   Part,
 > {
@@ -41,7 +41,7 @@ export interface ServedKind<
 /** Reconciles the resources of one kind. */
 export class ServedLoop<
   Kind extends DefinedKind,
-  Resource extends Specified,
+  Resource extends AnyResource,
   Status extends WritableStatus,
   Part,
 > {
@@ -57,38 +57,38 @@ export class ServedLoop<
   }
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
-  async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileAnswer> {
+  async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileResult> {
     const object = this.#kind.find(key);
-    return object === undefined ? {} : await this.#look(object, signal);
+    return object === undefined ? {} : await this.#reconcileObject(object, signal);
   }
 
-  async #look(
+  async #reconcileObject(
     object: CachedResource<Kind, Resource, Status>,
     signal: AbortSignal,
-  ): Promise<ReconcileAnswer> {
+  ): Promise<ReconcileResult> {
     const { podsOf, contractIn, decide } = this.#kind;
-    const { world, statuses, recorder, leaderSinceMs } = this.#components;
-    const read = readOf(object);
-    const { kind, metadata, shown } = object;
+    const { cluster, statuses, recorder, leaderSinceMs } = this.#components;
+    const read = readCached(object);
+    const { kind, metadata, cachedStatus } = object;
     const contract = read.ok
-      ? await contractOf(this.#components, object, {
+      ? await resolveContract(this.#components, object, {
           contract: contractIn?.(read.resource.spec),
           signal,
         })
       : undefined;
     const outcome = decide(
-      withStatus(read, statuses.wanted(metadata) ?? read.resource.status),
+      withStatus(read, statuses.desired(metadata) ?? read.resource.status),
       {
         pods: read.ok ? podsOf(object) : [],
         contract: contractIn === undefined ? undefined : contractStateOf(contract),
         leaderSinceMs: leaderSinceMs(),
         reconcilePaused: isReconcilePaused(metadata),
       },
-      world.nowMs(),
+      cluster.nowMs(),
     );
     serve(this.#components, object, { actions: outcome.actions, contract });
-    statuses.want(metadata, outcome.status, shown);
-    record(recorder, { kind, metadata }, outcome.events);
-    return comeAgain(outcome.requeueAfterMs, contract?.againAfterMs ?? Number.POSITIVE_INFINITY);
+    statuses.setDesired(metadata, outcome.status, cachedStatus);
+    recordEvents(recorder, { kind, metadata }, outcome.events);
+    return requeue(outcome.requeueAfterMs, contract?.recheckAfterMs ?? Number.POSITIVE_INFINITY);
   }
 }

@@ -3,22 +3,22 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, tierKeptBy } from "./cluster-objects.ts";
-import { type Ring, unmadeRing } from "../reconcile/index.ts";
-import type { KeeperPod, World } from "./world.ts";
+import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
+import { type Ring, initialRing } from "../reconcile/index.ts";
+import type { ReliefPodSlot, ClusterCache } from "./cluster-cache.ts";
 
-interface Told {
+interface Memo {
   readonly ring: Ring | undefined;
-  readonly keepers: readonly KeeperPod[];
+  readonly reliefPods: readonly ReliefPodSlot[];
   /** Undefined for fronts, which are not told about the other fronts. */
   readonly selected: readonly CachedPod[] | undefined;
   readonly sharing: Sharing;
 }
 
 /** Memoizes the last message of each tier, because thousands of pods may use hundreds of tiers. */
-const lastTold = {
-  fronts: new WeakMap<CachedTier, Told>(),
-  keepers: new WeakMap<CachedTier, Told>(),
+const memos = {
+  fronts: new WeakMap<CachedTier, Memo>(),
+  reliefPods: new WeakMap<CachedTier, Memo>(),
 } as const;
 
 /**
@@ -28,29 +28,29 @@ const lastTold = {
  */
 export function sharingOf(
   tier: CachedTier,
-  world: Pick<World, "keeperPodsOf" | "podsSelectedBy" | "ringOf">,
+  cluster: Pick<ClusterCache, "reliefSlotsOf" | "podsSelectedBy" | "ringOf">,
   to: CachedPod,
 ): Sharing | undefined {
-  const ring = world.ringOf(tier.metadata);
-  const keepers = world.keeperPodsOf(tier.metadata);
-  const isFront = tierKeptBy(to) === undefined;
-  const asked = keepers.slice(0, Math.max(ring?.members ?? 0, ring?.next ?? 0));
-  if (!isFront && !asked.some(({ pod }) => pod === to.metadata.name)) return undefined;
-  const selected = isFront ? undefined : world.podsSelectedBy(tier);
-  const last = isFront ? lastTold.fronts : lastTold.keepers;
+  const ring = cluster.ringOf(tier.metadata);
+  const reliefPods = cluster.reliefSlotsOf(tier.metadata);
+  const isFront = reliefTierOf(to) === undefined;
+  const participants = reliefPods.slice(0, Math.max(ring?.members ?? 0, ring?.next ?? 0));
+  if (!isFront && !participants.some(({ pod }) => pod === to.metadata.name)) return undefined;
+  const selected = isFront ? undefined : cluster.podsSelectedBy(tier);
+  const last = isFront ? memos.fronts : memos.reliefPods;
   const known = last.get(tier);
-  if (known?.keepers === keepers && known.ring === ring && known.selected === selected) {
+  if (known?.reliefPods === reliefPods && known.ring === ring && known.selected === selected) {
     return known.sharing;
   }
-  const pods = keepers.map(({ pod, uid }) => ({ name: pod, nodeId: uid }));
-  const fronts = (selected ?? []).filter((pod) => tierKeptBy(pod) === undefined);
-  const sharing = sharingAmong(tier, { ring: ring ?? unmadeRing, pods, fronts });
-  last.set(tier, { ring, keepers, selected, sharing });
+  const pods = reliefPods.map(({ pod, uid }) => ({ name: pod, nodeId: uid }));
+  const fronts = (selected ?? []).filter((pod) => reliefTierOf(pod) === undefined);
+  const sharing = buildSharing(tier, { ring: ring ?? initialRing, pods, fronts });
+  last.set(tier, { ring, reliefPods, selected, sharing });
   return sharing;
 }
 
-function sharingAmong(
-  { metadata, kept }: CachedTier,
+function buildSharing(
+  { metadata, cachedSpec }: CachedTier,
   {
     ring: { epoch, members, next },
     pods,
@@ -66,7 +66,7 @@ function sharingAmong(
     owners: pods.slice(0, members),
     nextOwners: next === members ? [] : pods.slice(0, next),
     epoch: BigInt(epoch),
-    hashSeed: kept?.facts?.relief?.hashSeed ?? seedOf(metadata.uid),
+    hashSeed: cachedSpec?.summary?.relief?.hashSeed ?? seedOf(metadata.uid),
   });
 }
 

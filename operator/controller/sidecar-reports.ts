@@ -13,7 +13,7 @@ import {
 import type {
   Acknowledged,
   FrontReport,
-  MulticastSeen,
+  MulticastReport,
   PoolReport,
   QueueReport,
   SidecarReport,
@@ -21,7 +21,7 @@ import type {
 import type { SidecarState } from "./ports.ts";
 
 /** Which resource a report is about, and the clocks to convert its times. */
-export interface ReportOf {
+export interface ReportContext {
   /** The resource's `metadata.uid`. */
   readonly uid: string;
   /** Converts a time of the monotonic clock to Unix time when added to it. */
@@ -33,30 +33,30 @@ export interface ReportOf {
 }
 
 /** Whether a sidecar has contacted this leader. */
-export function wasHeard({ attached, report, acknowledged }: SidecarState): boolean {
+export function hasReported({ attached, report, acknowledged }: SidecarState): boolean {
   return attached || report !== undefined || acknowledged !== undefined;
 }
 
 /** A sidecar's report about its queue of a Demand. */
 export function queueReport(
   state: SidecarState,
-  of: ReportOf,
+  context: ReportContext,
   desiredProviders: number,
 ): SidecarReport<QueueReport> {
-  const report = state.report?.demands.find(({ resource }) => resource?.uid === of.uid);
+  const report = state.report?.demands.find(({ resource }) => resource?.uid === context.uid);
   // The queue is not redundant while a lost pod's items still wait to be taken over.
   const isSettled = state.report?.lostNodes.length === 0;
   const part = report && queueOf(report, desiredProviders, isSettled);
-  return { ...sharedOf(state, of), ...(part === undefined ? {} : { part }) };
+  return { ...commonFields(state, context), ...(part === undefined ? {} : { part }) };
 }
 
 /** A sidecar's report about a Capability. */
-export function poolReport(state: SidecarState, of: ReportOf): SidecarReport<PoolReport> {
-  const report = state.report?.capabilities.find(({ resource }) => resource?.uid === of.uid);
-  if (report === undefined) return sharedOf(state, of);
-  const why = whyNotTaking(state, of.uid);
+export function poolReport(state: SidecarState, context: ReportContext): SidecarReport<PoolReport> {
+  const report = state.report?.capabilities.find(({ resource }) => resource?.uid === context.uid);
+  if (report === undefined) return commonFields(state, context);
+  const why = whyNotTaking(state, context.uid);
   const part = { ...poolOf(report), ...(why === undefined ? {} : { notTaking: why }) };
-  return { ...sharedOf(state, of), part };
+  return { ...commonFields(state, context), part };
 }
 
 /**
@@ -67,14 +67,20 @@ export function whyNotTaking({ report }: SidecarState, uid: string): string | un
   const found = report?.capabilities.find(({ resource }) => resource?.uid === uid);
   if (report === undefined || found === undefined) return undefined;
   const { joinedNodes, quiesced, notDelivering } = found;
-  const isAsked = joinedNodes.length > 0 && !quiesced && !report.draining;
-  return isAsked && notDelivering !== "" ? notDelivering : undefined;
+  const isExpected = joinedNodes.length > 0 && !quiesced && !report.draining;
+  return isExpected && notDelivering !== "" ? notDelivering : undefined;
 }
 
 /** A sidecar's report about its table of a SessionTier. */
-export function frontReport(state: SidecarState, of: ReportOf): SidecarReport<FrontReport> {
-  const report = state.report?.tiers.find(({ resource }) => resource?.uid === of.uid);
-  return { ...sharedOf(state, of), ...(report === undefined ? {} : { part: frontOf(report) }) };
+export function frontReport(
+  state: SidecarState,
+  context: ReportContext,
+): SidecarReport<FrontReport> {
+  const report = state.report?.tiers.find(({ resource }) => resource?.uid === context.uid);
+  return {
+    ...commonFields(state, context),
+    ...(report === undefined ? {} : { part: frontOf(report) }),
+  };
 }
 
 function queueOf(report: DemandReport, desiredProviders: number, isSettled: boolean): QueueReport {
@@ -113,11 +119,14 @@ function frontOf(report: TierReport): FrontReport {
   };
 }
 
-function sharedOf(state: SidecarState, { uid, originMs, capabilityUids, nowMs }: ReportOf) {
+function commonFields(
+  state: SidecarState,
+  { uid, originMs, capabilityUids, nowMs }: ReportContext,
+) {
   const { attached, sinceMs, reportedAtMs } = state;
   const acknowledged = acknowledgedOf(state.acknowledged?.get(uid));
   const heard = multicastOf(state.report);
-  const quiesced = isQuiet(state, capabilityUids);
+  const quiesced = isQuiesced(state, capabilityUids);
   // A confirmation always refers to the current order, so it counts as received now.
   const receivedAtMs = attached ? (quiesced ? nowMs : Math.max(sinceMs, reportedAtMs)) : sinceMs;
   return {
@@ -129,7 +138,7 @@ function sharedOf(state: SidecarState, { uid, originMs, capabilityUids, nowMs }:
   };
 }
 
-function isQuiet({ quiesced }: SidecarState, capabilityUids: readonly string[]): boolean {
+function isQuiesced({ quiesced }: SidecarState, capabilityUids: readonly string[]): boolean {
   if (capabilityUids.length === 0) return false;
   return capabilityUids.every((uid) => quiesced.get(uid)?.idle === true);
 }
@@ -158,7 +167,7 @@ function refusalOf({ applied, message }: AcknowledgedResource): string | undefin
     : "the sidecar does not use it, and gave no reason";
 }
 
-const findings: ReadonlyMap<MulticastFinding, MulticastSeen["finding"]> = new Map([
+const findings: ReadonlyMap<MulticastFinding, MulticastReport["finding"]> = new Map([
   [MulticastFinding.DISABLED, "off"],
   [MulticastFinding.NO_INTERFACE, "noInterface"],
   [MulticastFinding.NONE_HEARD, "none"],
@@ -168,16 +177,18 @@ const findings: ReadonlyMap<MulticastFinding, MulticastSeen["finding"]> = new Ma
 ]);
 
 /** Older sidecars report only a reachability, and no finding. */
-const findingsBefore: ReadonlyMap<MulticastReachability, MulticastSeen["finding"]> = new Map([
+const legacyFindings: ReadonlyMap<MulticastReachability, MulticastReport["finding"]> = new Map([
   [MulticastReachability.OFF, "off"],
   [MulticastReachability.REACHABLE, "all"],
   [MulticastReachability.UNREACHABLE, "none"],
 ]);
 
-function multicastOf(report: Report | undefined): MulticastSeen | undefined {
+function multicastOf(report: Report | undefined): MulticastReport | undefined {
   if (report?.multicast === undefined) return undefined;
-  const { reachability, finding: told, heard, known } = report.multicast;
+  const { reachability, finding: reported, heard, known } = report.multicast;
   const finding =
-    told === MulticastFinding.UNSPECIFIED ? findingsBefore.get(reachability) : findings.get(told);
+    reported === MulticastFinding.UNSPECIFIED
+      ? legacyFindings.get(reachability)
+      : findings.get(reported);
   return finding === undefined ? undefined : { finding, heard, known };
 }

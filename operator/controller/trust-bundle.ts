@@ -3,26 +3,26 @@
  * these objects periodically, and reverts changes by others.
  */
 import { JitteredBackoff } from "../../runtime/pure/backoff.ts";
-import type { Surroundings } from "../kubernetes/index.ts";
+import type { RuntimeDependencies } from "../kubernetes/index.ts";
 
 /** An object in which the bundle is published. */
-export interface TrustPlace {
+export interface TrustTarget {
   /** For the log. */
   readonly name: string;
   /** Writes the bundle, unless the object already has it. */
-  keep(bundlePem: string): Promise<void>;
+  publish(bundlePem: string): Promise<void>;
 }
 
 export interface TrustBundleComponents {
-  readonly surroundings: Surroundings;
-  readonly places: readonly TrustPlace[];
+  readonly dependencies: RuntimeDependencies;
+  readonly targets: readonly TrustTarget[];
   /** Returns the current CA certificates as PEM. */
   readonly bundlePem: () => string;
 }
 
-const lookAgainMs = 60_000;
+const resyncMs = 60_000;
 /** The backoff after failures. */
-const retries = { initialMs: 1_000, maxMs: lookAgainMs };
+const retries = { initialMs: 1_000, maxMs: resyncMs };
 
 /** Keeps the targets up to date between `start` and `stop`. It writes only what differs. */
 export class TrustBundle {
@@ -35,20 +35,20 @@ export class TrustBundle {
 
   constructor(components: TrustBundleComponents) {
     this.#components = components;
-    this.#backoff = new JitteredBackoff(retries, components.surroundings.random);
+    this.#backoff = new JitteredBackoff(retries, components.dependencies.random);
   }
 
   /** Starts with a sync. Idempotent. */
   start(): void {
     if (this.#isOpen) return;
     this.#isOpen = true;
-    this.#look();
+    this.#sync();
   }
 
   /** Call this when the bundle has changed. It has no effect before `start`. */
   changed(): void {
     this.#isChanged = true;
-    this.#look();
+    this.#sync();
   }
 
   /** Stops for good, and waits for writes in flight. */
@@ -58,16 +58,16 @@ export class TrustBundle {
     await this.#running;
   }
 
-  #look(): void {
+  #sync(): void {
     if (!this.#isOpen || this.#running !== undefined) return;
     this.#cancel?.();
     this.#isChanged = false;
-    this.#running = this.#tend().then((afterMs) => {
+    this.#running = this.#publishAll().then((afterMs) => {
       this.#running = undefined;
-      if (this.#isChanged) return this.#look();
+      if (this.#isChanged) return this.#sync();
       if (!this.#isOpen) return;
-      this.#cancel = this.#components.surroundings.timers.after(afterMs, () => {
-        this.#look();
+      this.#cancel = this.#components.dependencies.timers.after(afterMs, () => {
+        this.#sync();
       });
     });
   }
@@ -76,25 +76,25 @@ export class TrustBundle {
    * Never rejects. A target that fails does not delay the others.
    * @returns the delay until the next sync.
    */
-  async #tend(): Promise<number> {
-    const { places, surroundings, bundlePem } = this.#components;
+  async #publishAll(): Promise<number> {
+    const { targets, dependencies, bundlePem } = this.#components;
     const pem = bundlePem();
     const failures: { readonly place: string; readonly error: unknown }[] = [];
     await Promise.all(
-      places.map((place) =>
-        place.keep(pem).catch((error: unknown) => {
+      targets.map((place) =>
+        place.publish(pem).catch((error: unknown) => {
           failures.push({ place: place.name, error });
         }),
       ),
     );
     if (failures.length === 0) {
       this.#backoff.reset();
-      return lookAgainMs;
+      return resyncMs;
     }
     const afterMs = this.#backoff.nextMs();
     for (const failure of failures) {
-      const sentence = "cannot write the trust bundle into the settings of the sidecars";
-      surroundings.log.error({ ...failure, afterMs }, sentence);
+      const message = "cannot write the trust bundle into the settings of the sidecars";
+      dependencies.log.error({ ...failure, afterMs }, message);
     }
     return afterMs;
   }

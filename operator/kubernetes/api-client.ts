@@ -16,14 +16,14 @@ import {
   isRecord,
   resourcePath,
   type ApiObject,
-  type ResourcePlace,
+  type ResourceLocator,
   type ResourceType,
 } from "./resource-type.ts";
 import type { WatchEvent } from "./watch-event.ts";
 import { WatchLines } from "./watch-lines.ts";
 
 /** Identifies an object, or one of its subresources. */
-export interface ObjectPlace extends ResourcePlace {
+export interface ObjectLocator extends ResourceLocator {
   readonly name: string;
 }
 
@@ -120,7 +120,7 @@ export class ApiClient {
    * @throws {ApiError} `CREDENTIALS_INVALID` for an invalid server address.
    */
   static connect(credentials: Credentials, components: ApiClientComponents): ApiClient {
-    const connection = new ApiConnection(credentials, components.surroundings);
+    const connection = new ApiConnection(credentials, components.dependencies);
     return new ApiClient(new ApiRequests(connection, components));
   }
 
@@ -148,10 +148,10 @@ export class ApiClient {
   /** @throws {ApiError} `NOT_FOUND` among others. */
   async get<T extends ApiObject>(
     type: ResourceType<T>,
-    place: ObjectPlace,
+    locator: ObjectLocator,
     options: RequestOptions = {},
   ): Promise<T> {
-    return this.#object(type, { ...options, method: "GET", path: resourcePath(type, place) });
+    return this.#object(type, { ...options, method: "GET", path: resourcePath(type, locator) });
   }
 
   /**
@@ -168,7 +168,7 @@ export class ApiClient {
       ["continue", query.continueToken],
     ]);
     const maxBytes = query.limit === 1 ? undefined : maxPageBytes;
-    return pageOf(type, await this.request({ ...options, method: "GET", path, maxBytes }));
+    return parsePage(type, await this.request({ ...options, method: "GET", path, maxBytes }));
   }
 
   /**
@@ -206,7 +206,12 @@ export class ApiClient {
   ): Promise<T> {
     const { namespace } = object.metadata;
     const path = withQuery(resourcePath(type, { namespace }), writeQuery(options));
-    return this.#object(type, { ...options, method: "POST", path, body: typed(type, object) });
+    return this.#object(type, {
+      ...options,
+      method: "POST",
+      path,
+      body: withTypeMeta(type, object),
+    });
   }
 
   /**
@@ -220,18 +225,23 @@ export class ApiClient {
   ): Promise<T> {
     const { namespace, name } = object.metadata;
     const { subresource } = options;
-    const place = resourcePath(type, { namespace, name, subresource });
-    const path = withQuery(place, writeQuery(options));
-    return this.#object(type, { ...options, method: "PUT", path, body: typed(type, object) });
+    const locator = resourcePath(type, { namespace, name, subresource });
+    const path = withQuery(locator, writeQuery(options));
+    return this.#object(type, {
+      ...options,
+      method: "PUT",
+      path,
+      body: withTypeMeta(type, object),
+    });
   }
 
   /** @throws {ApiError} `NOT_FOUND`, `INVALID` among others. */
   async patch<T extends ApiObject>(
     type: ResourceType<T>,
-    place: ObjectPlace,
+    locator: ObjectLocator,
     options: WriteOptions & { readonly type: PatchType; readonly patch: unknown },
   ): Promise<T> {
-    const path = withQuery(resourcePath(type, place), writeQuery(options));
+    const path = withQuery(resourcePath(type, locator), writeQuery(options));
     const contentType = patchTypes[options.type];
     return this.#object(type, {
       ...options,
@@ -270,15 +280,19 @@ export class ApiClient {
     options: ApplyOptions,
   ): Promise<string> {
     const raw = applyRequest(type, object, options);
-    const pick = (answer: unknown): string => {
-      const version = type.matches(answer) ? answer.metadata.resourceVersion : undefined;
+    const pick = (response: unknown): string => {
+      const version = type.matches(response) ? response.metadata.resourceVersion : undefined;
       return version ?? malformed(type, raw);
     };
     return String(await this.request({ ...raw, pick }));
   }
 
   /** Deletes an object. It is not an error if the object does not exist. */
-  async delete(type: ResourceType, place: ObjectPlace, options: DeleteOptions = {}): Promise<void> {
+  async delete(
+    type: ResourceType,
+    locator: ObjectLocator,
+    options: DeleteOptions = {},
+  ): Promise<void> {
     const { uid, gracePeriodSeconds, propagationPolicy = "Background" } = options;
     const body = {
       apiVersion: "v1",
@@ -288,7 +302,7 @@ export class ApiClient {
       ...(uid === undefined ? {} : { preconditions: { uid } }),
     };
     try {
-      const path = resourcePath(type, place);
+      const path = resourcePath(type, locator);
       // With a uid, a retry cannot delete another object of the same name.
       const idempotent = uid !== undefined;
       await this.request({ ...options, method: "DELETE", path, body, idempotent });
@@ -298,8 +312,8 @@ export class ApiClient {
   }
 
   async #object<T extends ApiObject>(type: ResourceType<T>, raw: RawRequest): Promise<T> {
-    const answer = await this.request(raw);
-    return type.matches(answer) ? answer : malformed(type, raw);
+    const response = await this.request(raw);
+    return type.matches(response) ? response : malformed(type, raw);
   }
 }
 
@@ -310,13 +324,13 @@ function malformed(type: ResourceType, { method, path }: RawRequest): never {
 function applyRequest(type: ResourceType, object: ApiObject, options: ApplyOptions): RawRequest {
   const { namespace, name } = object.metadata;
   const { subresource, force = true } = options;
-  const place = resourcePath(type, { namespace, name, subresource });
-  const path = withQuery(place, [...writeQuery(options), ["force", String(force)]]);
+  const locator = resourcePath(type, { namespace, name, subresource });
+  const path = withQuery(locator, [...writeQuery(options), ["force", String(force)]]);
   return {
     ...options,
     method: "PATCH",
     path,
-    body: typed(type, object),
+    body: withTypeMeta(type, object),
     contentType: "application/apply-patch+yaml",
     idempotent: true,
   };
@@ -348,17 +362,17 @@ function writeQuery({ fieldManager, dryRun, fieldValidation }: WriteOptions): Qu
   ];
 }
 
-function typed(type: ResourceType, object: ApiObject): ApiObject {
+function withTypeMeta(type: ResourceType, object: ApiObject): ApiObject {
   return { ...object, apiVersion: apiVersionOf(type), kind: type.kind };
 }
 
-function pageOf<T extends ApiObject>(type: ResourceType<T>, answer: unknown): ListPage<T> {
+function parsePage<T extends ApiObject>(type: ResourceType<T>, response: unknown): ListPage<T> {
   const malformed = (what: string): never => {
     throw new ApiError("MALFORMED_ANSWER", `list of ${type.plural}: ${what}`);
   };
-  if (!isRecord(answer) || !isRecord(answer.metadata)) return malformed("no list");
-  const { resourceVersion, continue: continueToken } = answer.metadata;
-  const items: unknown[] = Array.isArray(answer.items) ? answer.items : [];
+  if (!isRecord(response) || !isRecord(response.metadata)) return malformed("no list");
+  const { resourceVersion, continue: continueToken } = response.metadata;
+  const items: unknown[] = Array.isArray(response.items) ? response.items : [];
   return {
     items: items.map((item) => (type.matches(item) ? item : malformed("an item without name"))),
     resourceVersion:

@@ -4,11 +4,11 @@
  * connection, so a stalled one blocks nothing else.
  */
 import { Agent, ProxyAgent, type Dispatcher } from "undici";
-import { ApiError, errorOfConnection } from "./api-error.ts";
-import { ApiExchange, type StreamSink, type WireAnswer, writeRefused } from "./api-exchange.ts";
+import { ApiError, connectionError } from "./api-error.ts";
+import { ApiExchange, type StreamSink, type WireResponse, writeRefused } from "./api-exchange.ts";
 import type { Credentials, ResolvedCredentials, TlsOptions } from "./credentials.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import type { Timers } from "../../runtime/clock.ts";
 import { RequestDeadline } from "./request-deadline.ts";
 
@@ -35,7 +35,7 @@ export interface WireRequest {
 const maxConnections = 160;
 
 /** How long credentials are cached, as in client-go. Kubelets renew tokens well before expiry. */
-const credentialsLifeMs = 60_000;
+const credentialsTtlMs = 60_000;
 
 const connectTimeoutMs = 10_000;
 
@@ -44,7 +44,7 @@ interface Pool {
   readonly dispatcher: Dispatcher;
 }
 
-interface Held {
+interface CachedCredentials {
   readonly resolved: ResolvedCredentials;
   readonly readAtMs: number;
 }
@@ -59,13 +59,16 @@ export class ApiConnection {
   readonly #origin: string;
   /** The prefix of every path, because an API server may be served below one. */
   readonly #prefix: string;
-  #held: Held | undefined;
+  #cached: CachedCredentials | undefined;
   #resolving: Promise<ResolvedCredentials> | undefined;
   #pool: Pool | undefined;
   #closed = false;
 
   /** @throws {ApiError} `CREDENTIALS_INVALID` for an invalid server address. */
-  constructor(credentials: Credentials, { clock, timers }: Pick<Surroundings, "clock" | "timers">) {
+  constructor(
+    credentials: Credentials,
+    { clock, timers }: Pick<RuntimeDependencies, "clock" | "timers">,
+  ) {
     const url = URL.parse(credentials.server);
     if (url === null || !/^https?:$/.test(url.protocol)) {
       const message = `server ${credentials.server} is no http or https address`;
@@ -83,7 +86,7 @@ export class ApiConnection {
    * Sends a request and reads the whole response, whatever its status.
    * @throws {ApiError} if there is no usable response.
    */
-  whole(wire: WireRequest): Promise<WireAnswer> {
+  request(wire: WireRequest): Promise<WireResponse> {
     return this.#exchange(wire, undefined);
   }
 
@@ -93,14 +96,14 @@ export class ApiConnection {
    * @returns the whole response if it has another status, or undefined when the stream has ended.
    * @throws {ApiError} for everything else.
    */
-  async stream(wire: WireRequest, sink: StreamSink): Promise<WireAnswer | undefined> {
-    const answer = await this.#exchange(wire, sink);
-    return answer.status === 200 ? undefined : answer;
+  async stream(wire: WireRequest, sink: StreamSink): Promise<WireResponse | undefined> {
+    const response = await this.#exchange(wire, sink);
+    return response.status === 200 ? undefined : response;
   }
 
   /** Makes the next request reload the credentials, after the server has rejected them. */
-  distrustCredentials(): void {
-    this.#held = undefined;
+  invalidateCredentials(): void {
+    this.#cached = undefined;
   }
 
   /** Aborts every request. Final. */
@@ -109,7 +112,7 @@ export class ApiConnection {
     await this.#pool?.dispatcher.destroy();
   }
 
-  async #exchange(wire: WireRequest, sink: StreamSink | undefined): Promise<WireAnswer> {
+  async #exchange(wire: WireRequest, sink: StreamSink | undefined): Promise<WireResponse> {
     const { mayWrite, maxBytes, read, timeoutMs, signal } = wire;
     const exchange = new ApiExchange({
       ...{ mayWrite, maxBytes, read },
@@ -127,18 +130,18 @@ export class ApiConnection {
       timers: this.#timers,
       timeoutMs,
       signal,
-      onOver: () => {
-        exchange.end(new Error("over"));
+      onAbort: () => {
+        exchange.abort(new Error("over"));
       },
     });
     try {
       // The race applies the timeout to loading the credentials as well.
-      await Promise.race([this.#send(wire, { exchange, deadline }), exchange.answer]);
-      return await exchange.answer;
+      await Promise.race([this.#send(wire, { exchange, deadline }), exchange.response]);
+      return await exchange.response;
     } catch (error) {
       throw this.#translate(error, wire, deadline);
     } finally {
-      deadline.end();
+      deadline.dispose();
     }
   }
 
@@ -146,7 +149,7 @@ export class ApiConnection {
     { method, path, body, mayWrite }: WireRequest,
     { exchange, deadline }: { readonly exchange: ApiExchange; readonly deadline: RequestDeadline },
   ): Promise<void> {
-    const { headers, tls } = this.#fresh() ?? (await this.#resolve());
+    const { headers, tls } = this.#freshCredentials() ?? (await this.#resolve());
     if (deadline.aborted || deadline.expired) throw new Error("over");
     if (this.#closed) throw new ApiError("ABORTED", "the client is closed", { unsent: true });
     if (mayWrite?.() === false) throw writeRefused();
@@ -167,10 +170,10 @@ export class ApiConnection {
     this.#poolFor(tls).dispatch(request, exchange);
   }
 
-  #fresh(): ResolvedCredentials | undefined {
-    const held = this.#held;
-    if (held === undefined) return undefined;
-    return this.#clock.nowMs() - held.readAtMs < credentialsLifeMs ? held.resolved : undefined;
+  #freshCredentials(): ResolvedCredentials | undefined {
+    const cached = this.#cached;
+    if (cached === undefined) return undefined;
+    return this.#clock.nowMs() - cached.readAtMs < credentialsTtlMs ? cached.resolved : undefined;
   }
 
   async #resolve(): Promise<ResolvedCredentials> {
@@ -179,7 +182,7 @@ export class ApiConnection {
       this.#resolving = undefined;
     });
     const resolved = await this.#resolving;
-    this.#held = { resolved, readAtMs: this.#clock.nowMs() };
+    this.#cached = { resolved, readAtMs: this.#clock.nowMs() };
     return resolved;
   }
 
@@ -209,16 +212,16 @@ export class ApiConnection {
 
   #translate(error: unknown, wire: WireRequest, deadline: RequestDeadline): ApiError {
     if (error instanceof ApiError) return error;
-    const name = nameOf(wire);
-    const facts = { cause: error };
-    if (this.#closed) return new ApiError("ABORTED", `${name}: the client is closed`, facts);
-    if (deadline.aborted) return new ApiError("ABORTED", `${name}: ended by its caller`, facts);
-    if (!deadline.expired) return errorOfConnection(error, name);
-    return new ApiError("TIMEOUT", `${name}: no answer within ${wire.timeoutMs} ms`, facts);
+    const name = describeRequest(wire);
+    const details = { cause: error };
+    if (this.#closed) return new ApiError("ABORTED", `${name}: the client is closed`, details);
+    if (deadline.aborted) return new ApiError("ABORTED", `${name}: ended by its caller`, details);
+    if (!deadline.expired) return connectionError(error, name);
+    return new ApiError("TIMEOUT", `${name}: no answer within ${wire.timeoutMs} ms`, details);
   }
 }
 
 /** Describes a request for a message. It omits the query, which may hold a continue token. */
-function nameOf({ method, path }: WireRequest): string {
+function describeRequest({ method, path }: WireRequest): string {
   return `${method} ${path.split("?", 1)[0] ?? ""}`;
 }

@@ -42,7 +42,7 @@ export type ApiErrorCode =
   /** The caller passed an invalid option. */
   | "OPTION_INVALID";
 
-export interface ApiErrorFacts extends ErrorOptions {
+export interface ApiErrorDetails extends ErrorOptions {
   /** HTTP status. Absent if there was no response. */
   readonly status?: number | undefined;
   /** `reason` of the API's Status, for example `AlreadyExists`. */
@@ -65,13 +65,13 @@ export class ApiError extends Error {
   /** Whether the request certainly did not reach the server, so that any verb may be retried. */
   readonly unsent: boolean;
 
-  constructor(code: ApiErrorCode, message: string, facts: ApiErrorFacts = {}) {
-    super(message, facts);
+  constructor(code: ApiErrorCode, message: string, details: ApiErrorDetails = {}) {
+    super(message, details);
     this.code = code;
-    this.status = facts.status;
-    this.reason = facts.reason;
-    this.retryAfterMs = facts.retryAfterMs;
-    this.unsent = facts.unsent ?? false;
+    this.status = details.status;
+    this.reason = details.reason;
+    this.retryAfterMs = details.retryAfterMs;
+    this.unsent = details.unsent ?? false;
   }
 }
 
@@ -99,7 +99,7 @@ export function codeOfStatus(status: number, reason?: string): ApiErrorCode {
  * Converts a `Retry-After` in seconds to milliseconds, capped at an hour. The API server never
  * sends dates. Returns undefined unless the value is a number of up to four digits.
  */
-export function retryAfterMsOf(value: string | undefined): number | undefined {
+export function parseRetryAfter(value: string | undefined): number | undefined {
   if (value === undefined || !/^\d{1,4}$/.test(value.trim())) return undefined;
   return Math.min(Number(value), 3_600) * 1_000;
 }
@@ -133,15 +133,15 @@ function codeIn(error: unknown): string | undefined {
  * Translates an error of the connection.
  * @param what the request, for the message: `GET /api/v1/pods`.
  */
-export function errorOfConnection(error: unknown, what: string): ApiError {
+export function connectionError(error: unknown, what: string): ApiError {
   if (error instanceof ApiError) return error;
   const known = causes.get(codeIn(error) ?? "");
-  const facts = { cause: error, unsent: known?.unsent ?? false };
-  return new ApiError(known?.code ?? "UNREACHABLE", `${what}: ${errorMessage(error)}`, facts);
+  const details = { cause: error, unsent: known?.unsent ?? false };
+  return new ApiError(known?.code ?? "UNREACHABLE", `${what}: ${errorMessage(error)}`, details);
 }
 
 /** Whether a write failed because its namespace is gone, or is being deleted. */
-export function isOfEndingNamespace(error: unknown): boolean {
+export function isNamespaceTerminating(error: unknown): boolean {
   if (!(error instanceof ApiError)) return false;
   // The API server responds with Forbidden, and only its message says why.
   return error.code === "NOT_FOUND" || error.message.includes("because it is being terminated");

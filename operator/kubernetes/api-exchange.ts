@@ -6,7 +6,7 @@ import type { Dispatcher } from "undici";
 import { ApiError } from "./api-error.ts";
 
 /** A complete response. */
-export type WireAnswer = {
+export type WireResponse = {
   /** HTTP status. */
   readonly status: number;
   /** Seconds, as sent. */
@@ -26,7 +26,7 @@ export interface StreamSink {
 }
 
 /** The size limit of responses other than watches. */
-export const maxAnswerBytes = 32 * 1024 * 1024;
+export const maxResponseBytes = 32 * 1024 * 1024;
 
 /**
  * The size limit of a page for a program with a small heap. Parsed JSON takes up to 13 times its
@@ -35,14 +35,14 @@ export const maxAnswerBytes = 32 * 1024 * 1024;
 export const maxPageBytes = 8 * 1024 * 1024;
 
 /** After this much work, a sink yields to the event loop, so that the Lease can be renewed. */
-const turnAfterMs = 10;
+const timeSliceMs = 10;
 
 /**
  * How much is buffered for a sink before its connection is paused. Each time undici resumes, it
  * reads more from the socket. So a pause after every time slice would move the server's whole
  * backlog into memory.
  */
-const maxWaitingBytes = 1024 * 1024;
+const maxBufferedBytes = 1024 * 1024;
 
 /** The error for a write by a process that is not the leader. */
 export function writeRefused(): ApiError {
@@ -67,15 +67,15 @@ export interface ApiExchangeOptions {
 /** A request in flight. */
 export class ApiExchange implements Dispatcher.DispatchHandler {
   readonly #options: ApiExchangeOptions;
-  readonly #answer = Promise.withResolvers<WireAnswer>();
+  readonly #response = Promise.withResolvers<WireResponse>();
   #chunks: Uint8Array[] = [];
   #sizeBytes = 0;
   #controller: Dispatcher.DispatchController | undefined;
-  #endedBy: Error | undefined;
+  #abortReason: Error | undefined;
   /** Chunks that the sink has not processed yet. */
-  #waiting: Uint8Array[] = [];
+  #buffered: Uint8Array[] = [];
   #workedMs = 0;
-  #isResting = false;
+  #isYielding = false;
   #hasEnded = false;
   #status = 0;
   #retryAfter: string | undefined;
@@ -83,24 +83,24 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
   constructor(options: ApiExchangeOptions) {
     this.#options = options;
     // Aborting before anything awaits the response must not be an unhandled rejection.
-    this.#answer.promise.catch(() => undefined);
+    this.#response.promise.catch(() => undefined);
   }
 
   /** Resolves when the response is complete, or the sink has processed all of it. */
-  get answer(): Promise<WireAnswer> {
-    return this.#answer.promise;
+  get response(): Promise<WireResponse> {
+    return this.#response.promise;
   }
 
   /** Aborts the request at any stage. `response` rejects with the reason at once. */
-  end(reason: Error): void {
-    this.#endedBy ??= reason;
-    this.#waiting = [];
-    this.#answer.reject(reason);
+  abort(reason: Error): void {
+    this.#abortReason ??= reason;
+    this.#buffered = [];
+    this.#response.reject(reason);
     this.#controller?.abort(reason);
   }
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
-    if (this.#endedBy !== undefined) controller.abort(this.#endedBy);
+    if (this.#abortReason !== undefined) controller.abort(this.#abortReason);
     else if (this.#options.mayWrite?.() === false) controller.abort(writeRefused());
     else this.#controller = controller;
   }
@@ -118,12 +118,12 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
   }
 
   onResponseData(controller: Dispatcher.DispatchController, chunk: Uint8Array): void {
-    const { sink, maxBytes = maxAnswerBytes } = this.#options;
+    const { sink, maxBytes = maxResponseBytes } = this.#options;
     if (sink !== undefined && this.#status === 200) {
-      this.#waiting.push(chunk);
+      this.#buffered.push(chunk);
       this.#sizeBytes += chunk.length;
-      if (!this.#isResting) this.#feed(sink);
-      if (this.#sizeBytes > maxWaitingBytes) controller.pause();
+      if (!this.#isYielding) this.#feed(sink);
+      if (this.#sizeBytes > maxBufferedBytes) controller.pause();
       return;
     }
     this.#sizeBytes += chunk.length;
@@ -136,49 +136,49 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
 
   onResponseEnd(): void {
     this.#hasEnded = true;
-    if (this.#waiting.length > 0) return;
+    if (this.#buffered.length > 0) return;
     const text = Buffer.concat(this.#chunks).toString("utf8");
     this.#chunks = [];
     const head = { status: this.#status, retryAfter: this.#retryAfter };
     if (this.#status >= 300) {
-      this.#answer.resolve({ ...head, ok: false, text });
+      this.#response.resolve({ ...head, ok: false, text });
       return;
     }
     try {
-      this.#answer.resolve({ ...head, ok: true, value: this.#options.read?.(text) });
+      this.#response.resolve({ ...head, ok: true, value: this.#options.read?.(text) });
     } catch (error) {
-      this.#answer.reject(error);
+      this.#response.reject(error);
     }
   }
 
   onResponseError(_: Dispatcher.DispatchController, error: Error): void {
-    this.#waiting = [];
-    this.#answer.reject(error);
+    this.#buffered = [];
+    this.#response.reject(error);
   }
 
   /** Passes buffered chunks to the sink until its time slice is used up. */
   #feed(sink: StreamSink): void {
-    while (this.#workedMs < turnAfterMs) {
-      const chunk = this.#waiting.shift();
+    while (this.#workedMs < timeSliceMs) {
+      const chunk = this.#buffered.shift();
       if (chunk === undefined) return;
       this.#sizeBytes -= chunk.length;
       const beganMs = performance.now();
       sink.onChunk(chunk);
       this.#workedMs += performance.now() - beganMs;
     }
-    this.#isResting = true;
-    setImmediate(() => this.#nextTurn(sink));
+    this.#isYielding = true;
+    setImmediate(() => this.#nextSlice(sink));
   }
 
-  #nextTurn(sink: StreamSink): void {
-    this.#isResting = false;
+  #nextSlice(sink: StreamSink): void {
+    this.#isYielding = false;
     this.#workedMs = 0;
     try {
       this.#feed(sink);
     } catch (error) {
-      return this.end(error instanceof Error ? error : new Error(String(error)));
+      return this.abort(error instanceof Error ? error : new Error(String(error)));
     }
-    if (this.#waiting.length > 0 || this.#endedBy !== undefined) return;
+    if (this.#buffered.length > 0 || this.#abortReason !== undefined) return;
     if (this.#hasEnded) this.onResponseEnd();
     else this.#controller?.resume();
   }

@@ -3,11 +3,11 @@
  * (`core/retry-policy.ts`), the write guard, metrics and error codes.
  */
 import type { ApiConnection, HttpMethod, WireRequest } from "./api-connection.ts";
-import { ApiError, codeOfStatus, retryAfterMsOf } from "./api-error.ts";
-import type { WireAnswer } from "./api-exchange.ts";
+import { ApiError, codeOfStatus, parseRetryAfter } from "./api-error.ts";
+import type { WireResponse } from "./api-exchange.ts";
 import { retryDelayMs } from "./core/retry-policy.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import { isRecord } from "./resource-type.ts";
 
 export interface RequestOptions {
@@ -19,7 +19,7 @@ export interface RequestOptions {
    * A longer `Retry-After` is capped to this. It is for requests that cannot wait, such as the
    * renewal of a Lease. @default no cap
    */
-  readonly longestRetryAfterMs?: number;
+  readonly maxRetryAfterMs?: number;
 }
 
 /** An arbitrary request, for subresources and reviews that are not stored objects. */
@@ -38,11 +38,11 @@ export interface RawRequest extends RequestOptions {
    * Extracts the result from the response as soon as it has arrived. Its errors are rethrown.
    * @default the whole response
    */
-  readonly pick?: (answer: unknown) => unknown;
+  readonly pick?: (response: unknown) => unknown;
 }
 
 export interface ApiClientComponents {
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
 }
 
@@ -80,14 +80,14 @@ export class ApiRequests {
    * @throws {ApiError}
    */
   async send(raw: RawRequest): Promise<unknown> {
-    const { clock, random } = this.#components.surroundings;
+    const { clock, random } = this.#components.dependencies;
     const { timeoutMs = defaultTimeoutMs, idempotent = raw.method === "GET" } = raw;
     const wire = this.#wireOf(raw, timeoutMs);
     const startedAtMs = clock.nowMs();
     for (let attempts = 1; ; attempts++) {
       const leftMs = timeoutMs - (clock.nowMs() - startedAtMs);
       try {
-        return await this.#once({ ...wire, timeoutMs: Math.max(1, Math.ceil(leftMs)) });
+        return await this.#attempt({ ...wire, timeoutMs: Math.max(1, Math.ceil(leftMs)) });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const failed = {
@@ -96,10 +96,10 @@ export class ApiRequests {
           attempts,
           elapsedMs: clock.nowMs() - startedAtMs,
           timeoutMs,
-          longestAskedMs: raw.longestRetryAfterMs,
-          chance: random.next(),
+          maxRetryAfterMs: raw.maxRetryAfterMs,
+          random: random.next(),
         };
-        const delayMs = this.#mayBeRenewed(error, attempts) ? 0 : retryDelayMs(failed);
+        const delayMs = this.#mayHaveStaleToken(error, attempts) ? 0 : retryDelayMs(failed);
         if (delayMs === undefined) throw error;
         await this.#pause(delayMs, wire);
       }
@@ -123,13 +123,13 @@ export class ApiRequests {
       counted = true;
     };
     try {
-      const answer = await this.#connection.stream(wire, {
+      const response = await this.#connection.stream(wire, {
         onStatus: (status) => {
           count(String(status));
         },
         onChunk,
       });
-      if (answer?.ok === false) throw this.#refusal(answer, wire);
+      if (response?.ok === false) throw this.#failure(response, wire);
     } catch (error) {
       if (!signal.aborted) count("<error>");
       throw error;
@@ -137,13 +137,13 @@ export class ApiRequests {
   }
 
   /** The token may have been rotated since it was read, so retry once with fresh credentials. */
-  #mayBeRenewed(error: ApiError, attempts: number): boolean {
+  #mayHaveStaleToken(error: ApiError, attempts: number): boolean {
     return error.code === "UNAUTHORIZED" && attempts === 1;
   }
 
   #wireOf(raw: RawRequest, timeoutMs: number): WireRequest {
     const { method, path, body, contentType = "application/json", maxBytes, signal } = raw;
-    const { pick = whole } = raw;
+    const { pick = identity } = raw;
     const text = body === undefined ? undefined : JSON.stringify(body);
     return {
       method,
@@ -153,32 +153,32 @@ export class ApiRequests {
       signal,
       maxBytes,
       mayWrite: method === "GET" ? undefined : this.#mayWrite,
-      read: (answer) => pick(parse(answer, raw)),
+      read: (response) => pick(parse(response, raw)),
     };
   }
 
-  async #once(wire: WireRequest): Promise<unknown> {
-    let answer: WireAnswer;
+  async #attempt(wire: WireRequest): Promise<unknown> {
+    let response: WireResponse;
     try {
-      answer = await this.#connection.whole(wire);
+      response = await this.#connection.request(wire);
     } catch (error) {
       // `<error>` is client-go's label. A refused write or an aborted request is not a failure.
       const code = error instanceof ApiError ? error.code : undefined;
       if (code !== "WRITE_REFUSED" && code !== "ABORTED") this.#count(wire, "<error>");
       throw error;
     }
-    this.#count(wire, String(answer.status));
-    if (!answer.ok) throw this.#refusal(answer, wire);
-    return answer.value;
+    this.#count(wire, String(response.status));
+    if (!response.ok) throw this.#failure(response, wire);
+    return response.value;
   }
 
   #count({ method }: WireRequest, code: string): void {
     this.#components.metrics.requests.inc({ code, method, host: this.#connection.host });
   }
 
-  #refusal(answer: Refusal, wire: WireRequest): ApiError {
-    if (answer.status === 401) this.#connection.distrustCredentials();
-    return errorOfAnswer(answer, wire);
+  #failure(response: ErrorResponse, wire: WireRequest): ApiError {
+    if (response.status === 401) this.#connection.invalidateCredentials();
+    return responseError(response, wire);
   }
 
   /** @throws {ApiError} `ABORTED` if the caller's signal aborts the wait. */
@@ -188,7 +188,7 @@ export class ApiRequests {
         cancel();
         reject(new ApiError("ABORTED", `${method} ${path}: ended by its caller`));
       };
-      const cancel = this.#components.surroundings.timers.after(delayMs, () => {
+      const cancel = this.#components.dependencies.timers.after(delayMs, () => {
         signal?.removeEventListener("abort", end);
         resolve();
       });
@@ -198,9 +198,9 @@ export class ApiRequests {
   }
 }
 
-type Refusal = Extract<WireAnswer, { ok: false }>;
+type ErrorResponse = Extract<WireResponse, { ok: false }>;
 
-const whole = (answer: unknown): unknown => answer;
+const identity = (response: unknown): unknown => response;
 
 function parse(text: string, { method, path }: RawRequest): unknown {
   try {
@@ -211,18 +211,18 @@ function parse(text: string, { method, path }: RawRequest): unknown {
 }
 
 /** Takes the message from the Status, or else from the beginning of the body. */
-function errorOfAnswer(answer: Refusal, { method, path }: WireRequest): ApiError {
+function responseError(response: ErrorResponse, { method, path }: WireRequest): ApiError {
   let reason: string | undefined;
-  let message = answer.text.slice(0, 200).trim();
+  let message = response.text.slice(0, 200).trim();
   try {
-    const status: unknown = JSON.parse(answer.text);
+    const status: unknown = JSON.parse(response.text);
     if (isRecord(status) && typeof status.reason === "string") reason = status.reason;
     if (isRecord(status) && typeof status.message === "string") message = status.message;
   } catch {
     // Proxies, and an API server that is starting, may respond in plain text. It is quoted.
   }
-  const code = codeOfStatus(answer.status, reason);
-  const what = `${method} ${path.split("?", 1)[0] ?? ""}: ${answer.status} ${message}`;
-  const retryAfterMs = retryAfterMsOf(answer.retryAfter);
-  return new ApiError(code, what, { status: answer.status, reason, retryAfterMs });
+  const code = codeOfStatus(response.status, reason);
+  const what = `${method} ${path.split("?", 1)[0] ?? ""}: ${response.status} ${message}`;
+  const retryAfterMs = parseRetryAfter(response.retryAfter);
+  return new ApiError(code, what, { status: response.status, reason, retryAfterMs });
 }

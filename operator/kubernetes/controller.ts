@@ -6,12 +6,12 @@ import { ApiError } from "./api-error.ts";
 import type { Backoff } from "../../runtime/pure/backoff.ts";
 import type { TokenBucketOptions } from "./core/token-bucket.ts";
 import { WorkQueue, type QueueEffect, type RunOutcome } from "./core/work-queue.ts";
-import type { ReconcileResult, RuntimeMetrics } from "./metrics.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { ResultLabel, RuntimeMetrics } from "./metrics.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 
 /** The result of a reconcile. If the reconcile throws instead, it is retried with backoff. */
-export interface ReconcileAnswer {
+export interface ReconcileResult {
   /** Reconcile again after this delay, ≥ 0. If it is absent, only a change triggers a reconcile. */
   readonly requeueAfterMs?: number | undefined;
   /**
@@ -27,7 +27,7 @@ export interface ReconcileContext {
 }
 
 /** Moves the cluster towards the desired state of an object. It must be idempotent. */
-export type Reconcile = (key: string, context: ReconcileContext) => Promise<ReconcileAnswer>;
+export type Reconcile = (key: string, context: ReconcileContext) => Promise<ReconcileResult>;
 
 export interface ControllerOptions {
   /** The name in metrics and logs, for example `deployment`. */
@@ -47,52 +47,52 @@ export interface ControllerOptions {
 }
 
 export interface ControllerComponents {
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
 }
 
 /** After this much work, yield to the event loop. Reconciles without I/O would starve it. */
-const turnAfterMs = 10;
+const timeSliceMs = 10;
 
 /** Collects keys as soon as it is created, and reconciles them between `start` and `stop`. */
 export class Controller {
   readonly name: string;
   readonly #reconcile: Reconcile;
   readonly #timeoutMs: number;
-  readonly #surroundings: Surroundings;
+  readonly #dependencies: RuntimeDependencies;
   readonly #metrics: RuntimeMetrics;
   readonly #queue: WorkQueue;
   readonly #scheduler: Scheduler;
   /** One for each run. `AbortSignal.any` is avoided, because it leaks into a long-lived signal. */
   readonly #runs = new Set<AbortController>();
-  #endedBy: ApiError | undefined;
+  #abortReason: ApiError | undefined;
   readonly #drained = Promise.withResolvers<undefined>();
-  readonly #forgetFigures: () => void;
+  readonly #unregisterMetrics: () => void;
   /** When the first run of the current tick of the event loop began. */
-  #turnSinceMs: number | undefined;
+  #tickStartMs: number | undefined;
   /** Callbacks that start the runs that are waiting for a time slice. */
   readonly #waiting: (() => void)[] = [];
 
   /** @throws {RangeError} if an option is out of range. */
-  constructor(options: ControllerOptions, { surroundings, metrics }: ControllerComponents) {
+  constructor(options: ControllerOptions, { dependencies, metrics }: ControllerComponents) {
     const { name, reconcile, concurrency = 1, timeoutMs = 60_000, ...rates } = options;
     this.name = name;
     this.#reconcile = reconcile;
     this.#timeoutMs = timeoutMs;
-    this.#surroundings = surroundings;
+    this.#dependencies = dependencies;
     this.#metrics = metrics;
     this.#queue = new WorkQueue({ concurrency, ...rates });
-    const { clock, timers } = surroundings;
+    const { clock, timers } = dependencies;
     this.#scheduler = new Scheduler({
       clock,
       timers,
       nextDeadlineMs: () => this.#queue.nextDeadlineMs(),
       onDeadline: (nowMs) => {
-        this.#carryOut(this.#queue.advance(nowMs));
+        this.#applyEffects(this.#queue.advance(nowMs));
       },
     });
     metrics.reconcile.maxConcurrent.set({ controller: name }, concurrency);
-    this.#forgetFigures = metrics.watchQueue(name, () => ({
+    this.#unregisterMetrics = metrics.watchQueue(name, () => ({
       depth: this.#queue.depth,
       runningForMs: this.#queue.runningForMs(clock.nowMs()),
     }));
@@ -106,17 +106,17 @@ export class Controller {
   /** Adds a key unless it is already waiting. It has no effect after `stop`. */
   enqueue(key: string): void {
     this.#metrics.queue.adds.inc({ name: this.name, controller: this.name });
-    this.#tell({ type: "add", key });
+    this.#dispatch({ type: "add", key });
   }
 
   /** Adds a key after a delay. Of several deadlines, the earliest applies. */
   enqueueAfter(key: string, delayMs: number): void {
-    this.#tell({ type: "addAfter", key, delayMs });
+    this.#dispatch({ type: "addAfter", key, delayMs });
   }
 
   /** Starts to reconcile. Idempotent. */
   start(): void {
-    this.#tell({ type: "open" });
+    this.#dispatch({ type: "open" });
   }
 
   /**
@@ -124,23 +124,23 @@ export class Controller {
    * @param graceMs how long runs may continue before their signals are aborted. @default 10,000
    */
   async stop(graceMs = 10_000): Promise<void> {
-    const cancel = this.#surroundings.timers.after(graceMs, () => {
+    const cancel = this.#dependencies.timers.after(graceMs, () => {
       const reason = new ApiError("ABORTED", `controller ${this.name} stops`);
-      this.#endedBy = reason;
+      this.#abortReason = reason;
       for (const run of this.#runs) run.abort(reason);
     });
-    this.#tell({ type: "shutdown" });
+    this.#dispatch({ type: "shutdown" });
     this.#scheduler.close();
     await this.#drained.promise;
     cancel();
-    this.#forgetFigures();
+    this.#unregisterMetrics();
   }
 
-  #tell(input: Parameters<WorkQueue["handle"]>[0]): void {
-    this.#carryOut(this.#queue.handle(input, this.#surroundings.clock.nowMs()));
+  #dispatch(input: Parameters<WorkQueue["handle"]>[0]): void {
+    this.#applyEffects(this.#queue.handle(input, this.#dependencies.clock.nowMs()));
   }
 
-  #carryOut(effects: readonly QueueEffect[]): void {
+  #applyEffects(effects: readonly QueueEffect[]): void {
     for (const effect of effects) {
       if (effect.type === "drained") this.#drained.resolve(undefined);
       else void this.#run(effect.key, effect.waitedMs);
@@ -151,42 +151,42 @@ export class Controller {
   /** Never rejects. */
   async #run(key: string, waitedMs: number): Promise<void> {
     const controller = this.name;
-    const { clock } = this.#surroundings;
+    const { clock } = this.#dependencies;
     const { reconcile, queue } = this.#metrics;
-    this.#beginNext();
+    this.#startNext();
     await new Promise<void>((begin) => this.#waiting.push(begin));
     const startedAtMs = clock.nowMs();
     queue.waitSeconds.observe({ name: controller, controller }, waitedMs / 1_000);
     reconcile.activeWorkers.inc({ controller });
-    const outcome = await this.#outcomeOf(key);
-    const lastedMs = clock.nowMs() - startedAtMs;
-    const lastedSeconds = lastedMs / 1_000;
+    const outcome = await this.#runReconcile(key);
+    const durationMs = clock.nowMs() - startedAtMs;
+    const durationSeconds = durationMs / 1_000;
     reconcile.activeWorkers.dec({ controller });
-    reconcile.seconds.observe({ controller }, lastedSeconds);
-    queue.workSeconds.observe({ name: controller, controller }, lastedSeconds);
+    reconcile.seconds.observe({ controller }, durationSeconds);
+    queue.workSeconds.observe({ name: controller, controller }, durationSeconds);
     this.#count(outcome);
-    this.#tell({ type: "done", key, outcome });
+    this.#dispatch({ type: "done", key, outcome });
   }
 
   /** Runs start one by one, so that the time of each is counted before the next one starts. */
-  #beginNext(): void {
-    const { clock, immediate } = this.#surroundings;
+  #startNext(): void {
+    const { clock, immediate } = this.#dependencies;
     immediate(() => {
       const nowMs = clock.nowMs();
-      if (this.#turnSinceMs === undefined) {
-        this.#turnSinceMs = nowMs;
-        immediate(() => (this.#turnSinceMs = undefined));
+      if (this.#tickStartMs === undefined) {
+        this.#tickStartMs = nowMs;
+        immediate(() => (this.#tickStartMs = undefined));
       }
-      if (nowMs - this.#turnSinceMs < turnAfterMs) this.#waiting.shift()?.();
-      else this.#beginNext();
+      if (nowMs - this.#tickStartMs < timeSliceMs) this.#waiting.shift()?.();
+      else this.#startNext();
     });
   }
 
-  async #outcomeOf(key: string): Promise<RunOutcome> {
-    const { timers, log } = this.#surroundings;
+  async #runReconcile(key: string): Promise<RunOutcome> {
+    const { timers, log } = this.#dependencies;
     const run = new AbortController();
     this.#runs.add(run);
-    if (this.#endedBy !== undefined) run.abort(this.#endedBy);
+    if (this.#abortReason !== undefined) run.abort(this.#abortReason);
     const cancel = timers.after(this.#timeoutMs, () => {
       run.abort(new ApiError("TIMEOUT", `${key}: no end within ${this.#timeoutMs} ms`));
     });
@@ -213,7 +213,7 @@ export class Controller {
     const controller = this.name;
     const { reconcile, queue } = this.#metrics;
     const failed = outcome.type === "failed" || outcome.type === "terminal";
-    const settled: ReconcileResult = outcome.type === "after" ? "requeue_after" : "success";
+    const settled: ResultLabel = outcome.type === "after" ? "requeue_after" : "success";
     reconcile.total.inc({ controller, result: failed ? "error" : settled });
     if (failed) reconcile.errors.inc({ controller });
     if (outcome.type === "terminal") reconcile.terminal.inc({ controller });

@@ -3,10 +3,10 @@
  * never fails and never blocks: an event that cannot be written is counted and dropped.
  */
 import type { ApiClient } from "./api-client.ts";
-import { isOfEndingNamespace } from "./api-error.ts";
+import { isNamespaceTerminating } from "./api-error.ts";
 import { EventSeries, type EventWrite } from "./core/event-series.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { resourceType, type ApiObject } from "./resource-type.ts";
 
@@ -65,15 +65,15 @@ export interface EventRecorderOptions {
 export interface EventRecorderComponents {
   /** A guarded client, so that only the leader writes events. */
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
 }
 
 /** The API's limits. */
-const bounds = { wordCharacters: 128, noteBytes: 1_024 } as const;
+const limits = { wordCharacters: 128, noteBytes: 1_024 } as const;
 
 /** The limit of queued writes. Further ones are dropped. */
-const maxWaiting = 256;
+const maxQueuedWrites = 256;
 
 interface Written {
   readonly namespace: string;
@@ -88,14 +88,14 @@ export class EventRecorder {
   readonly #series = new EventSeries();
   readonly #written = new Map<number, Written>();
   readonly #scheduler: Scheduler;
-  #line: Promise<void> = Promise.resolve();
-  #waitingCount = 0;
+  #writes: Promise<void> = Promise.resolve();
+  #queuedCount = 0;
   #stopped = false;
 
   constructor(options: EventRecorderOptions, components: EventRecorderComponents) {
     this.#options = options;
     this.#components = components;
-    const { clock, timers } = components.surroundings;
+    const { clock, timers } = components.dependencies;
     this.#scheduler = new Scheduler({
       clock,
       timers,
@@ -112,8 +112,8 @@ export class EventRecorder {
     const { regarding, type, reason, action, note } = event;
     const subject =
       regarding.uid ?? [regarding.kind, regarding.namespace, regarding.name].join("/");
-    const statement = { regarding: subject, type, reason, action, note };
-    const write = this.#series.say(statement, this.#components.surroundings.clock.nowMs());
+    const occurrence = { regarding: subject, type, reason, action, note };
+    const write = this.#series.record(occurrence, this.#components.dependencies.clock.nowMs());
     if (write.type === "create") this.#create(event, write.series);
     else this.#count(write);
     this.#scheduler.arm();
@@ -123,13 +123,13 @@ export class EventRecorder {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#scheduler.close();
-    await this.#line;
+    await this.#writes;
   }
 
   #create(recorded: RecordedEvent, series: number): void {
     const event = this.#eventOf(recorded);
     const { namespace = "default" } = event.metadata;
-    const name = this.#inLine(async () => {
+    const name = this.#enqueue(async () => {
       const created = await this.#components.client.create(events, event);
       return created.metadata.name;
     });
@@ -146,7 +146,7 @@ export class EventRecorder {
     if (written === undefined) return;
     const { namespace } = written;
     const series = { count: write.count, lastObservedTime: this.#now() };
-    void this.#inLine(async () => {
+    void this.#enqueue(async () => {
       const name = await written.name;
       if (name === undefined) return undefined;
       const patch = { series };
@@ -155,22 +155,22 @@ export class EventRecorder {
     });
   }
 
-  #inLine(write: () => Promise<string | undefined>): Promise<string | undefined> {
-    const { metrics, surroundings } = this.#components;
-    if (this.#waitingCount >= maxWaiting) {
+  #enqueue(write: () => Promise<string | undefined>): Promise<string | undefined> {
+    const { metrics, dependencies } = this.#components;
+    if (this.#queuedCount >= maxQueuedWrites) {
       metrics.eventsDropped.inc({ reason: "line" });
       return Promise.resolve(undefined);
     }
-    this.#waitingCount += 1;
-    const done = this.#line.then(write).catch((error: unknown) => {
+    this.#queuedCount += 1;
+    const done = this.#writes.then(write).catch((error: unknown) => {
       metrics.eventsDropped.inc({ reason: "failed" });
-      if (!isOfEndingNamespace(error)) {
-        surroundings.log.warn({ error }, "cannot write an event");
+      if (!isNamespaceTerminating(error)) {
+        dependencies.log.warn({ error }, "cannot write an event");
       }
       return undefined;
     });
-    this.#line = done.then(() => {
-      this.#waitingCount -= 1;
+    this.#writes = done.then(() => {
+      this.#queuedCount -= 1;
     });
     return done;
   }
@@ -183,41 +183,41 @@ export class EventRecorder {
     return {
       metadata: { namespace, name: `${regarding.name.slice(0, 200)}.${this.#suffix()}` },
       eventTime: this.#now(),
-      reportingController: cutWord(reportingController),
-      reportingInstance: cutWord(reportingInstance),
+      reportingController: truncateWord(reportingController),
+      reportingInstance: truncateWord(reportingInstance),
       regarding,
       ...(related === undefined ? {} : { related }),
       type,
-      reason: cutWord(reason),
-      action: cutWord(action),
-      note: cutBytes(note, bounds.noteBytes),
+      reason: truncateWord(reason),
+      action: truncateWord(action),
+      note: truncateBytes(note, limits.noteBytes),
     };
   }
 
   #now(): string {
-    const nowEpochMs = this.#components.surroundings.wallClock.nowEpochMs();
+    const nowEpochMs = this.#components.dependencies.wallClock.nowEpochMs();
     return new Date(nowEpochMs).toISOString().replace(/Z$/, "000Z");
   }
 
   /** 16 hex digits of time and randomness, so that simultaneous events get different names. */
   #suffix(): string {
-    const { random, wallClock } = this.#components.surroundings;
+    const { random, wallClock } = this.#components.dependencies;
     const time = Math.floor(wallClock.nowEpochMs()).toString(16).slice(-8).padStart(8, "0");
-    const chance = Math.floor(random.next() * 2 ** 32);
-    return time + chance.toString(16).padStart(8, "0");
+    const randomPart = Math.floor(random.next() * 2 ** 32);
+    return time + randomPart.toString(16).padStart(8, "0");
   }
 }
 
-function cutWord(text: string): string {
-  return text.slice(0, bounds.wordCharacters);
+function truncateWord(text: string): string {
+  return text.slice(0, limits.wordCharacters);
 }
 
 /** Truncates at a character boundary. */
-function cutBytes(text: string, maxBytes: number): string {
+function truncateBytes(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text);
   if (bytes.length <= maxBytes) return text;
-  const mark = "…";
-  const kept = bytes.subarray(0, maxBytes - Buffer.byteLength(mark)).toString("utf8");
+  const ellipsis = "…";
+  const prefix = bytes.subarray(0, maxBytes - Buffer.byteLength(ellipsis)).toString("utf8");
   // A character that was cut in two decodes to the replacement character.
-  return `${kept.replace(/\uFFFD+$/, "")}${mark}`;
+  return `${prefix.replace(/\uFFFD+$/, "")}${ellipsis}`;
 }

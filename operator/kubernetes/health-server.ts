@@ -33,7 +33,7 @@ export class HealthServer {
       // Probes are small and quick, so no client needs to hold a connection for long.
       { requestTimeout: 5_000, headersTimeout: 5_000, maxHeaderSize: 8_192 },
       (request, response) => {
-        void this.#answer(request, response);
+        void this.#respond(request, response);
       },
     );
   }
@@ -65,7 +65,7 @@ export class HealthServer {
     });
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = "", query] = (request.url ?? "").split("?", 2);
     // On the pod's address, scrapers may use any host name.
     if (isLoopback(request.socket.localAddress) && mayBeWebPage(request.headers)) {
@@ -73,17 +73,17 @@ export class HealthServer {
     } else if (request.method !== "GET" && request.method !== "HEAD") {
       send(response, 405, "only GET and HEAD\n");
     } else if (path === "/healthz") {
-      answerChecks(response, this.#options.liveness ?? {}, query);
+      sendChecks(response, this.#options.liveness ?? {}, query);
     } else if (path === "/readyz") {
-      answerChecks(response, this.#options.readiness ?? {}, query);
+      sendChecks(response, this.#options.readiness ?? {}, query);
     } else if (path === "/metrics") {
-      await this.#answerMetrics(response);
+      await this.#sendMetrics(response);
     } else {
       send(response, 404, "there is /healthz, /readyz, /metrics\n");
     }
   }
 
-  async #answerMetrics(response: ServerResponse): Promise<void> {
+  async #sendMetrics(response: ServerResponse): Promise<void> {
     const { metrics } = this.#options;
     try {
       const texts = await Promise.all(metrics.map((source) => source.expose()));
@@ -94,21 +94,21 @@ export class HealthServer {
   }
 }
 
-function answerChecks(
+function sendChecks(
   response: ServerResponse,
   checks: Readonly<Record<string, HealthCheck>>,
   query: string | undefined,
 ): void {
-  const answers = Object.entries(checks).map(([name, check]) => ({ name, why: ask(check) }));
-  const failed = answers.some(({ why }) => why !== undefined);
+  const results = Object.entries(checks).map(([name, check]) => ({ name, why: runCheck(check) }));
+  const failed = results.some(({ why }) => why !== undefined);
   const verbose = failed || new URLSearchParams(query).has("verbose");
-  const lines = answers.map(({ name, why }) =>
+  const lines = results.map(({ name, why }) =>
     why === undefined ? `[+]${name} ok` : `[-]${name} failed: ${why}`,
   );
   send(response, failed ? 500 : 200, verbose ? `${lines.join("\n")}\n` : "ok");
 }
 
-function ask(check: HealthCheck): string | undefined {
+function runCheck(check: HealthCheck): string | undefined {
   try {
     return check();
   } catch (error) {

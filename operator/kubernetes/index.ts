@@ -12,7 +12,7 @@ export type {
   ListOptions,
   ListPage,
   ListQuery,
-  ObjectPlace,
+  ObjectLocator,
   PatchType,
   Selection,
   WatchQuery,
@@ -22,13 +22,13 @@ export type { ApiClientComponents, RawRequest, RequestOptions } from "./api-requ
 export { maxPageBytes } from "./api-exchange.ts";
 export type { HttpMethod } from "./api-connection.ts";
 export { ApiError } from "./api-error.ts";
-export type { ApiErrorCode, ApiErrorFacts } from "./api-error.ts";
+export type { ApiErrorCode, ApiErrorDetails } from "./api-error.ts";
 export { Controller } from "./controller.ts";
 export type {
   ControllerComponents,
   ControllerOptions,
   Reconcile,
-  ReconcileAnswer,
+  ReconcileResult,
   ReconcileContext,
 } from "./controller.ts";
 export type { ElectionOptions } from "./core/lease-elector.ts";
@@ -65,8 +65,8 @@ export type {
   LossReason,
 } from "./leader-election.ts";
 export { RuntimeMetrics } from "./metrics.ts";
-export { realSurroundings, silentLog } from "./surroundings.ts";
-export type { Log, LogLine, Surroundings } from "./surroundings.ts";
+export { realDependencies, silentLog } from "./dependencies.ts";
+export type { Log, LogLine, RuntimeDependencies } from "./dependencies.ts";
 export { dropBookkeeping, ResourceCache } from "./resource-cache.ts";
 export type {
   ChangeHandler,
@@ -78,7 +78,7 @@ export type {
   ApiObject,
   ObjectMeta,
   OwnerReference,
-  ResourcePlace,
+  ResourceLocator,
   ResourceType,
   ResourceTypeOptions,
 } from "./resource-type.ts";

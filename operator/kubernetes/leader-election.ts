@@ -9,10 +9,10 @@ import {
   type ElectionEffect,
   type ElectionInput,
   type ElectionOptions,
-  type LeaseNote,
+  type LeaseRecord,
 } from "./core/lease-elector.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { resourceType, type ApiObject } from "./resource-type.ts";
 import { SleepDetector } from "./sleep-detector.ts";
@@ -69,7 +69,7 @@ export interface LeaderElectionOptions extends ElectionOptions {
 export interface LeaderElectionComponents {
   /** A client that is not guarded by this election. */
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
 }
 
@@ -91,7 +91,7 @@ export class LeaderElection {
   constructor(options: LeaderElectionOptions, components: LeaderElectionComponents) {
     this.#options = options;
     this.#components = components;
-    const { clock, wallClock, timers, random } = components.surroundings;
+    const { clock, wallClock, timers, random } = components.dependencies;
     this.#sleep = new SleepDetector(clock, wallClock);
     this.#elector = new LeaseElector(options.identity, options, random);
     const { leaseDurationMs } = this.#elector.times;
@@ -103,8 +103,8 @@ export class LeaderElection {
       timers,
       nextDeadlineMs: () => this.#elector.nextDeadlineMs(),
       onDeadline: (nowMs) => {
-        this.#mindSleep();
-        this.#carryOut(this.#elector.advance(nowMs));
+        this.#checkSleep();
+        this.#applyEffects(this.#elector.advance(nowMs));
       },
     });
     components.metrics.leader.set({ name: options.name }, 0);
@@ -117,13 +117,13 @@ export class LeaderElection {
 
   /** Whether this process may write now. Pass it to `ApiClient.guardedBy`. */
   readonly isLeader = (): boolean => {
-    this.#mindSleep();
-    return this.#elector.isLeader(this.#components.surroundings.clock.nowMs());
+    this.#checkSleep();
+    return this.#elector.isLeader(this.#components.dependencies.clock.nowMs());
   };
 
   /** Joins the election. Idempotent. */
   start(): void {
-    this.#tell({ type: "start" });
+    this.#dispatch({ type: "start" });
   }
 
   /**
@@ -132,38 +132,38 @@ export class LeaderElection {
    * on.
    */
   async release(): Promise<void> {
-    this.#tell({ type: "release" });
+    this.#dispatch({ type: "release" });
     await this.#ended.promise;
   }
 
-  #tell(input: ElectionInput): void {
-    this.#mindSleep();
-    this.#carryOut(this.#elector.handle(input, this.#components.surroundings.clock.nowMs()));
+  #dispatch(input: ElectionInput): void {
+    this.#checkSleep();
+    this.#applyEffects(this.#elector.handle(input, this.#components.dependencies.clock.nowMs()));
   }
 
-  #mindSleep(): void {
+  #checkSleep(): void {
     const sleptMs = this.#sleep.sleptMs();
     if (sleptMs === 0) return;
-    const { clock, log } = this.#components.surroundings;
+    const { clock, log } = this.#components.dependencies;
     log.warn({ lease: this.#options.name, sleptMs }, "the machine slept, or its clock was set");
-    this.#carryOut(this.#elector.handle({ type: "slept", sleptMs }, clock.nowMs()));
+    this.#applyEffects(this.#elector.handle({ type: "slept", sleptMs }, clock.nowMs()));
   }
 
-  #carryOut(effects: readonly ElectionEffect[]): void {
-    for (const effect of effects) this.#carryOutOne(effect);
+  #applyEffects(effects: readonly ElectionEffect[]): void {
+    for (const effect of effects) this.#applyEffect(effect);
     this.#scheduler.arm();
   }
 
-  #carryOutOne(effect: ElectionEffect): void {
-    const { log } = this.#components.surroundings;
+  #applyEffect(effect: ElectionEffect): void {
+    const { log } = this.#components.dependencies;
     const { name, identity, onElected, onLost, onLeaderChanged } = this.#options;
     const { leader } = this.#components.metrics;
     switch (effect.type) {
-      case "look":
-        void this.#ask(async () => ({ type: "seen", note: await this.#look() }));
+      case "read":
+        void this.#send(async () => ({ type: "seen", record: await this.#read() }));
         break;
       case "write":
-        void this.#ask(async () => ({ type: "written", note: await this.#write(effect) }));
+        void this.#send(async () => ({ type: "written", record: await this.#write(effect) }));
         break;
       case "elected":
         leader.set({ name }, 1);
@@ -193,7 +193,7 @@ export class LeaderElection {
     }
   }
 
-  async #ask(request: () => Promise<ElectionInput>): Promise<void> {
+  async #send(request: () => Promise<ElectionInput>): Promise<void> {
     let input: ElectionInput;
     try {
       input = await request();
@@ -202,43 +202,43 @@ export class LeaderElection {
       const conflict = code === "CONFLICT" || code === "ALREADY_EXISTS";
       if (!conflict) {
         const fields = { lease: this.#options.name, code, error };
-        this.#components.surroundings.log.warn(fields, "the lease could not be read or written");
+        this.#components.dependencies.log.warn(fields, "the lease could not be read or written");
       }
       input = { type: "failed", conflict };
     }
-    this.#tell(input);
+    this.#dispatch(input);
   }
 
-  async #look(): Promise<LeaseNote | undefined> {
+  async #read(): Promise<LeaseRecord | undefined> {
     const { namespace, name } = this.#options;
     try {
-      const place = { namespace, name };
-      this.#lease = await this.#components.client.get(leases, place, this.#bounds());
+      const locator = { namespace, name };
+      this.#lease = await this.#components.client.get(leases, locator, this.#requestOptions());
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== "NOT_FOUND") throw error;
       this.#lease = undefined;
     }
-    return this.#lease === undefined ? undefined : this.#noteOf(this.#lease);
+    return this.#lease === undefined ? undefined : this.#recordOf(this.#lease);
   }
 
-  async #write(effect: Extract<ElectionEffect, { type: "write" }>): Promise<LeaseNote> {
-    const { client, surroundings } = this.#components;
-    const lease = this.#next(effect, surroundings.wallClock.nowEpochMs());
+  async #write(effect: Extract<ElectionEffect, { type: "write" }>): Promise<LeaseRecord> {
+    const { client, dependencies } = this.#components;
+    const lease = this.#nextLease(effect, dependencies.wallClock.nowEpochMs());
     const written =
       effect.resourceVersion === undefined
-        ? await client.create(leases, lease, this.#bounds())
-        : await client.update(leases, lease, this.#bounds());
+        ? await client.create(leases, lease, this.#requestOptions())
+        : await client.update(leases, lease, this.#requestOptions());
     this.#lease = written;
-    return this.#noteOf(written);
+    return this.#recordOf(written);
   }
 
-  #next(
+  #nextLease(
     { purpose, resourceVersion }: Extract<ElectionEffect, { type: "write" }>,
     nowEpochMs: number,
   ): Lease {
     const { namespace, name, identity, account } = this.#options;
     const before = this.#lease?.spec;
-    const now = microTimeOf(nowEpochMs);
+    const now = formatMicroTime(nowEpochMs);
     const releases = purpose === "release";
     const spec = {
       ...before,
@@ -249,8 +249,8 @@ export class LeaderElection {
       ...(purpose === "take" ? { acquireTime: now, leaseTransitions: transitions(before) } : {}),
     };
     const metadata = this.#lease?.metadata ?? { namespace, name };
-    const mark = account === undefined ? {} : { [account.annotation]: account.uid };
-    const annotations = { ...metadata.annotations, ...mark };
+    const accountAnnotation = account === undefined ? {} : { [account.annotation]: account.uid };
+    const annotations = { ...metadata.annotations, ...accountAnnotation };
     return resourceVersion === undefined
       ? { metadata: { namespace, name, annotations }, spec }
       : { metadata: { ...metadata, resourceVersion, annotations }, spec };
@@ -261,12 +261,12 @@ export class LeaderElection {
    * overloaded server may ask for a wait beyond the renew deadline, and the leader must not lose
    * the Lease by obeying it.
    */
-  #bounds(): { readonly timeoutMs: number; readonly longestRetryAfterMs: number } {
+  #requestOptions(): { readonly timeoutMs: number; readonly maxRetryAfterMs: number } {
     const { retryPeriodMs } = this.#elector.times;
-    return { timeoutMs: 2 * retryPeriodMs, longestRetryAfterMs: retryPeriodMs / 4 };
+    return { timeoutMs: 2 * retryPeriodMs, maxRetryAfterMs: retryPeriodMs / 4 };
   }
 
-  #noteOf({ metadata, spec }: Lease): LeaseNote {
+  #recordOf({ metadata, spec }: Lease): LeaseRecord {
     const seconds = spec?.leaseDurationSeconds;
     const { account } = this.#options;
     const writer = account && metadata.annotations?.[account.annotation];
@@ -284,6 +284,6 @@ function transitions(before: Lease["spec"]): number {
 }
 
 /** Formats the API's MicroTime, which has six fractional digits. */
-function microTimeOf(nowEpochMs: number): string {
+function formatMicroTime(nowEpochMs: number): string {
   return new Date(nowEpochMs).toISOString().replace(/Z$/, "000Z");
 }

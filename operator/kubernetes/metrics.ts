@@ -15,7 +15,7 @@ const reconcileBuckets = [
 const queueBuckets = [1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 0.001, 0.01, 0.1, 1, 10, 100, 1_000];
 
 /** The state of a work queue when metrics are collected. */
-export interface QueueFigures {
+export interface QueueStats {
   /** Keys that wait for a worker. */
   readonly depth: number;
   /** How long each current run has lasted. */
@@ -23,7 +23,7 @@ export interface QueueFigures {
 }
 
 /** How a reconcile ended, as controller-runtime labels it. */
-export type ReconcileResult = "success" | "error" | "requeue_after";
+export type ResultLabel = "success" | "error" | "requeue_after";
 
 function reconcileMetrics(registers: Registry[]) {
   const labelNames = ["controller"];
@@ -157,7 +157,7 @@ export class RuntimeMetrics {
   readonly leader: Gauge;
   /** Events that could not be written or exceeded their rate limit. */
   readonly eventsDropped: Counter;
-  readonly #queues = new Map<string, () => QueueFigures>();
+  readonly #queues = new Map<string, () => QueueStats>();
 
   constructor(registry: Registry = new Registry()) {
     this.registry = registry;
@@ -188,8 +188,8 @@ export class RuntimeMetrics {
   }
 
   /** Reads a queue's state at each collection. Returns a function that unregisters the queue. */
-  watchQueue(name: string, figures: () => QueueFigures): () => void {
-    this.#queues.set(name, figures);
+  watchQueue(name: string, stats: () => QueueStats): () => void {
+    this.#queues.set(name, stats);
     return () => {
       this.#queues.delete(name);
       const labels = { name, controller: name };
@@ -210,8 +210,8 @@ export class RuntimeMetrics {
   }
 
   #collectQueues(): void {
-    for (const [name, figures] of this.#queues) {
-      const { depth, runningForMs } = figures();
+    for (const [name, stats] of this.#queues) {
+      const { depth, runningForMs } = stats();
       const labels = { name, controller: name };
       this.queue.depth.set(labels, depth);
       const sumMs = runningForMs.reduce((sum, lastedMs) => sum + lastedMs, 0);

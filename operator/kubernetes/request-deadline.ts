@@ -7,26 +7,26 @@ export interface RequestDeadlineOptions {
   /** The caller's signal, which can abort the request earlier. */
   readonly signal: AbortSignal | undefined;
   /** Called when the request times out or the caller aborts it. */
-  readonly onOver: () => void;
+  readonly onAbort: () => void;
 }
 
 /** Combines a request's timeout with its caller's abort signal. Always call `dispose`. */
 export class RequestDeadline {
   readonly #caller: AbortSignal | undefined;
-  readonly #onOver: () => void;
+  readonly #onAbort: () => void;
   readonly #cancel: () => void;
   #expired = false;
 
   /** `onAbort` is not called for a signal that is already aborted, so check `aborted`. */
-  constructor({ timers, timeoutMs, signal, onOver }: RequestDeadlineOptions) {
+  constructor({ timers, timeoutMs, signal, onAbort }: RequestDeadlineOptions) {
     this.#caller = signal;
-    this.#onOver = onOver;
+    this.#onAbort = onAbort;
     this.#cancel = timers.after(timeoutMs, () => {
       this.#expired = true;
-      this.#over();
+      this.#abort();
     });
     // `AbortSignal.any` is avoided, because it leaks into a caller's long-lived signal.
-    signal?.addEventListener("abort", this.#over, { once: true });
+    signal?.addEventListener("abort", this.#abort, { once: true });
   }
 
   /** Whether the timeout has passed. */
@@ -45,12 +45,12 @@ export class RequestDeadline {
   }
 
   /** Releases the timer and the listener. Idempotent. */
-  end(): void {
+  dispose(): void {
     this.#cancel();
-    this.#caller?.removeEventListener("abort", this.#over);
+    this.#caller?.removeEventListener("abort", this.#abort);
   }
 
-  readonly #over = (): void => {
-    this.#onOver();
+  readonly #abort = (): void => {
+    this.#onAbort();
   };
 }

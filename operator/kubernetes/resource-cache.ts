@@ -14,7 +14,7 @@ import {
 } from "./core/list-watch.ts";
 import { ObjectStore, type Indexes, type StoreChange } from "./core/object-store.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RuntimeDependencies } from "./dependencies.ts";
 import { Scheduler } from "../../runtime/scheduler.ts";
 import { type ApiObject, keyOf, type ObjectMeta, type ResourceType } from "./resource-type.ts";
 
@@ -39,7 +39,7 @@ export interface ResourceCacheOptions<T extends ApiObject> extends Selection, Li
 
 export interface ResourceCacheComponents {
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
 }
 
@@ -54,29 +54,29 @@ interface Reload {
 }
 
 /** A random timeout of 5 to 10 minutes spreads the watches over the API server's replicas. */
-const watchSeconds = { least: 300, most: 600 } as const;
+const watchSeconds = { min: 300, max: 600 } as const;
 
 const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration";
 
 /** Removes `managedFields` and the last-applied annotation, which no controller reads. */
 export function dropBookkeeping<T extends ApiObject>(object: T): T {
-  return { ...object, metadata: keptMetadata(object.metadata) };
+  return { ...object, metadata: strippedMetadata(object.metadata) };
 }
 
 /** Builds a new object, because `delete` makes an object take several times the memory. */
-function keptMetadata(metadata: ObjectMeta): object {
-  const kept: Record<string, unknown> = {};
+function strippedMetadata(metadata: ObjectMeta): object {
+  const slim: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(metadata)) {
     if (name === "managedFields") continue;
-    kept[name] = name === "annotations" ? keptAnnotations(metadata.annotations) : value;
+    slim[name] = name === "annotations" ? strippedAnnotations(metadata.annotations) : value;
   }
-  return kept;
+  return slim;
 }
 
-function keptAnnotations(annotations: ObjectMeta["annotations"]): ObjectMeta["annotations"] {
+function strippedAnnotations(annotations: ObjectMeta["annotations"]): ObjectMeta["annotations"] {
   if (annotations?.[lastAppliedAnnotation] === undefined) return annotations;
-  const kept = Object.entries(annotations).filter(([name]) => name !== lastAppliedAnnotation);
-  return Object.fromEntries(kept);
+  const slim = Object.entries(annotations).filter(([name]) => name !== lastAppliedAnnotation);
+  return Object.fromEntries(slim);
 }
 
 export class ResourceCache<T extends ApiObject> {
@@ -102,7 +102,7 @@ export class ResourceCache<T extends ApiObject> {
     this.#components = components;
     this.#name = options.name ?? options.resource.plural;
     this.#transform = options.transform ?? dropBookkeeping;
-    const { random, clock, timers } = components.surroundings;
+    const { random, clock, timers } = components.dependencies;
     this.#listWatch = new ListWatch(options, random);
     this.#store = new ObjectStore(options.indexes);
     this.#scheduler = new Scheduler({
@@ -110,7 +110,7 @@ export class ResourceCache<T extends ApiObject> {
       timers,
       nextDeadlineMs: () => this.#listWatch.nextDeadlineMs(),
       onDeadline: (nowMs) => {
-        this.#carryOut(this.#listWatch.advance(nowMs));
+        this.#applyEffects(this.#listWatch.advance(nowMs));
       },
     });
     // It must not be an unhandled rejection if nothing awaits it.
@@ -198,34 +198,34 @@ export class ResourceCache<T extends ApiObject> {
 
   /** Starts to list and watch. Idempotent. */
   start(): void {
-    this.#tell({ type: "start" });
+    this.#dispatch({ type: "start" });
   }
 
   /** Aborts the requests for good. No handler is called after this call. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#tell({ type: "stop" });
+    this.#dispatch({ type: "stop" });
     this.#scheduler.close();
     this.#abortReloads();
     this.#synced.reject(new ApiError("ABORTED", `cache of ${this.#name}: stopped`));
     await this.#running;
   }
 
-  #tell(input: ListWatchInput<T>): void {
-    const nowMs = this.#components.surroundings.clock.nowMs();
-    this.#carryOut(this.#listWatch.handle(input, nowMs));
+  #dispatch(input: ListWatchInput<T>): void {
+    const nowMs = this.#components.dependencies.clock.nowMs();
+    this.#applyEffects(this.#listWatch.handle(input, nowMs));
   }
 
-  #carryOut(effects: readonly ListWatchEffect<T>[]): void {
-    for (const effect of effects) this.#carryOutOne(effect);
+  #applyEffects(effects: readonly ListWatchEffect<T>[]): void {
+    for (const effect of effects) this.#applyEffect(effect);
     this.#scheduler.arm();
   }
 
-  #carryOutOne(effect: ListWatchEffect<T>): void {
+  #applyEffect(effect: ListWatchEffect<T>): void {
     switch (effect.type) {
       case "list":
       case "watch":
-        this.#ask(effect);
+        this.#send(effect);
         break;
       case "abort":
         this.#request.abort();
@@ -246,7 +246,7 @@ export class ResourceCache<T extends ApiObject> {
       case "synced":
         this.#synced.resolve(undefined);
         break;
-      case "trouble":
+      case "problem":
         this.#report(effect);
         break;
       default: {
@@ -258,11 +258,11 @@ export class ResourceCache<T extends ApiObject> {
 
   #upsert(object: T): void {
     const known = this.#store.get(keyOf(object));
-    const kept = this.#transform(object, known);
-    const isAdmitted = this.#options.admit?.(kept) ?? true;
+    const slim = this.#transform(object, known);
+    const isAdmitted = this.#options.admit?.(slim) ?? true;
     if (!isAdmitted) this.#reloads.get(object.metadata.namespace ?? "")?.request.abort();
     // Upsert the old version again, or a relist would treat it as removed.
-    const next = isAdmitted ? kept : known;
+    const next = isAdmitted ? slim : known;
     if (next !== undefined) this.#changed(this.#store.upsert(next));
   }
 
@@ -276,21 +276,21 @@ export class ResourceCache<T extends ApiObject> {
     for (const { request } of this.#reloads.values()) request.abort();
   }
 
-  #ask(effect: Extract<ListWatchEffect<T>, { type: "list" | "watch" }>): void {
+  #send(effect: Extract<ListWatchEffect<T>, { type: "list" | "watch" }>): void {
     const before = this.#running;
     this.#request = new AbortController();
     const { signal } = this.#request;
-    const answered =
+    const request =
       effect.type === "list" ? this.#list(effect, signal) : this.#watch(effect, signal);
     const { attempt } = effect;
-    const told = answered.catch((error: unknown) => {
+    const handled = request.catch((error: unknown) => {
       if (signal.aborted) return;
       const known = error instanceof ApiError ? error : undefined;
       this.#lastError = error;
       const failure = { code: known?.code ?? "UNREACHABLE", retryAfterMs: known?.retryAfterMs };
-      this.#tell({ type: "failed", attempt, failure });
+      this.#dispatch({ type: "failed", attempt, failure });
     });
-    this.#running = Promise.all([before, told]).then(() => undefined);
+    this.#running = Promise.all([before, handled]).then(() => undefined);
   }
 
   async #list(
@@ -301,7 +301,7 @@ export class ResourceCache<T extends ApiObject> {
     const { attempt, limit, continueToken } = effect;
     if (continueToken === undefined) metrics.reflector.lists.inc({ name: this.#name });
     const page = await this.#page({ limit, continueToken }, signal);
-    this.#tell({ type: "listed", attempt, ...page });
+    this.#dispatch({ type: "listed", attempt, ...page });
   }
 
   #page(part: Parameters<ApiClient["list"]>[1], signal: AbortSignal) {
@@ -313,20 +313,20 @@ export class ResourceCache<T extends ApiObject> {
     effect: Extract<ListWatchEffect<T>, { type: "watch" }>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { client, metrics, surroundings } = this.#components;
+    const { client, metrics, dependencies } = this.#components;
     const { attempt, resourceVersion, initialEvents } = effect;
     metrics.reflector.watches.inc({ name: this.#name });
     if (initialEvents) metrics.reflector.lists.inc({ name: this.#name });
-    const { least, most } = watchSeconds;
-    const timeoutSeconds = Math.round(least + (most - least) * surroundings.random.next());
+    const { min, max } = watchSeconds;
+    const timeoutSeconds = Math.round(min + (max - min) * dependencies.random.next());
     const query = { ...this.#selection(), resourceVersion, initialEvents, timeoutSeconds };
     await client.watch(this.#options.resource, query, {
       signal,
       onEvent: (event) => {
-        this.#tell({ type: "event", attempt, event });
+        this.#dispatch({ type: "event", attempt, event });
       },
     });
-    this.#tell({ type: "ended", attempt });
+    this.#dispatch({ type: "ended", attempt });
   }
 
   #selection(): Selection {
@@ -345,20 +345,20 @@ export class ResourceCache<T extends ApiObject> {
     try {
       handler(change);
     } catch (error) {
-      const { metrics, surroundings } = this.#components;
+      const { metrics, dependencies } = this.#components;
       metrics.reflector.handlerErrors.inc({ name: this.#name });
       const { name, namespace } = change.object.metadata;
       const fields = { cache: this.#name, object: name, namespace, error };
-      surroundings.log.error(fields, "an error in a change handler. The cache continues");
+      dependencies.log.error(fields, "an error in a change handler. The cache continues");
     }
   }
 
-  #report(effect: Extract<ListWatchEffect<T>, { type: "trouble" }>): void {
-    const { metrics, surroundings } = this.#components;
+  #report(effect: Extract<ListWatchEffect<T>, { type: "problem" }>): void {
+    const { metrics, dependencies } = this.#components;
     const { what, code, retryInMs } = effect;
     if (what === "failed") metrics.reflector.failures.inc({ name: this.#name });
     if (what === "silent") metrics.reflector.silences.inc({ name: this.#name });
-    const sentences = {
+    const messages = {
       failed: "a list or watch failed. Trying again",
       silent: "a watch was silent for too long. Closing its connection",
       gone: "the resource version is too old. Listing again",
@@ -367,6 +367,6 @@ export class ResourceCache<T extends ApiObject> {
     } as const;
     const error = what === "silent" || what === "tooLong" ? undefined : this.#lastError;
     const fields = { cache: this.#name, code, retryInMs: Math.round(retryInMs), error };
-    surroundings.log.warn(fields, sentences[what]);
+    dependencies.log.warn(fields, messages[what]);
   }
 }

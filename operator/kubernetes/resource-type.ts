@@ -80,7 +80,7 @@ export function apiVersionOf(type: ResourceTypeOptions): string {
 }
 
 /** Identifies a collection, or one object in it. */
-export interface ResourcePlace {
+export interface ResourceLocator {
   /** Absent for all namespaces, or for a cluster-scoped resource. */
   readonly namespace?: string | undefined;
   /** Absent for the whole collection. */
@@ -94,8 +94,8 @@ export interface ResourcePlace {
  * @throws {ApiError} `OPTION_INVALID` for a namespaced object without a namespace, a cluster-scoped
  *   one with a namespace, or an empty part. Each of these paths would address something else.
  */
-export function resourcePath(type: ResourceTypeOptions, place: ResourcePlace): string {
-  const { namespace, name, subresource } = place;
+export function resourcePath(type: ResourceTypeOptions, locator: ResourceLocator): string {
+  const { namespace, name, subresource } = locator;
   const refuse = (what: string): never => {
     throw new ApiError("OPTION_INVALID", `${type.kind}: ${what}`);
   };

@@ -6,14 +6,14 @@ import { garbageCollector } from "../../runtime/garbage-collector.ts";
 const growingPercent = 30;
 
 /** How often the CPU usage is sampled. */
-const lookEveryMs = 2_000;
+const sampleIntervalMs = 2_000;
 /** A process that used less CPU time than this between two samples is idle. */
-const restBusyMs = 100;
+const idleBelowMs = 100;
 /** After this much CPU time, there is enough garbage to make a collection worthwhile. */
-const worthBusyMs = 500;
+const minWorkMs = 500;
 
 /** Detects when a process becomes idle after a period of work. */
-export class RestWatch {
+export class IdleDetector {
   #workedMs = 0;
 
   /**
@@ -21,9 +21,9 @@ export class RestWatch {
    * @param busyMs the CPU time that the process has used since the last call.
    * @returns whether it has just become idle. True once after each long enough period of work.
    */
-  look(busyMs: number): boolean {
+  sample(busyMs: number): boolean {
     this.#workedMs += busyMs;
-    if (busyMs >= restBusyMs || this.#workedMs < worthBusyMs) return false;
+    if (busyMs >= idleBelowMs || this.#workedMs < minWorkMs) return false;
     this.#workedMs = 0;
     return true;
   }
@@ -43,11 +43,11 @@ export class RestWatch {
 export function keepHeapSmall(): void {
   setFlagsFromString(`--heap-growing-percent=${growingPercent}`);
   const collect = garbageCollector();
-  const watch = new RestWatch();
+  const detector = new IdleDetector();
   let last = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(last);
     last = process.cpuUsage();
-    if (watch.look((user + system) / 1_000)) collect({ type: "major", flavor: "last-resort" });
-  }, lookEveryMs).unref();
+    if (detector.sample((user + system) / 1_000)) collect({ type: "major", flavor: "last-resort" });
+  }, sampleIntervalMs).unref();
 }

@@ -3,7 +3,7 @@
  *
  * Source: Kubernetes API concepts, "Efficient detection of changes".
  */
-import { ApiError, codeOfStatus, retryAfterMsOf } from "./api-error.ts";
+import { ApiError, codeOfStatus, parseRetryAfter } from "./api-error.ts";
 import { isRecord, type ApiObject, type ResourceType } from "./resource-type.ts";
 import type { WatchEvent } from "./watch-event.ts";
 
@@ -59,7 +59,7 @@ export class WatchLines<T extends ApiObject> {
     const pieces = this.#pieces;
     this.#pieces = [];
     this.#pendingBytes = 0;
-    return textOf(pieces.length === 0 ? last : Buffer.concat([...pieces, last]));
+    return decodeUtf8(pieces.length === 0 ? last : Buffer.concat([...pieces, last]));
   }
 
   #event(line: string): WatchEvent<T> {
@@ -110,7 +110,7 @@ export class WatchLines<T extends ApiObject> {
   }
 }
 
-function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
+function decodeUtf8({ buffer, byteOffset, byteLength }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, byteLength).toString("utf8");
 }
 
@@ -121,7 +121,7 @@ function errorOfStatus(object: unknown, plural: string): ApiError {
   const reason = typeof status.reason === "string" ? status.reason : undefined;
   const message = typeof status.message === "string" ? status.message : "no message";
   const details = isRecord(status.details) ? status.details : {};
-  const retryAfterMs = retryAfterMsOf(
+  const retryAfterMs = parseRetryAfter(
     typeof details.retryAfterSeconds === "number" ? String(details.retryAfterSeconds) : undefined,
   );
   const facts = { status: code, reason, retryAfterMs };

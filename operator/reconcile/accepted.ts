@@ -7,16 +7,16 @@ import {
   type StoredDemand,
   type StoredSessionTier,
 } from "../../resources/index.ts";
-import type { Judgement, Judgements } from "./conditions.ts";
+import type { ConditionValue, ConditionUpdates } from "./conditions.ts";
 import type { ContractState } from "./observed.ts";
 import type { Action } from "./outcome.ts";
 
 /** The maximum number of fields that one message names. */
-const namedFields = 3;
+const maxNamedFields = 3;
 
 /** The condition `Accepted`, and the actions that follow from it. */
 export interface Acceptance {
-  readonly judgement: Judgement;
+  readonly condition: ConditionValue;
   /** Empty if the resource is refused. The sidecars then continue with the last accepted spec. */
   readonly actions: readonly Action[];
 }
@@ -33,14 +33,14 @@ export function acceptance(
     const fields = read.refusals.map(
       ({ field, problem, remedy }) => `${field} ${problem}. ${remedy}`,
     );
-    return refused("SpecInvalid", listed(fields));
+    return refused("SpecInvalid", formatList(fields));
   }
-  const undone = unsupportedFields(read.resource);
-  if (undone.length > 0) {
-    const fields = undone.map(({ path, value }) => `${path.join(".")} (${value})`);
+  const unsupported = unsupportedFields(read.resource);
+  if (unsupported.length > 0) {
+    const fields = unsupported.map(({ path, value }) => `${path.join(".")} (${value})`);
     return refused(
       "NotCarriedOut",
-      `This version does not support ${listed(fields)} yet. Remove it, or upgrade Spillway.`,
+      `This version does not support ${formatList(fields)} yet. Remove it, or upgrade Spillway.`,
     );
   }
   if (contract?.ok === false) return refused("ContractUnresolved", contract.problem);
@@ -49,43 +49,43 @@ export function acceptance(
     "contract" in spec && "schema" in spec.contract
       ? "The spec is valid, and the messages of its contract were found."
       : "The spec is valid.";
-  return { judgement: { status: "True", reason: "Valid", message }, actions: [{ type: "serve" }] };
+  return { condition: { status: "True", reason: "Valid", message }, actions: [{ type: "serve" }] };
 }
 
-function refused(reason: Judgement["reason"], message: string): Acceptance {
-  return { judgement: { status: "False", reason, message }, actions: [] };
+function refused(reason: ConditionValue["reason"], message: string): Acceptance {
+  return { condition: { status: "False", reason, message }, actions: [] };
 }
 
-function listed(parts: readonly string[]): string {
-  const shown = parts.slice(0, namedFields).join("; ");
-  return parts.length > namedFields ? `${shown}; and more` : shown;
+function formatList(parts: readonly string[]): string {
+  const shown = parts.slice(0, maxNamedFields).join("; ");
+  return parts.length > maxNamedFields ? `${shown}; and more` : shown;
 }
 
 /**
  * Why the resource is refused, for the conditions that depend on it. Undefined if it is accepted.
  */
-export function refusalJudgement({ judgement }: Acceptance): Judgement | undefined {
-  return judgement.status === "True" ? undefined : judgement;
+export function refusalCondition({ condition }: Acceptance): ConditionValue | undefined {
+  return condition.status === "True" ? undefined : condition;
 }
 
 /**
  * The conditions of a resource with the annotation `spillway.dev/reconcile: paused`. Existing ones,
  * except `Progressing`, stay unchanged, including their `observedGeneration`.
  */
-export function pausedConditions(previous: readonly Condition[]): Judgements {
-  const paused: Judgement = {
+export function pausedConditions(previous: readonly Condition[]): ConditionUpdates {
+  const paused: ConditionValue = {
     status: "Unknown",
     reason: "Paused",
     message:
       "The operator ignores this object, because it has the annotation spillway.dev/reconcile: paused. Remove the annotation to continue.",
   };
-  const judged = previous.filter(({ type }) => type !== "Progressing");
-  const kept = judged.map(({ type }) => [type, "kept"] as const);
+  const existing = previous.filter(({ type }) => type !== "Progressing");
+  const unchanged = existing.map(({ type }) => [type, "unchanged"] as const);
   return {
     Accepted: paused,
     Ready: paused,
     Progressing: paused,
     Degraded: paused,
-    ...Object.fromEntries(kept),
+    ...Object.fromEntries(unchanged),
   };
 }

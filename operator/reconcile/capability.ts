@@ -5,38 +5,43 @@ import type {
   Selector,
   StoredCapability,
 } from "../../resources/index.ts";
-import { acceptance, pausedConditions, refusalJudgement } from "./accepted.ts";
-import { degradedBy, notReadyBy } from "./application-judgement.ts";
-import { eventsOf, type Judgement, type Judgements, nextConditions } from "./conditions.ts";
-import { multicastCounts, multicastJudgement } from "./multicast.ts";
+import { acceptance, pausedConditions, refusalCondition } from "./accepted.ts";
+import { degradedBy, notReadyBy } from "./application-conditions.ts";
+import {
+  transitionEvents,
+  type ConditionValue,
+  type ConditionUpdates,
+  nextConditions,
+} from "./conditions.ts";
+import { multicastCounts, multicastCondition } from "./multicast.ts";
 import type { Observed, PoolReport } from "./observed.ts";
 import type { Outcome } from "./outcome.ts";
 import {
   decideScaling,
-  letGo,
+  releaseCandidates,
   type ObservedScaling,
-  type ScaleMemory,
+  type ScalingState,
   type ScalingOutcome,
 } from "./scaling.ts";
 import { isAccepted } from "./served.ts";
 import {
   asExpected,
   notApplied,
-  readyStandsForMs,
+  readyGraceMs,
   rollingOut,
   sidecarsMissing,
-} from "./sidecar-judgement.ts";
+} from "./sidecar-conditions.ts";
 import { type Survey, survey } from "./survey.ts";
 
 export interface ObservedCapability extends Observed<PoolReport> {
   readonly scaling: ObservedScaling;
   /** The state from the last reconcile whose actions all succeeded. */
-  readonly memory?: ScaleMemory;
+  readonly state?: ScalingState;
 }
 
 export interface CapabilityOutcome extends Outcome<CapabilityStatus> {
   /** Pass it to the next reconcile if every action succeeds. Otherwise pass the previous state. */
-  readonly memory: ScaleMemory | undefined;
+  readonly state: ScalingState | undefined;
 }
 
 /**
@@ -56,24 +61,24 @@ export function reconcileCapability(
     const conditions = nextConditions(before, pausedConditions(before), at);
     const status = { ...previous, conditions };
     const requeueAfterMs = Number.POSITIVE_INFINITY;
-    return { actions: [], status, events: [], requeueAfterMs, memory: observed.memory };
+    return { actions: [], status, events: [], requeueAfterMs, state: observed.state };
   }
   const accepted = acceptance(read, observed.contract);
   const surveyed = survey(observed.pods, { ...at, leaderSinceMs: observed.leaderSinceMs });
   const scaling = scalingOf(read, observed, nowMs);
-  const refusal = refusalJudgement(accepted);
+  const refusal = refusalCondition(accepted);
   const selector = read.ok ? read.resource.spec.selector : {};
   const known = previous?.observedGeneration === at.generation ? previous : undefined;
-  const holds =
+  const isStatusHeld =
     surveyed.settling && known !== undefined && isAccepted(known) === (refusal === undefined);
-  const standsMs = refusal === undefined ? readyStandsForMs(surveyed, before, nowMs) : 0;
-  const judged: Judgements = {
-    Accepted: accepted.judgement,
-    ...judge(surveyed, { refusal, scaling, selector, nowMs }),
-    ...(standsMs > 0 ? { Ready: "kept" } : {}),
+  const graceMs = refusal === undefined ? readyGraceMs(surveyed, before, nowMs) : 0;
+  const updates: ConditionUpdates = {
+    Accepted: accepted.condition,
+    ...computeConditions(surveyed, { refusal, scaling, selector, nowMs }),
+    ...(graceMs > 0 ? { Ready: "unchanged" } : {}),
   };
-  const conditions = nextConditions(before, judged, at);
-  const status: CapabilityStatus = holds
+  const conditions = nextConditions(before, updates, at);
+  const status: CapabilityStatus = isStatusHeld
     ? known
     : {
         observedGeneration: at.generation,
@@ -82,18 +87,21 @@ export function reconcileCapability(
         conditions,
       };
   return {
-    actions: [...accepted.actions, ...(scaling?.actions ?? letGo(observed.pods, observed.memory))],
+    actions: [
+      ...accepted.actions,
+      ...(scaling?.actions ?? releaseCandidates(observed.pods, observed.state)),
+    ],
     status,
     events: [
-      ...(holds ? [] : eventsOf(previous?.conditions, conditions)),
+      ...(isStatusHeld ? [] : transitionEvents(previous?.conditions, conditions)),
       ...(scaling?.events ?? []),
     ],
     requeueAfterMs: Math.min(
       surveyed.changesAfterMs,
-      standsMs > 0 ? standsMs : Number.POSITIVE_INFINITY,
+      graceMs > 0 ? graceMs : Number.POSITIVE_INFINITY,
       scaling?.requeueAfterMs ?? Number.POSITIVE_INFINITY,
     ),
-    memory: scaling?.memory,
+    state: scaling?.state,
   };
 }
 
@@ -111,7 +119,7 @@ function scalingOf(
     maxDemands,
     observed: observed.scaling,
     pods: observed.pods,
-    memory: observed.memory,
+    state: observed.state,
     previous: read.resource.status?.scale,
     nowMs,
   });
@@ -121,12 +129,12 @@ function scalingOf(
  * Sums the reports of fresh sidecars. The numbers of a stale one are no longer known, and an
  * unknown count is omitted rather than shown as zero.
  */
-function countsOf({ living, fresh, applied }: Survey<PoolReport>) {
+function countsOf({ active, fresh, applied }: Survey<PoolReport>) {
   const parts = fresh.flatMap(({ report }) => report?.part ?? []);
-  const unknown = parts.length === 0 && living.length > 0;
+  const unknown = parts.length === 0 && active.length > 0;
   const multicast = multicastCounts(fresh.flatMap(({ report }) => report?.multicast ?? []));
   return {
-    selectedPods: living.length,
+    selectedPods: active.length,
     providers: applied.length,
     ...(unknown
       ? {}
@@ -138,14 +146,17 @@ function countsOf({ living, fresh, applied }: Survey<PoolReport>) {
   };
 }
 
-interface Judged {
-  readonly refusal: Judgement | undefined;
+interface ConditionInput {
+  readonly refusal: ConditionValue | undefined;
   readonly scaling: ScalingOutcome | undefined;
   readonly selector: Selector;
   readonly nowMs: number;
 }
 
-function judge(surveyed: Survey<PoolReport>, { refusal, scaling, selector, nowMs }: Judged) {
+function computeConditions(
+  surveyed: Survey<PoolReport>,
+  { refusal, scaling, selector, nowMs }: ConditionInput,
+) {
   const rolling = rollingOut(surveyed);
   const stalled = surveyed.applied.flatMap(({ selected: { pod }, report }) => {
     const why = report.part?.notTaking;
@@ -158,7 +169,7 @@ function judge(surveyed: Survey<PoolReport>, { refusal, scaling, selector, nowMs
     Progressing: rolling.status === "True" ? rolling : (scaling?.progressing ?? rolling),
     Degraded:
       scaling?.degraded ?? sidecarsMissing(surveyed) ?? degradedBy(stalled, nowMs) ?? asExpected,
-    MulticastReachable: multicastJudgement(
+    MulticastReachable: multicastCondition(
       surveyed.fresh.flatMap(({ report }) => report?.multicast ?? []),
     ),
   };
@@ -166,30 +177,30 @@ function judge(surveyed: Survey<PoolReport>, { refusal, scaling, selector, nowMs
 
 /** `Ready` of a scaled Capability without pods. Undefined if it has pods, or should have some. */
 function withoutPods(
-  { living }: Survey<PoolReport>,
+  { active }: Survey<PoolReport>,
   scaling: ScalingOutcome | undefined,
-): Judgement | undefined {
+): ConditionValue | undefined {
   const scale = scaling?.status;
-  if (living.length > 0) return undefined;
+  if (active.length > 0) return undefined;
   // Scaling is broken, so no pod can start. Report that cause instead of blaming the selector.
   if (scaling?.degraded !== undefined) return { ...scaling.degraded, status: "False" };
   if (scale?.currentReplicas !== 0) return undefined;
   return scale.desiredReplicas === 0 ? scaledToZero : startingPods;
 }
 
-const scaledToZero: Judgement = {
+const scaledToZero: ConditionValue = {
   status: "True",
   reason: "ScaledToZero",
   message: "There is no work that a pod could get, so no pods run. New work starts them.",
 };
 
-const startingPods: Judgement = {
+const startingPods: ConditionValue = {
   status: "False",
   reason: "Scaling",
   message: "The first pods are starting.",
 };
 
-const serving: Judgement = {
+const serving: ConditionValue = {
   status: "True",
   reason: "Serving",
   message: "Selected sidecars use this generation of the spec.",

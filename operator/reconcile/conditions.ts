@@ -3,14 +3,14 @@ import type { Condition, ConditionReason, ConditionType } from "../../resources/
 import type { ReconcileEvent } from "./outcome.ts";
 
 /** A condition as a reconcile computes it, without its type, generation and transition time. */
-export interface Judgement {
+export interface ConditionValue {
   readonly status: Condition["status"];
   readonly reason: ConditionReason;
   /** A sentence. It must not contain fast-changing counts, because each change causes a write. */
   readonly message: string;
 }
 
-export interface JudgedAt {
+export interface UpdateContext {
   /** `metadata.generation`. */
   readonly generation: number;
   /** Unix time. */
@@ -21,7 +21,9 @@ export interface JudgedAt {
 const maxMessageLength = 4_096;
 
 /** The new value of each condition. `unchanged` retains the previous one as it is. */
-export type Judgements = Partial<Readonly<Record<ConditionType, Judgement | "kept">>>;
+export type ConditionUpdates = Partial<
+  Readonly<Record<ConditionType, ConditionValue | "unchanged">>
+>;
 
 /**
  * Applies the updates, and returns the conditions in a fixed order. `lastTransitionTime` changes
@@ -29,8 +31,8 @@ export type Judgements = Partial<Readonly<Record<ConditionType, Judgement | "kep
  */
 export function nextConditions(
   previous: readonly Condition[],
-  judgements: Judgements,
-  { generation, nowMs }: JudgedAt,
+  updates: ConditionUpdates,
+  { generation, nowMs }: UpdateContext,
 ): Condition[] {
   const order = [
     "Accepted",
@@ -41,29 +43,29 @@ export function nextConditions(
     "MulticastReachable",
   ] as const;
   return order.flatMap((type): Condition[] => {
-    const judged = judgements[type];
-    if (judged === undefined) return [];
+    const update = updates[type];
+    if (update === undefined) return [];
     const before = previous.find((it) => it.type === type);
-    if (judged === "kept") return before === undefined ? [] : [before];
+    if (update === "unchanged") return before === undefined ? [] : [before];
     const lastTransitionTime =
-      before?.status === judged.status ? before.lastTransitionTime : timeText(nowMs);
-    const message = judged.message.slice(0, maxMessageLength);
-    return [{ ...judged, type, message, observedGeneration: generation, lastTransitionTime }];
+      before?.status === update.status ? before.lastTransitionTime : formatTime(nowMs);
+    const message = update.message.slice(0, maxMessageLength);
+    return [{ ...update, type, message, observedGeneration: generation, lastTransitionTime }];
   });
 }
 
 /** Formats a time as Kubernetes does: RFC 3339 in whole seconds. */
-export function timeText(atMs: number): string {
+export function formatTime(atMs: number): string {
   return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 /** How far a recomputed time may drift before the status shows the new value. */
-const steadyWithinMs = 2_500;
+const maxDriftMs = 2_500;
 
 /** Returns the previous timestamp if it is close to `atMs`, so that drift causes no write. */
-export function steadyTime(previous: string | undefined, atMs: number): string {
-  const close = previous !== undefined && Math.abs(Date.parse(previous) - atMs) <= steadyWithinMs;
-  return close ? previous : timeText(atMs);
+export function stableTime(previous: string | undefined, atMs: number): string {
+  const close = previous !== undefined && Math.abs(Date.parse(previous) - atMs) <= maxDriftMs;
+  return close ? previous : formatTime(atMs);
 }
 
 /**
@@ -71,7 +73,7 @@ export function steadyTime(previous: string | undefined, atMs: number): string {
  * events, because nobody has to act and the conditions show them. An alert fires if items wait too
  * long.
  */
-const ordinary: ReadonlySet<ConditionReason> = new Set([
+const routineReasons: ReadonlySet<ConditionReason> = new Set([
   "NoPods",
   "NoProviders",
   "BelowDesired",
@@ -85,14 +87,14 @@ const ordinary: ReadonlySet<ConditionReason> = new Set([
  * refused spec, or something that keeps the object from working. The first reconcile of an object
  * emits only warnings.
  */
-export function eventsOf(
+export function transitionEvents(
   previous: readonly Condition[] | undefined,
   next: readonly Condition[],
 ): ReconcileEvent[] {
   return next.flatMap((condition): ReconcileEvent[] => {
     const before = previous?.find((it) => it.type === condition.type);
     if (before?.status === condition.status && before.reason === condition.reason) return [];
-    if (ordinary.has(condition.reason)) return [];
+    if (routineReasons.has(condition.reason)) return [];
     const event = { reason: condition.reason, note: condition.message };
     const { type, status } = condition;
     if (type === "Accepted" && status === "False") return [{ type: "Warning", ...event }];

@@ -1,18 +1,18 @@
 /** Reconciles a Demand: the pods that host its queues, their items, and their providers. */
 import type { Demand, DemandStatus, Selector } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
-import { degradedBy, notReadyBy } from "./application-judgement.ts";
-import { type Judgement, steadyTime } from "./conditions.ts";
-import { type QueueStart, withItemLosses } from "./losses.ts";
+import { degradedBy, notReadyBy } from "./application-conditions.ts";
+import { type ConditionValue, stableTime } from "./conditions.ts";
+import { type QueueIncarnation, withItemLosses } from "./losses.ts";
 import type { ItemCounts, Observed, QueueReport, Supply } from "./observed.ts";
-import { reconcilerOf } from "./served.ts";
+import { createReconciler } from "./served.ts";
 import {
   asExpected,
-  namesOf,
+  formatPodNames,
   notApplied,
   rollingOut,
   sidecarsMissing,
-} from "./sidecar-judgement.ts";
+} from "./sidecar-conditions.ts";
 import type { Survey } from "./survey.ts";
 
 type Counts = Omit<DemandStatus, "conditions" | "observedGeneration">;
@@ -21,10 +21,10 @@ export interface ObservedDemand extends Observed<QueueReport> {
   /** Absent if its route has no Capability. */
   readonly supply?: Supply;
   /** Queues of recently removed pods. @default none */
-  readonly removed?: readonly QueueStart[];
+  readonly removed?: readonly QueueIncarnation[];
 }
 
-export const reconcileDemand = reconcilerOf<
+export const reconcileDemand = createReconciler<
   "Demand",
   Demand,
   QueueReport,
@@ -34,10 +34,13 @@ export const reconcileDemand = reconcilerOf<
 >({
   accept: acceptance,
   countsOf,
-  judge: (surveyed, { counts, refusal, read, observed: { supply = noSupply }, nowMs }) => {
+  computeConditions: (
+    surveyed,
+    { counts, refusal, read, observed: { supply = noSupply }, nowMs },
+  ) => {
     const { paused = false, selector = {}, queue } = read.ok ? read.resource.spec : {};
     return {
-      ...judge(surveyed, { counts, refusal, paused, selector, supply, nowMs }),
+      ...computeConditions(surveyed, { counts, refusal, paused, selector, supply, nowMs }),
       ...(queue?.durability === "Copy" && { Redundant: redundancy(surveyed) }),
     };
   },
@@ -51,25 +54,25 @@ export const reconcileDemand = reconcilerOf<
  * unknown count is omitted rather than shown as zero.
  */
 function countsOf(
-  { living, fresh, applied }: Survey<QueueReport>,
+  { active, fresh, applied }: Survey<QueueReport>,
   { previous, nowMs }: { readonly previous: DemandStatus | undefined; readonly nowMs: number },
 ): Counts {
   const queues = fresh.flatMap(({ report }) =>
     report?.part === undefined ? [] : [{ receivedAtMs: report.receivedAtMs, part: report.part }],
   );
   const parts = queues.map(({ part }) => part);
-  const unknown = parts.length === 0 && living.length > 0;
+  const unknown = parts.length === 0 && active.length > 0;
   const oldest = Math.min(
     ...queues.flatMap(({ receivedAtMs, part: { oldestReadyMs } }) =>
       oldestReadyMs === undefined ? [] : [Math.min(receivedAtMs, nowMs) - oldestReadyMs],
     ),
   );
   return {
-    selectedPods: living.length,
+    selectedPods: active.length,
     queues: applied.length,
     ...(unknown ? {} : knownCounts(parts)),
     ...(Number.isFinite(oldest)
-      ? { oldestReadySince: steadyTime(previous?.oldestReadySince, oldest) }
+      ? { oldestReadySince: stableTime(previous?.oldestReadySince, oldest) }
       : {}),
   };
 }
@@ -101,18 +104,18 @@ function sum(numbers: readonly number[]): number {
 
 const noSupply: Supply = { stalled: [] };
 
-interface Judged {
+interface ConditionInput {
   readonly counts: Counts;
-  readonly refusal: Judgement | undefined;
+  readonly refusal: ConditionValue | undefined;
   readonly paused: boolean;
   readonly selector: Selector;
   readonly supply: Supply;
   readonly nowMs: number;
 }
 
-function judge(surveyed: Survey<QueueReport>, by: Judged) {
-  const { counts, refusal, paused, supply, nowMs } = by;
-  const unapplied = notApplied(surveyed, by.selector);
+function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput) {
+  const { counts, refusal, paused, supply, nowMs } = input;
+  const unapplied = notApplied(surveyed, input.selector);
   const connected = new Set(surveyed.fresh.flatMap(({ report }) => report?.part?.providers ?? []));
   const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
   const idle = new Set(stalled.map(({ pod }) => pod.uid));
@@ -122,33 +125,33 @@ function judge(surveyed: Survey<QueueReport>, by: Judged) {
     (counts.providerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
   const rolling = rollingOut(surveyed);
   return {
-    Ready: refusal ?? unapplied ?? (paused ? grantsNothing : (unserved ?? served)),
+    Ready: refusal ?? unapplied ?? (paused ? queuePaused : (unserved ?? served)),
     Progressing: rolling,
     Degraded:
       sidecarsMissing(surveyed) ??
       degradedBy(stalled, nowMs) ??
-      (belowDesired ? below : asExpected),
+      (belowDesired ? tooFewProviders : asExpected),
   };
 }
 
 /** The condition `Redundant`: whether each queue has a replica on another pod. */
-function redundancy({ living, fresh }: Survey<QueueReport>): Judgement {
+function redundancy({ active, fresh }: Survey<QueueReport>): ConditionValue {
   const without = fresh.filter(({ report }) => report?.part?.hasCopy !== true);
-  if (without.length === 0 && fresh.length === living.length) return copied;
+  if (without.length === 0 && fresh.length === active.length) return replicated;
   const why =
-    living.length < 2
+    active.length < 2
       ? "No other pod of the Demand runs. Start a second one."
-      : `No other pod has a copy of the queue of ${namesOf(without)}.`;
+      : `No other pod has a copy of the queue of ${formatPodNames(without)}.`;
   return { status: "False", reason: "CopiesMissing", message: why };
 }
 
-const copied: Judgement = {
+const replicated: ConditionValue = {
   status: "True",
   reason: "AsExpected",
   message: "Another pod has a copy of each queue.",
 };
 
-function withoutProviders({ items }: Counts, { scaledBy }: Supply): Judgement {
+function withoutProviders({ items }: Counts, { scaledBy }: Supply): ConditionValue {
   if (scaledBy === undefined) return noProviders;
   const isIdle = items?.ready === 0 && items.leased === 0;
   if (scaledBy.atZero && isIdle) return scaledToZero;
@@ -156,32 +159,32 @@ function withoutProviders({ items }: Counts, { scaledBy }: Supply): Judgement {
   return { ...noProviders, message };
 }
 
-const scaledToZero: Judgement = {
+const scaledToZero: ConditionValue = {
   status: "True",
   reason: "ScaledToZero",
   message: "There is no work, so no providers run. New items start them.",
 };
 
-const noProviders: Judgement = {
+const noProviders: ConditionValue = {
   status: "False",
   reason: "NoProviders",
   message:
     "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
 };
 
-const serving: Judgement = {
+const serving: ConditionValue = {
   status: "True",
   reason: "Serving",
   message: "Selected sidecars use this generation of the spec, and providers are connected.",
 };
 
-const grantsNothing: Judgement = {
+const queuePaused: ConditionValue = {
   status: "False",
   reason: "Paused",
   message: "spec.paused is true, so items wait. Set it to false to continue.",
 };
 
-const below: Judgement = {
+const tooFewProviders: ConditionValue = {
   status: "True",
   reason: "BelowDesired",
   message: "At least one queue has fewer providers than desiredProviders.",

@@ -11,7 +11,7 @@ export {
   reconcileCapability,
 } from "./capability.ts";
 export { reconcileDemand } from "./demand.ts";
-export { type Keeper, nextRing, type Ring, unmadeRing } from "./ring.ts";
+export { type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
 export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
 export { reconcileTier } from "./session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";
@@ -21,7 +21,7 @@ export type {
   ContractState,
   FrontReport,
   ItemCounts,
-  MulticastSeen,
+  MulticastReport,
   Observed,
   ObservedPod,
   PoolReport,
@@ -32,17 +32,17 @@ export type {
 } from "./observed.ts";
 export { type Action, eventReasons, type Outcome, type ReconcileEvent } from "./outcome.ts";
 export {
-  goneAfterMs,
+  removedPodGraceMs,
   isOlder,
   type QueuePod,
   routeOf,
   type RouteWork,
-  scaledAlreadyBy,
+  findRivalScaler,
   selectedPods,
   workOfRoute,
 } from "./route.ts";
-export { letGo } from "./scaling.ts";
-export type { ObservedScaling, ScaleMemory, ScaleTarget } from "./scaling.ts";
-export { sameValue, type WritableStatus } from "./status-difference.ts";
+export { releaseCandidates } from "./scaling.ts";
+export type { ObservedScaling, ScalingState, ScaleTarget } from "./scaling.ts";
+export { deepEqual, type WritableStatus } from "./status-difference.ts";
 export { type DueWrite, type StatusRates, StatusSchedule, statusRates } from "./status-schedule.ts";
-export type { QueueStart } from "./losses.ts";
+export type { QueueIncarnation } from "./losses.ts";

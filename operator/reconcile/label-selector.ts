@@ -18,14 +18,14 @@ const existence = new RegExp(`^(!?)\\s*(${key})$`);
 /** Returns undefined if the selector is invalid, is too long, or would select everything. */
 export function parseLabelSelector(text: string): Selector | undefined {
   if (text.length > maxSelectorLength) return undefined;
-  const parts = requirementsIn(text).map((part) => part.trim());
-  const matchExpressions = parts.map(requirementOf);
+  const parts = splitRequirements(text).map((part) => part.trim());
+  const matchExpressions = parts.map(parseRequirement);
   const read = matchExpressions.filter((it) => it !== undefined);
   return read.length === parts.length ? { matchExpressions: read } : undefined;
 }
 
 /** Splits at commas, except inside parentheses, where they separate values. */
-function requirementsIn(text: string): string[] {
+function splitRequirements(text: string): string[] {
   const parts: string[] = [];
   let start = 0;
   let inList = false;
@@ -42,7 +42,7 @@ function requirementsIn(text: string): string[] {
   return [...parts, text.slice(start)];
 }
 
-function requirementOf(text: string): Expression | undefined {
+function parseRequirement(text: string): Expression | undefined {
   const ofSet = setRequirement.exec(text);
   if (ofSet !== null) {
     const [, name = "", operator, list = ""] = ofSet;
@@ -61,15 +61,15 @@ function requirementOf(text: string): Expression | undefined {
 }
 
 /** Formats a selector for a message. It is truncated with an ellipsis after 200 characters. */
-export function selectorText({ matchLabels = {}, matchExpressions = [] }: Selector): string {
+export function formatSelector({ matchLabels = {}, matchExpressions = [] }: Selector): string {
   const text = [
     ...Object.entries(matchLabels).map(([name, value]) => `${name}=${value}`),
-    ...matchExpressions.map(requirementText),
+    ...matchExpressions.map(formatRequirement),
   ].join(",");
   return text.length > 200 ? `${text.slice(0, 200)}…` : text;
 }
 
-function requirementText({ key: name, operator, values = [] }: Expression): string {
+function formatRequirement({ key: name, operator, values = [] }: Expression): string {
   if (operator === "Exists") return name;
   if (operator === "DoesNotExist") return `!${name}`;
   return `${name} ${operator === "In" ? "in" : "notin"} (${values.join(",")})`;

@@ -37,12 +37,12 @@ import {
   formatSessionLoss,
   type SessionTierStatus,
 } from "../../resources/index.ts";
-import { timeText } from "./conditions.ts";
+import { formatTime } from "./conditions.ts";
 import type { Outcome, ReconcileEvent } from "./outcome.ts";
-import { goneAfterMs } from "./route.ts";
+import { removedPodGraceMs } from "./route.ts";
 
 /** The queue of one incarnation of a sidecar, as it was last reported. */
-export interface QueueStart {
+export interface QueueIncarnation {
   /** `POD_UID/INCARNATION`. */
   readonly start: string;
   readonly podUid: string;
@@ -61,7 +61,7 @@ export interface QueueStart {
 }
 
 /** The resource's name, and the status that the last reconcile computed. */
-interface Before<Status> {
+interface LossContext<Status> {
   readonly name: string;
   readonly previous: Status | undefined;
   readonly nowMs: number;
@@ -75,8 +75,8 @@ const reconnectWaitMs = 30_000;
 /** Adds the lost items of a Demand to the outcome of its reconcile. */
 export function withItemLosses(
   outcome: Outcome<DemandStatus>,
-  queues: readonly QueueStart[],
-  { name, previous, nowMs }: Before<DemandStatus>,
+  queues: readonly QueueIncarnation[],
+  { name, previous, nowMs }: LossContext<DemandStatus>,
 ): Outcome<DemandStatus> {
   const known = new Map(previous?.losses?.map((loss) => [loss.start, loss]));
   const found = new Map(known);
@@ -88,7 +88,7 @@ export function withItemLosses(
   }
   const losses = [...found.values()]
     .filter((loss) => isLossShown(loss, nowMs) && !hasSurvived(loss, survivors))
-    .sort((left, right) => (orderOf(left) < orderOf(right) ? -1 : 1))
+    .sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1))
     .slice(-maxLosses);
   const events = losses
     .filter(({ start, cause }) => known.get(start)?.cause !== cause)
@@ -103,14 +103,14 @@ export function withItemLosses(
     events: [...outcome.events, ...events],
     requeueAfterMs: Math.min(
       outcome.requeueAfterMs,
-      ...waiting.map((queue) => nextLookMs(queue, nowMs)),
+      ...waiting.map((queue) => nextCheckMs(queue, nowMs)),
       ...losses.map(({ time }) => Date.parse(time) + lossShownMs - nowMs),
     ),
   };
 }
 
 /** Sorts by time. Ties need an order too, or a full list would change with each reconcile. */
-function orderOf({ time, start }: ItemLoss): string {
+function sortKey({ time, start }: ItemLoss): string {
   return `${time} ${start}`;
 }
 
@@ -119,10 +119,10 @@ interface Survivors {
   /** The incarnations whose queues a successor took over. */
   readonly takenOver: ReadonlySet<string>;
   /** The queues of connected sidecars, by the uid of their pod. */
-  readonly connected: ReadonlyMap<string, QueueStart>;
+  readonly connected: ReadonlyMap<string, QueueIncarnation>;
 }
 
-function survivorsOf(queues: readonly QueueStart[]): Survivors {
+function survivorsOf(queues: readonly QueueIncarnation[]): Survivors {
   const connected = queues.filter(({ state }) => state === "connected");
   return {
     takenOver: new Set(queues.flatMap(({ takenOver }) => takenOver)),
@@ -131,22 +131,22 @@ function survivorsOf(queues: readonly QueueStart[]): Survivors {
 }
 
 /** Whether a queue had items that nothing is known to have saved. */
-function isAtRisk(queue: QueueStart, { connected }: Survivors): boolean {
+function isAtRisk(queue: QueueIncarnation, { connected }: Survivors): boolean {
   const { state, unsavedItems, isOnDisk, replicaAt } = queue;
   if (state === "connected" || unsavedItems === 0) return false;
   if (state === "SidecarRestarted" && isOnDisk) return false;
   return replicaAt === undefined || !connected.has(replicaAt);
 }
 
-function lossOf(queue: QueueStart, known: ItemLoss | undefined, nowMs: number) {
+function lossOf(queue: QueueIncarnation, known: ItemLoss | undefined, nowMs: number) {
   const { state: cause, start, podName: pod, unsavedItems: items, sinceMs } = queue;
   if (cause === "connected" || cause === "disconnected") return undefined;
   if (known !== undefined && known.cause !== "PodUnreachable") return undefined;
   if (known?.cause === cause || nowMs < sinceMs + waitMsOf(queue)) return undefined;
   // After this time, the operator may have forgotten a successor that would disprove the loss.
-  const isOld = cause !== "PodUnreachable" && nowMs > sinceMs + goneAfterMs;
+  const isOld = cause !== "PodUnreachable" && nowMs > sinceMs + removedPodGraceMs;
   if (isOld && known === undefined) return undefined;
-  return { pod, start, cause, items, time: timeText(sinceMs) };
+  return { pod, start, cause, items, time: formatTime(sinceMs) };
 }
 
 /** Whether a queue shows that the items of a loss still exist. */
@@ -158,11 +158,11 @@ function hasSurvived({ start, cause }: ItemLoss, { takenOver, connected }: Survi
   return queue.start === start || queue.isOnDisk;
 }
 
-function waitMsOf({ state }: QueueStart): number {
+function waitMsOf({ state }: QueueIncarnation): number {
   return state === "PodUnreachable" ? reconnectWaitMs : successorWaitMs;
 }
 
-function nextLookMs(queue: QueueStart, nowMs: number): number {
+function nextCheckMs(queue: QueueIncarnation, nowMs: number): number {
   // A pod that stops being ready triggers no reconcile, so poll.
   if (queue.state === "disconnected") return successorWaitMs;
   const leftMs = queue.sinceMs + waitMsOf(queue) - nowMs;
@@ -176,7 +176,7 @@ function nextLookMs(queue: QueueStart, nowMs: number): number {
 export function withSessionLoss(
   outcome: Outcome<SessionTierStatus>,
   inSync: SessionTierStatus["lastInSync"],
-  { name, previous, nowMs }: Before<SessionTierStatus>,
+  { name, previous, nowMs }: LossContext<SessionTierStatus>,
 ): Outcome<SessionTierStatus> {
   const before = previous?.lastInSync;
   const isLost =
@@ -185,7 +185,7 @@ export function withSessionLoss(
     inSync.entries < before.entries / 2 &&
     !inSync.starts.some((start) => before.starts.includes(start));
   const fresh = isLost
-    ? { sessions: before.entries - inSync.entries, time: timeText(nowMs) }
+    ? { sessions: before.entries - inSync.entries, time: formatTime(nowMs) }
     : undefined;
   const loss = [fresh, previous?.loss].find((it) => it !== undefined && isLossShown(it, nowMs));
   const lastInSync = inSync ?? before;

@@ -1,9 +1,9 @@
 /** Summarizes the multicast measurements of a Capability's sidecars as a condition and counts. */
-import type { Judgement } from "./conditions.ts";
-import type { MulticastSeen } from "./observed.ts";
+import type { ConditionValue } from "./conditions.ts";
+import type { MulticastReport } from "./observed.ts";
 
 /** Totals over the sidecars that measured. Undefined if none did. */
-export function multicastCounts(seen: readonly MulticastSeen[]) {
+export function multicastCounts(seen: readonly MulticastReport[]) {
   const measured = measuredOf(seen);
   if (measured.length === 0) return undefined;
   const reachable = measured.filter(({ finding }) => finding === "all").length;
@@ -13,7 +13,7 @@ export function multicastCounts(seen: readonly MulticastSeen[]) {
 }
 
 /** The condition `MulticastReachable`. */
-export function multicastJudgement(seen: readonly MulticastSeen[]): Judgement {
+export function multicastCondition(seen: readonly MulticastReport[]): ConditionValue {
   const measured = measuredOf(seen);
   if (seen.length === 0) return unknown;
   if (measured.length === 0) return off;
@@ -28,57 +28,57 @@ export function multicastJudgement(seen: readonly MulticastSeen[]): Judgement {
     : unheard(measured, "MulticastPartial", "");
 }
 
-const unknown: Judgement = {
+const unknown: ConditionValue = {
   status: "Unknown",
   reason: "MulticastUnknown",
   message: "No sidecar has known another one for long enough to measure it.",
 };
 
-const off: Judgement = {
+const off: ConditionValue = {
   status: "False",
   reason: "MulticastOff",
   message: "Multicast is switched off. Sidecars learn about each other from the operator.",
 };
 
-const noInterface: Judgement = {
+const noInterface: ConditionValue = {
   status: "False",
   reason: "MulticastNoInterface",
   message:
     "No sidecar has a network interface for multicast. Sidecars learn about each other from the operator.",
 };
 
-function reachable(measured: readonly MulticastSeen[]): Judgement {
-  const message = `${countsOf(measured)}.`;
+function reachable(measured: readonly MulticastReport[]): ConditionValue {
+  const message = `${formatCounts(measured)}.`;
   return { status: "True", reason: "MulticastHeard", message };
 }
 
 function unheard(
-  measured: readonly MulticastSeen[],
-  reason: Judgement["reason"],
+  measured: readonly MulticastReport[],
+  reason: ConditionValue["reason"],
   which: string,
-): Judgement {
-  const message = `${countsOf(measured)}${which}. Sidecars learn about the others from the operator.`;
+): ConditionValue {
+  const message = `${formatCounts(measured)}${which}. Sidecars learn about the others from the operator.`;
   return { status: "False", reason, message };
 }
 
 /** Each sidecar counts the nodes that it knows, so a node may be counted several times. */
-function countsOf(measured: readonly MulticastSeen[]): string {
+function formatCounts(measured: readonly MulticastReport[]): string {
   const { heard, known } = totalsOf(measured);
   const sidecars = measured.length === 1 ? "1 sidecar" : `${String(measured.length)} sidecars`;
   return `${sidecars} measured it: they hear ${String(heard)} of ${String(known)} known sidecars`;
 }
 
-function totalsOf(measured: readonly MulticastSeen[]) {
+function totalsOf(measured: readonly MulticastReport[]) {
   return {
     heard: measured.reduce((total, { heard }) => total + heard, 0),
     known: measured.reduce((total, { known }) => total + known, 0),
   };
 }
 
-function measuredOf(seen: readonly MulticastSeen[]): readonly MulticastSeen[] {
+function measuredOf(seen: readonly MulticastReport[]): readonly MulticastReport[] {
   return seen.filter(({ finding }) => finding !== "off");
 }
 
-function isSilent({ finding }: MulticastSeen): boolean {
+function isSilent({ finding }: MulticastReport): boolean {
   return finding === "none" || finding === "noInterface";
 }

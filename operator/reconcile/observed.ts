@@ -5,7 +5,7 @@
  * Every `nowMs` and `…AtMs` here is Unix time on the operator's own clock, so any two can be
  * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
-import type { QueueStart } from "./losses.ts";
+import type { QueueIncarnation } from "./losses.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -15,7 +15,7 @@ export interface ObservedPod {
   /** Its deletion has begun. */
   readonly deleted: boolean;
   /** Its phase is Succeeded or Failed, so nothing in it runs again. */
-  readonly ended: boolean;
+  readonly terminated: boolean;
   /** Nothing in it has run yet, so it holds no work. */
   readonly pending: boolean;
   readonly createdAtMs: number;
@@ -104,7 +104,7 @@ export interface Acknowledged {
 }
 
 /** A sidecar's measurement of multicast. */
-export interface MulticastSeen {
+export interface MulticastReport {
   /**
    * `off`: multicast is disabled. `noInterface`: no network interface supports it. The other values
    * say which of the known nodes it hears: `none`, only those on its own host (`sameNode`), `some`
@@ -126,7 +126,7 @@ export interface SidecarReport<Part> {
   /** It was asked to quiesce, its credit is 0, and it has no items in flight. */
   readonly quiesced: boolean;
   /** Absent until it has a measurement. */
-  readonly multicast?: MulticastSeen;
+  readonly multicast?: MulticastReport;
   /** Absent until it has acknowledged a generation of the object. */
   readonly acknowledged?: Acknowledged;
   /** The part of the report that is about this object. Absent until there is one. */
@@ -144,7 +144,7 @@ export interface SelectedPod<Part> {
    */
   readonly restart?: string;
   /** For a Demand, its queue in the sidecar's current and previous incarnation. @default none */
-  readonly starts?: readonly QueueStart[];
+  readonly starts?: readonly QueueIncarnation[];
 }
 
 /** The result of resolving a contract. */

@@ -10,16 +10,16 @@ type Pod = SelectedPod<PoolReport>;
 /** How one kind of target removes pods. */
 export interface RemovalOrder {
   /** Whether the deletion cost decides which pods are removed. */
-  readonly byMark: boolean;
+  readonly usesDeletionCost: boolean;
   /**
    * The number of replicas that have no pod, and so are removed first. If the target's count and
    * the observed pods disagree, the lower result is returned.
    */
   absent(pods: readonly Pod[], replicas: Replicas): number;
   /** The pods that may be quiesced, best candidate first. */
-  ranked(pods: readonly Pod[], wanted: Wanted): readonly Pod[];
+  ranked(pods: readonly Pod[], query: CandidateQuery): readonly Pod[];
   /** Those of the quiescing pods, given in that order, that can be removed now. */
-  leaving(asked: readonly Pod[], confirms: (pod: Pod) => boolean): readonly Pod[];
+  removable(quiescing: readonly Pod[], confirms: (pod: Pod) => boolean): readonly Pod[];
 }
 
 /** The target's `spec.replicas` (`current`), and the number of pods that it has (`existing`). */
@@ -29,27 +29,28 @@ export interface Replicas {
 }
 
 /** How many candidates are needed, and the uids of the pods that are quiescing already. */
-export interface Wanted {
+export interface CandidateQuery {
   readonly count: number;
-  readonly asked: ReadonlySet<string>;
+  readonly quiescing: ReadonlySet<string>;
   readonly nowMs: number;
 }
 
 const deployment: RemovalOrder = {
-  byMark: true,
+  usesDeletionCost: true,
   absent: (pods, { current, existing }) => Math.max(0, current - Math.max(existing, pods.length)),
-  ranked: (pods, { asked, nowMs }) =>
+  ranked: (pods, { quiescing, nowMs }) =>
     pods
-      .filter((it) => canBeAsked(it, nowMs))
+      .filter((it) => canQuiesce(it, nowMs))
       .toSorted(
         (left, right) =>
-          Number(asked.has(right.pod.uid)) - Number(asked.has(left.pod.uid)) || byUse(left, right),
+          Number(quiescing.has(right.pod.uid)) - Number(quiescing.has(left.pod.uid)) ||
+          byLoad(left, right),
       ),
-  leaving: (asked, confirms) => asked.filter(confirms),
+  removable: (quiescing, confirms) => quiescing.filter(confirms),
 };
 
 const statefulSet: RemovalOrder = {
-  byMark: false,
+  usesDeletionCost: false,
   // Only ordinals above the highest pod count. A missing lower one is recreated, not removed first.
   absent(pods, { current, existing }) {
     const ordinals = pods.map(ordinalOf);
@@ -59,27 +60,27 @@ const statefulSet: RemovalOrder = {
   ranked: (pods, { count, nowMs }) => {
     const highest = pods.toSorted((left, right) => ordinalOf(right) - ordinalOf(left));
     // Stop at an unreachable pod: lowering the replicas for a pod below it would remove it instead.
-    return untilGap(highest.slice(0, count), (it) => canBeAsked(it, nowMs));
+    return takeWhile(highest.slice(0, count), (it) => canQuiesce(it, nowMs));
   },
   // From the highest ordinal down to the first pod that has not confirmed.
-  leaving: untilGap,
+  removable: takeWhile,
 };
 
-function untilGap(pods: readonly Pod[], holds: (pod: Pod) => boolean): readonly Pod[] {
-  const gap = pods.findIndex((it) => !holds(it));
+function takeWhile(pods: readonly Pod[], predicate: (pod: Pod) => boolean): readonly Pod[] {
+  const gap = pods.findIndex((it) => !predicate(it));
   return gap === -1 ? pods : pods.slice(0, gap);
 }
 
 export const removalOrders = { Deployment: deployment, StatefulSet: statefulSet } as const;
 
 /** A pod that never ran holds no work. Any other needs a sidecar that can receive the request. */
-function canBeAsked({ pod, report }: Pod, nowMs: number): boolean {
+function canQuiesce({ pod, report }: Pod, nowMs: number): boolean {
   if (report === undefined) return pod.pending;
   return report.connected || nowMs < report.receivedAtMs + staleAfterMs;
 }
 
 /** Pods that never ran come first, then the least busy, then the youngest. */
-function byUse(left: Pod, right: Pod): number {
+function byLoad(left: Pod, right: Pod): number {
   return (
     Number(right.pod.pending) - Number(left.pod.pending) ||
     runningOf(left) - runningOf(right) ||

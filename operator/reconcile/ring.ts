@@ -20,31 +20,31 @@ export interface Ring {
 }
 
 /** The expected ring of a tier whose relief pods have not been created yet. */
-export const unmadeRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
+export const initialRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
 
 /** What a relief pod reports about its sessions. */
-export type KeptSessions = Pick<FrontReport, "entries" | "capacity" | "wholeEpoch">;
+export type StoredSessions = Pick<FrontReport, "entries" | "capacity" | "wholeEpoch">;
 
 /** A pod that stores the sessions of a tier, or is about to. */
-export interface Keeper {
+export interface ReliefPod {
   readonly pod: string;
   /** The pod's `Ready` condition: it is in sync, votes, and its partitions have primaries. */
   readonly isReady: boolean;
   /** Present if the pod is being deleted. */
   readonly deletion?: { readonly uid: string; readonly graceEndsAtMs: number } | undefined;
   /** Absent if it has not reported. */
-  readonly kept?: KeptSessions | undefined;
+  readonly stored?: StoredSessions | undefined;
   /** The incarnation of its sidecar that is connected. Absent if none is. */
   readonly start?: string | undefined;
   /** The Kubernetes node that it runs on. Absent until it is scheduled. */
-  readonly machine?: string | undefined;
+  readonly nodeName?: string | undefined;
 }
 
 export interface ObservedRing {
   readonly minReplicas: number;
   readonly maxReplicas: number;
   /** All relief pods of the tier, in the order of their names. */
-  readonly keepers: readonly Keeper[];
+  readonly reliefPods: readonly ReliefPod[];
   readonly nowMs: number;
   /** When the ring was last told to grow, as far as that is known. */
   readonly grownAtMs: number;
@@ -55,12 +55,12 @@ export interface ObservedRing {
  * pods that report full and empty alternately would cause pods and disks to be created and deleted
  * without end.
  */
-const restMs = 600_000;
+const shrinkCooldownMs = 600_000;
 
 /**
  * Fractions of the capacity. Outside `min` … `max`, the ring is resized so that `target` is used.
  */
-const fill = { least: 0.4, aim: 0.6, most: 0.8 } as const;
+const utilization = { min: 0.4, target: 0.6, max: 0.8 } as const;
 
 /** Takes the next step of a membership change. @param ring undefined if there is none yet. */
 export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
@@ -70,39 +70,41 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
     return { epoch: Math.floor(nowMs), members: count, next: count, pods: count };
   }
   const { epoch, members, next, pods } = ring;
-  const { keepers } = observed;
-  const runs = (count: number): boolean =>
-    keepers.length >= count && keepers.slice(members, count).every(({ isReady }) => isReady);
+  const { reliefPods } = observed;
+  const areRunning = (count: number): boolean =>
+    reliefPods.length >= count && reliefPods.slice(members, count).every(({ isReady }) => isReady);
   // Abort the change: writes also wait for the joining pods, and the old members have everything.
-  if (!runs(next)) return { ...ring, epoch: epoch + 1, next: members };
-  const asked = keepers.slice(0, Math.max(members, next));
-  if (!asked.every(({ kept }) => kept?.wholeEpoch === epoch)) return ring;
+  if (!areRunning(next)) return { ...ring, epoch: epoch + 1, next: members };
+  const participants = reliefPods.slice(0, Math.max(members, next));
+  if (!participants.every(({ stored }) => stored?.wholeEpoch === epoch)) return ring;
   if (next !== members) return { ...ring, epoch: epoch + 1, members: next };
-  const wanted = wantedCount(ring, observed);
-  const isResting = observed.nowMs - observed.grownAtMs < restMs;
-  const isFewer = wanted <= members && wanted < Math.min(pods, observed.maxReplicas);
-  if (isResting && isFewer) return ring;
+  const desired = desiredMembers(ring, observed);
+  const isCoolingDown = observed.nowMs - observed.grownAtMs < shrinkCooldownMs;
+  const isShrinking = desired <= members && desired < Math.min(pods, observed.maxReplicas);
+  if (isCoolingDown && isShrinking) return ring;
   // Start the pods before they join, because the cluster may have no capacity for them.
-  if (wanted > pods || (wanted === members && pods > members)) return { ...ring, pods: wanted };
-  if (wanted === members) return ring;
+  if (desired > pods || (desired === members && pods > members)) return { ...ring, pods: desired };
+  if (desired === members) return ring;
   // One joins at a time, so that two owners of a partition are never both new. At most two leave,
   // so that each partition has an owner that stays, and that takes over before they go.
-  const count = Math.max(members - 2, Math.min(wanted, members + 1));
-  return runs(count) ? { ...ring, epoch: epoch + 1, next: count } : ring;
+  const count = Math.max(members - 2, Math.min(desired, members + 1));
+  return areRunning(count) ? { ...ring, epoch: epoch + 1, next: count } : ring;
 }
 
-function wantedCount(
+function desiredMembers(
   { members, pods }: Ring,
-  { keepers, minReplicas, maxReplicas }: ObservedRing,
+  { reliefPods, minReplicas, maxReplicas }: ObservedRing,
 ): number {
-  const shares = keepers
+  const shares = reliefPods
     .slice(0, members)
-    .map(({ kept }) => (kept === undefined ? 0 : kept.entries / Math.max(1, kept.capacity)));
+    .map(({ stored }) =>
+      stored === undefined ? 0 : stored.entries / Math.max(1, stored.capacity),
+    );
   // The second fullest pod counts, so that no pod decides alone. Each session is on three pods.
   const [first = 0, used = first] = shares.toSorted((left, right) => right - left);
   // Hysteresis: once pods were started for growth, a few expired sessions do not cancel it.
-  const most = pods > members ? fill.aim : fill.most;
-  const isRight = used >= fill.least && used <= most;
-  const count = isRight ? members : Math.ceil((members * used) / fill.aim);
+  const max = pods > members ? utilization.target : utilization.max;
+  const isInRange = used >= utilization.min && used <= max;
+  const count = isInRange ? members : Math.ceil((members * used) / utilization.target);
   return Math.min(maxReplicas, Math.max(minReplicas, count));
 }

@@ -31,15 +31,15 @@ export function selectedPods<T extends { readonly pod: ObservedPod }>(
  * @param others Capabilities of the same namespace. They may include `own`.
  * @returns its name, or undefined if `own` may scale.
  */
-export function scaledAlreadyBy(
+export function findRivalScaler(
   own: StoredCapability,
   others: readonly StoredCapability[],
 ): string | undefined {
-  const before = others.filter((it) => clashes(own, it) && isOlder(it, own));
+  const before = others.filter((it) => conflicts(own, it) && isOlder(it, own));
   return before.toSorted((left, right) => (isOlder(left, right) ? -1 : 1))[0]?.metadata.name;
 }
 
-function clashes(own: StoredCapability, other: StoredCapability): boolean {
+function conflicts(own: StoredCapability, other: StoredCapability): boolean {
   if (own.metadata.uid === other.metadata.uid) return false;
   if (own.metadata.namespace !== other.metadata.namespace) return false;
   const mine = own.spec.scale?.targetRef;
@@ -63,7 +63,7 @@ export function isOlder(
 /** The pod of a queue. It may have been removed by now. */
 export interface QueuePod extends SelectedPod<QueueReport> {
   /** When the pod was removed. Absent while it exists. */
-  readonly goneAtMs?: number;
+  readonly removedAtMs?: number;
   /** The Demand's limit of items in one queue. */
   readonly maxItems: number;
   /** The Demand's limit of providers for one queue. */
@@ -94,7 +94,7 @@ export interface RouteWork {
 }
 
 /** A pod that never reported still counts as unknown for this long after its removal. */
-export const goneAfterMs = 60_000;
+export const removedPodGraceMs = 60_000;
 
 /**
  * Sums the work of a route. *Unknown is not zero*: a pod that has not reported to this leader is
@@ -105,18 +105,18 @@ export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork
   const queues: QueueWork[] = [];
   let changesAfterMs = Number.POSITIVE_INFINITY;
   const unreported = new Set<string>();
-  for (const { pod, report, goneAtMs, maxItems, maxProviders } of pods) {
+  for (const { pod, report, removedAtMs, maxItems, maxProviders } of pods) {
     const queue = report?.part;
     if (queue !== undefined) {
-      if (goneAtMs !== undefined || pod.ended) continue;
+      if (removedAtMs !== undefined || pod.terminated) continue;
       const { ready, leased } = queue.items;
       const unblockedItems = Math.min(Math.max(0, ready - queue.blockedItems) + leased, maxItems);
       const items = unblockedItems === 0 ? 0 : Math.min(ready + leased, maxItems);
       queues.push({ items, unblockedItems, maxProviders, providers: queue.providers });
       continue;
     }
-    if (pod.pending || pod.ended) continue;
-    const leftMs = goneAtMs === undefined ? undefined : goneAtMs + goneAfterMs - nowMs;
+    if (pod.pending || pod.terminated) continue;
+    const leftMs = removedAtMs === undefined ? undefined : removedAtMs + removedPodGraceMs - nowMs;
     if (leftMs !== undefined && leftMs <= 0) continue;
     unreported.add(pod.name);
     changesAfterMs = Math.min(changesAfterMs, leftMs ?? Number.POSITIVE_INFINITY);

@@ -5,20 +5,20 @@ import { removalOrders } from "./removal-order.ts";
 /** A pod that was chosen for removal. */
 export interface Candidate {
   readonly podUid: string;
-  readonly askedAtMs: number;
+  readonly requestedAtMs: number;
   /** When the target's replicas were lowered for this pod. Absent while it is quiescing. */
   readonly loweredAtMs?: number;
 }
 
 /** The state between two reconciles. A new leader starts without it. */
-export interface ScaleInMemory {
+export interface ScaleInState {
   readonly candidates: readonly Candidate[];
   /** No new candidate is chosen before this time. */
-  readonly restUntilMs: number;
+  readonly cooldownUntilMs: number;
 }
 
 /** The state without candidates. */
-export const noScaleIn: ScaleInMemory = { candidates: [], restUntilMs: 0 };
+export const noScaleIn: ScaleInState = { candidates: [], cooldownUntilMs: 0 };
 
 type Pod = SelectedPod<PoolReport>;
 
@@ -36,7 +36,7 @@ export interface ScaleInInput {
 
 /** One step of a scale-in. Its state is valid only if its actions succeed. */
 export interface ScaleInStep {
-  readonly memory: ScaleInMemory;
+  readonly state: ScaleInState;
   /** The uids of the pods that must accept no more items. */
   readonly quiesced: readonly string[];
   /** Pods that are to be removed first. */
@@ -52,43 +52,41 @@ export interface ScaleInStep {
 /** A lowered pod that still exists after this time takes work again. */
 export const undoAfterMs = 30_000;
 
-export function scaleInStep(
-  input: ScaleInInput,
-  memory: ScaleInMemory,
-  nowMs: number,
-): ScaleInStep {
+export function scaleInStep(input: ScaleInInput, state: ScaleInState, nowMs: number): ScaleInStep {
   const order = removalOrders[input.targetKind];
   const byUid = new Map(input.pods.map((it) => [it.pod.uid, it]));
   const podOf = ({ podUid }: Candidate): Pod[] => [byUid.get(podUid) ?? []].flat();
-  const sorted = sortCandidates(memory.candidates, byUid, nowMs);
-  const { leaving, overdue } = sorted;
-  const lowered = sorted.lowered.slice(0, Math.max(0, livingOf(input) - input.current));
-  const away = new Set([...leaving, ...lowered].map(({ podUid }) => podUid));
+  const groups = groupCandidates(state.candidates, byUid, nowMs);
+  const { terminating, overdue } = groups;
+  const lowered = groups.lowered.slice(0, Math.max(0, activePodCount(input) - input.current));
+  const departing = new Set([...terminating, ...lowered].map(({ podUid }) => podUid));
   const remaining = input.pods.filter(
-    ({ pod }) => !pod.deleted && !pod.ended && !away.has(pod.uid),
+    ({ pod }) => !pod.deleted && !pod.terminated && !departing.has(pod.uid),
   );
   const surplus = Math.max(0, input.current - input.desired);
   const absent = Math.min(surplus, order.absent(remaining, input));
-  const restUntilMs = overdue.length > 0 ? nowMs + undoAfterMs : memory.restUntilMs;
-  const before = new Map(sorted.asked.map((it) => [it.podUid, it]));
+  const cooldownUntilMs = overdue.length > 0 ? nowMs + undoAfterMs : state.cooldownUntilMs;
+  const before = new Map(groups.quiescing.map((it) => [it.podUid, it]));
   const count = surplus - absent;
-  const asked = order
-    .ranked(remaining, { count, asked: new Set(before.keys()), nowMs })
-    .filter(({ pod }) => before.has(pod.uid) || nowMs >= restUntilMs)
+  const quiescing = order
+    .ranked(remaining, { count, quiescing: new Set(before.keys()), nowMs })
+    .filter(({ pod }) => before.has(pod.uid) || nowMs >= cooldownUntilMs)
     .slice(0, count);
   const candidateOf = ({ pod }: Pod): Candidate =>
-    before.get(pod.uid) ?? { podUid: pod.uid, askedAtMs: nowMs };
-  const going = order.leaving(asked, (it) => hasConfirmed(it, candidateOf(it)));
-  const newly = going.map((it): Candidate => ({ ...candidateOf(it), loweredAtMs: nowMs }));
-  const waiting = asked.filter((it) => !going.includes(it)).map(candidateOf);
-  const candidates = [...leaving, ...lowered, ...newly, ...waiting];
-  const deadlines = [...lowered, ...newly].map((it) => leftMs(it, nowMs));
-  if (count > asked.length && nowMs < restUntilMs) deadlines.push(restUntilMs - nowMs);
+    before.get(pod.uid) ?? { podUid: pod.uid, requestedAtMs: nowMs };
+  const removable = order.removable(quiescing, (it) => hasConfirmed(it, candidateOf(it)));
+  const newlyLowered = removable.map(
+    (it): Candidate => ({ ...candidateOf(it), loweredAtMs: nowMs }),
+  );
+  const waiting = quiescing.filter((it) => !removable.includes(it)).map(candidateOf);
+  const candidates = [...terminating, ...lowered, ...newlyLowered, ...waiting];
+  const deadlines = [...lowered, ...newlyLowered].map((it) => remainingMs(it, nowMs));
+  if (count > quiescing.length && nowMs < cooldownUntilMs) deadlines.push(cooldownUntilMs - nowMs);
   return {
-    memory: { candidates, restUntilMs },
+    state: { candidates, cooldownUntilMs },
     quiesced: candidates.map(({ podUid }) => podUid).sort(),
-    marked: order.byMark ? [...lowered, ...newly].flatMap(podOf) : [],
-    lowerBy: absent + going.length,
+    marked: order.usesDeletionCost ? [...lowered, ...newlyLowered].flatMap(podOf) : [],
+    lowerBy: absent + removable.length,
     undone: overdue.flatMap(podOf),
     changesAfterMs: Math.min(...deadlines),
   };
@@ -99,41 +97,41 @@ export function scaleInStep(
  * Capability does not select are assumed to be active. Counting one as gone too early would resume
  * a candidate that is then removed anyway.
  */
-function livingOf({ pods, existing }: ScaleInInput): number {
-  const living = pods.filter(({ pod }) => !pod.deleted && !pod.ended);
-  return living.length + Math.max(0, existing - pods.length);
+function activePodCount({ pods, existing }: ScaleInInput): number {
+  const active = pods.filter(({ pod }) => !pod.deleted && !pod.terminated);
+  return active.length + Math.max(0, existing - pods.length);
 }
 
-interface SortedCandidates {
-  readonly asked: readonly Candidate[];
+interface CandidateGroups {
+  readonly quiescing: readonly Candidate[];
   readonly lowered: readonly Candidate[];
   readonly overdue: readonly Candidate[];
-  readonly leaving: readonly Candidate[];
+  readonly terminating: readonly Candidate[];
 }
 
-function sortCandidates(
+function groupCandidates(
   candidates: readonly Candidate[],
   byUid: ReadonlyMap<string, Pod>,
   nowMs: number,
-): SortedCandidates {
-  const there = candidates.filter(({ podUid }) => byUid.get(podUid)?.pod.ended === false);
-  const isLeaving = ({ podUid }: Candidate): boolean => byUid.get(podUid)?.pod.deleted === true;
-  const staying = there.filter((it) => !isLeaving(it));
+): CandidateGroups {
+  const present = candidates.filter(({ podUid }) => byUid.get(podUid)?.pod.terminated === false);
+  const isTerminating = ({ podUid }: Candidate): boolean => byUid.get(podUid)?.pod.deleted === true;
+  const staying = present.filter((it) => !isTerminating(it));
   const lowered = staying.filter(({ loweredAtMs }) => loweredAtMs !== undefined);
   return {
-    asked: staying.filter(({ loweredAtMs }) => loweredAtMs === undefined),
-    lowered: lowered.filter((it) => leftMs(it, nowMs) > 0),
-    overdue: lowered.filter((it) => leftMs(it, nowMs) <= 0),
-    leaving: there.filter(isLeaving),
+    quiescing: staying.filter(({ loweredAtMs }) => loweredAtMs === undefined),
+    lowered: lowered.filter((it) => remainingMs(it, nowMs) > 0),
+    overdue: lowered.filter((it) => remainingMs(it, nowMs) <= 0),
+    terminating: present.filter(isTerminating),
   };
 }
 
-function leftMs({ loweredAtMs }: Candidate, nowMs: number): number {
+function remainingMs({ loweredAtMs }: Candidate, nowMs: number): number {
   return loweredAtMs === undefined ? Number.POSITIVE_INFINITY : loweredAtMs + undoAfterMs - nowMs;
 }
 
 /** A confirmation from before the request does not count. */
-function hasConfirmed({ pod, report }: Pod, { askedAtMs }: Candidate): boolean {
+function hasConfirmed({ pod, report }: Pod, { requestedAtMs }: Candidate): boolean {
   if (report === undefined) return pod.pending;
-  return report.connected && report.quiesced && report.receivedAtMs > askedAtMs;
+  return report.connected && report.quiesced && report.receivedAtMs > requestedAtMs;
 }

@@ -41,18 +41,18 @@
  * deletion cost).
  */
 import type { CapabilityStatus, Condition } from "../../resources/index.ts";
-import { type Judgement, steadyTime, timeText } from "./conditions.ts";
+import { type ConditionValue, stableTime, formatTime } from "./conditions.ts";
 import type { PoolReport, SelectedPod } from "./observed.ts";
 import type { Action, ReconcileEvent } from "./outcome.ts";
 import {
-  firstMemory,
-  nextWish,
-  type ReplicaWish,
+  initialState,
+  desiredReplicas,
+  type DesiredReplicas,
   type ScaleSpec,
-  type WishMemory,
-} from "./replica-wish.ts";
+  type StabilizationState,
+} from "./desired-replicas.ts";
 import type { RouteWork } from "./route.ts";
-import { noScaleIn, type ScaleInMemory, type ScaleInStep, scaleInStep } from "./scale-in.ts";
+import { noScaleIn, type ScaleInState, type ScaleInStep, scaleInStep } from "./scale-in.ts";
 import { usableReplicas } from "./usable-replicas.ts";
 
 /** The target's `scale` subresource, as it was last read. */
@@ -67,23 +67,23 @@ export type ScaleTarget =
       /** The uids of the selected pods that belong to the target. */
       readonly podUids: ReadonlySet<string>;
     }
-  | { readonly found: false; readonly why: Missing };
+  | { readonly found: false; readonly why: MissingReason };
 
 /** Why there is no target. `NotHere` means that the operator never scales in its namespace. */
-type Missing = "NotFound" | "Forbidden" | "NotHere";
+type MissingReason = "NotFound" | "Forbidden" | "NotHere";
 
 export interface ObservedScaling {
   /** Absent if reading it failed this time. */
   readonly target?: ScaleTarget;
   readonly work: RouteWork;
   /** The name of the Capability that already scales this route or target. */
-  readonly scaledAlreadyBy?: string;
+  readonly rivalScaler?: string;
 }
 
 /** The state between two reconciles. A new leader starts without it. */
-export interface ScaleMemory {
-  readonly wish: WishMemory;
-  readonly scaleIn: ScaleInMemory;
+export interface ScalingState {
+  readonly stabilization: StabilizationState;
+  readonly scaleIn: ScaleInState;
   readonly lastScaleTime?: string;
 }
 
@@ -92,10 +92,10 @@ export interface ScalingOutcome {
   readonly events: readonly ReconcileEvent[];
   readonly status?: NonNullable<CapabilityStatus["scale"]>;
   /** Present while scaling is in progress, or is held back. */
-  readonly progressing?: Judgement;
-  readonly degraded?: Judgement;
+  readonly progressing?: ConditionValue;
+  readonly degraded?: ConditionValue;
   /** Replaces the previous state only if every action succeeds. */
-  readonly memory: ScaleMemory | undefined;
+  readonly state: ScalingState | undefined;
   readonly requeueAfterMs: number;
 }
 
@@ -105,7 +105,7 @@ export interface ScalingInput {
   readonly maxDemands: number;
   readonly observed: ObservedScaling;
   readonly pods: readonly SelectedPod<PoolReport>[];
-  readonly memory: ScaleMemory | undefined;
+  readonly state: ScalingState | undefined;
   readonly previous: CapabilityStatus["scale"];
   readonly nowMs: number;
 }
@@ -117,17 +117,17 @@ export const targetPollMs = 15_000;
 const missingPollMs = 60_000;
 
 export function decideScaling(input: ScalingInput): ScalingOutcome {
-  const { observed, memory, previous, nowMs, scale } = input;
-  const { target, scaledAlreadyBy } = observed;
-  if (scaledAlreadyBy !== undefined) {
-    const message = `Capability ${scaledAlreadyBy} already scales this target, or scales for the same contract. Remove scale from one of them.`;
-    return standStill(input, { reason: "RouteAlreadyScaled", message });
+  const { observed, state, previous, nowMs, scale } = input;
+  const { target, rivalScaler } = observed;
+  if (rivalScaler !== undefined) {
+    const message = `Capability ${rivalScaler} already scales this target, or scales for the same contract. Remove scale from one of them.`;
+    return cannotScale(input, { reason: "RouteAlreadyScaled", message });
   }
   if (target === undefined) {
-    const kept = previous === undefined ? {} : { status: previous };
-    return { actions: [], events: [], ...kept, memory, requeueAfterMs: targetPollMs };
+    const unchanged = previous === undefined ? {} : { status: previous };
+    return { actions: [], events: [], ...unchanged, state, requeueAfterMs: targetPollMs };
   }
-  if (!target.found) return standStill(input, missingTarget(scale, target.why));
+  if (!target.found) return cannotScale(input, missingTarget(scale, target.why));
   const own = input.pods.filter(({ pod }) => target.podUids.has(pod.uid));
   const idleSinceMs =
     previous?.idleSince === undefined ? undefined : Date.parse(previous.idleSince);
@@ -136,7 +136,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
     maxDemands: input.maxDemands,
     podUids: new Set(input.pods.map(({ pod }) => pod.uid)),
   });
-  const wish = nextWish(
+  const recommendation = desiredReplicas(
     scale,
     {
       items: observed.work.items,
@@ -144,7 +144,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
       unknown: observed.work.unreported.length > 0,
       current: target.replicas,
     },
-    { memory: memory?.wish ?? firstMemory(target.replicas, idleSinceMs, nowMs), nowMs },
+    { state: state?.stabilization ?? initialState(target.replicas, idleSinceMs, nowMs), nowMs },
   );
   const step = scaleInStep(
     {
@@ -152,55 +152,59 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
       pods: own,
       existing: target.pods,
       current: target.replicas,
-      desired: wish.desired,
+      desired: recommendation.desired,
     },
-    memory?.scaleIn ?? noScaleIn,
+    state?.scaleIn ?? noScaleIn,
     nowMs,
   );
-  return outcomeOf(input, { own, wish, step, target });
+  return outcomeOf(input, { own, recommendation, step, target });
 }
 
-interface Decided {
+interface ScalingDecision {
   readonly own: readonly SelectedPod<PoolReport>[];
-  readonly wish: ReplicaWish;
+  readonly recommendation: DesiredReplicas;
   readonly step: ScaleInStep;
   readonly target: Extract<ScaleTarget, { found: true }>;
 }
 
-function outcomeOf(input: ScalingInput, { own, wish, step, target }: Decided): ScalingOutcome {
-  const { observed, memory, previous, nowMs } = input;
+function outcomeOf(
+  input: ScalingInput,
+  { own, recommendation, step, target }: ScalingDecision,
+): ScalingOutcome {
+  const { observed, state, previous, nowMs } = input;
   const { replicas: current, resourceVersion } = target;
-  const replicas = wish.desired > current ? wish.desired : current - step.lowerBy;
+  const replicas =
+    recommendation.desired > current ? recommendation.desired : current - step.lowerBy;
   const changed = replicas !== current;
-  const earlier = memory?.lastScaleTime ?? previous?.lastScaleTime;
-  const lastScaleTime = changed ? timeText(nowMs) : earlier;
+  const earlier = state?.lastScaleTime ?? previous?.lastScaleTime;
+  const lastScaleTime = changed ? formatTime(nowMs) : earlier;
   const idle = observed.work.items === 0 && observed.work.unreported.length === 0;
   const actions: Action[] = [
     { type: "quiesce", podUids: step.quiesced },
-    ...marks(own, step),
+    ...markActions(own, step),
     ...(changed ? [{ type: "scale", replicas, resourceVersion } as const] : []),
   ];
-  const idleSince = steadyTime(previous?.idleSince, wish.memory.workedAtMs);
-  const progressing = progressOf(input, { own, wish, step, target });
+  const idleSince = stableTime(previous?.idleSince, recommendation.state.lastWorkAtMs);
+  const progressing = progressOf(input, { own, recommendation, step, target });
   return {
     actions,
     events: eventsOf(input, { from: current, to: replicas, step }),
     status: {
       currentReplicas: current,
-      desiredReplicas: wish.desired,
+      desiredReplicas: recommendation.desired,
       quiescingPods: step.quiesced.length,
       ...(idle ? { idleSince } : {}),
       lastScaleTime,
     },
     progressing,
-    memory: {
-      wish: wish.memory,
-      scaleIn: step.memory,
+    state: {
+      stabilization: recommendation.state,
+      scaleIn: step.state,
       lastScaleTime,
     },
     requeueAfterMs: Math.min(
       targetPollMs,
-      wish.changesAfterMs,
+      recommendation.changesAfterMs,
       step.changesAfterMs,
       observed.work.changesAfterMs,
     ),
@@ -208,10 +212,10 @@ function outcomeOf(input: ScalingInput, { own, wish, step, target }: Decided): S
 }
 
 /** Sets the deletion costs that are missing, and removes those that are out of date. */
-function marks(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep): Action[] {
+function markActions(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep): Action[] {
   const wanted = new Set(marked.map(({ pod }) => pod.uid));
   return own.flatMap(({ pod }): Action[] => {
-    if (pod.deleted || pod.ended) return [];
+    if (pod.deleted || pod.terminated) return [];
     const should = wanted.has(pod.uid);
     return pod.removedFirst === should
       ? []
@@ -219,7 +223,7 @@ function marks(own: readonly SelectedPod<PoolReport>[], { marked }: ScaleInStep)
   });
 }
 
-const scalingLimited: Judgement = {
+const scalingLimited: ConditionValue = {
   status: "False",
   reason: "ScalingLimited",
   message:
@@ -228,19 +232,19 @@ const scalingLimited: Judgement = {
 
 function progressOf(
   { observed }: ScalingInput,
-  { wish, step, target }: Decided,
-): Judgement | undefined {
-  if (wish.heldByUnknown) {
+  { recommendation, step, target }: ScalingDecision,
+): ConditionValue | undefined {
+  if (recommendation.heldByUnknown) {
     const names = observed.work.unreported.slice(0, 3).join(", ");
     const rest = observed.work.unreported.length > 3 ? " and more" : "";
     const message = `The target is not scaled down until these pods have reported: ${names}${rest}.`;
     return { status: "True", reason: "ReportsMissing", message };
   }
-  if (wish.desired === target.replicas && step.quiesced.length === 0) {
-    return wish.isLimited ? scalingLimited : undefined;
+  if (recommendation.desired === target.replicas && step.quiesced.length === 0) {
+    return recommendation.isLimited ? scalingLimited : undefined;
   }
-  const way = wish.desired > target.replicas ? "up" : "down";
-  return { status: "True", reason: "Scaling", message: `The target is being scaled ${way}.` };
+  const direction = recommendation.desired > target.replicas ? "up" : "down";
+  return { status: "True", reason: "Scaling", message: `The target is being scaled ${direction}.` };
 }
 
 function eventsOf(
@@ -260,7 +264,7 @@ function eventsOf(
 
 function missingTarget(
   { targetRef }: ScaleSpec,
-  why: Missing,
+  why: MissingReason,
 ): { readonly reason: Condition["reason"]; readonly message: string } {
   const target = `${targetRef.kind} ${targetRef.name}`;
   switch (why) {
@@ -283,15 +287,15 @@ function missingTarget(
 }
 
 /** The outcome if the target cannot be scaled: all candidates resume work. */
-function standStill(
-  input: Pick<ScalingInput, "pods" | "memory">,
-  degraded: Omit<Judgement, "status">,
+function cannotScale(
+  input: Pick<ScalingInput, "pods" | "state">,
+  degraded: Omit<ConditionValue, "status">,
 ): ScalingOutcome {
   return {
-    actions: letGo(input.pods, input.memory),
+    actions: releaseCandidates(input.pods, input.state),
     events: [],
     degraded: { status: "True", ...degraded },
-    memory: undefined,
+    state: undefined,
     requeueAfterMs: missingPollMs,
   };
 }
@@ -300,11 +304,11 @@ function standStill(
  * Lets every candidate resume work. Only the deletion costs of remembered candidates are removed,
  * because others may have been set for another Capability that scales the same pods.
  */
-export function letGo(
+export function releaseCandidates(
   pods: readonly SelectedPod<PoolReport>[],
-  memory: ScaleMemory | undefined,
+  state: ScalingState | undefined,
 ): Action[] {
-  const remembered = new Set(memory?.scaleIn.candidates.map(({ podUid }) => podUid));
+  const remembered = new Set(state?.scaleIn.candidates.map(({ podUid }) => podUid));
   const marked = pods.filter(
     ({ pod }) => remembered.has(pod.uid) && !pod.deleted && pod.removedFirst,
   );

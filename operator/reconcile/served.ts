@@ -3,15 +3,20 @@
  * the selected sidecars, and its status is computed from their reports.
  */
 import type { Condition, ReadStored, Stored } from "../../resources/index.ts";
-import { type Acceptance, pausedConditions, refusalJudgement } from "./accepted.ts";
-import { eventsOf, type Judgement, type Judgements, nextConditions } from "./conditions.ts";
+import { type Acceptance, pausedConditions, refusalCondition } from "./accepted.ts";
+import {
+  transitionEvents,
+  type ConditionValue,
+  type ConditionUpdates,
+  nextConditions,
+} from "./conditions.ts";
 import type { ContractState, Observed } from "./observed.ts";
 import type { Outcome } from "./outcome.ts";
-import { readyStandsForMs } from "./sidecar-judgement.ts";
+import { readyGraceMs } from "./sidecar-conditions.ts";
 import { type Survey, survey } from "./survey.ts";
 
 /** The fields that every status has besides its counts. */
-interface StatusFrame {
+interface CommonStatus {
   readonly observedGeneration?: number | undefined;
   readonly conditions: readonly Condition[];
 }
@@ -27,8 +32,8 @@ export interface ServedKind<
   Resource extends { readonly spec: unknown },
   Part,
   Counts,
-  Status extends Counts & StatusFrame,
-  Seen extends Observed<Part> = Observed<Part>,
+  Status extends Counts & CommonStatus,
+  State extends Observed<Part> = Observed<Part>,
 > {
   readonly accept: (
     read: Read<Kind, Resource, Status>,
@@ -37,24 +42,24 @@ export interface ServedKind<
   /** @param at.previous the status that the last reconcile computed. */
   readonly countsOf: (
     surveyed: Survey<Part>,
-    at: { readonly previous: Status | undefined; readonly observed: Seen; readonly nowMs: number },
+    at: { readonly previous: Status | undefined; readonly observed: State; readonly nowMs: number },
   ) => Counts;
   /** Computes all conditions but `Accepted`. @param by.refusal why the resource is not accepted. */
-  readonly judge: (
+  readonly computeConditions: (
     surveyed: Survey<Part>,
     by: {
       readonly counts: Counts;
-      readonly refusal: Judgement | undefined;
+      readonly refusal: ConditionValue | undefined;
       readonly read: Read<Kind, Resource, Status>;
-      readonly observed: Seen;
+      readonly observed: State;
       readonly nowMs: number;
     },
-  ) => Judgements;
-  readonly statusOf: (counts: Counts | undefined, frame: StatusFrame) => Status;
+  ) => ConditionUpdates;
+  readonly statusOf: (counts: Counts | undefined, common: CommonStatus) => Status;
   /** Adds lost items or sessions to the outcome. */
   readonly withLosses: (
     outcome: Outcome<Status>,
-    observed: Seen,
+    observed: State,
     before: {
       readonly name: string;
       readonly previous: Status | undefined;
@@ -67,16 +72,16 @@ export interface ServedKind<
  * Creates the reconcile function of a kind. That function takes the resource with the status that
  * was computed last, the observed state, and the time (see `observed.ts`).
  */
-export function reconcilerOf<
+export function createReconciler<
   Kind,
   Resource extends { readonly spec: unknown },
   Part,
   Counts,
-  Status extends Counts & StatusFrame,
-  Seen extends Observed<Part> = Observed<Part>,
->(kind: ServedKind<Kind, Resource, Part, Counts, Status, Seen>) {
-  const { accept, countsOf, judge, statusOf } = kind;
-  return (read: Read<Kind, Resource, Status>, observed: Seen, nowMs: number): Outcome<Status> => {
+  Status extends Counts & CommonStatus,
+  State extends Observed<Part> = Observed<Part>,
+>(kind: ServedKind<Kind, Resource, Part, Counts, Status, State>) {
+  const { accept, countsOf, computeConditions, statusOf } = kind;
+  return (read: Read<Kind, Resource, Status>, observed: State, nowMs: number): Outcome<Status> => {
     const { metadata, status: previous } = read.resource;
     const before = previous?.conditions ?? [];
     const at = { generation: metadata.generation, nowMs };
@@ -91,28 +96,28 @@ export function reconcilerOf<
     const { actions } = accepted;
     const surveyed = survey(observed.pods, { ...at, leaderSinceMs: observed.leaderSinceMs });
     const known = previous?.observedGeneration === at.generation ? previous : undefined;
-    const refusal = refusalJudgement(accepted);
+    const refusal = refusalCondition(accepted);
     if (surveyed.settling && known !== undefined && isAccepted(known) === (refusal === undefined)) {
       const requeueAfterMs = surveyed.changesAfterMs;
       return withLosses({ actions, status: known, events: [], requeueAfterMs });
     }
     const counts = countsOf(surveyed, { previous, observed, nowMs });
-    const standsMs = refusal === undefined ? readyStandsForMs(surveyed, before, nowMs) : 0;
-    const judged: Judgements = {
-      Accepted: accepted.judgement,
-      ...judge(surveyed, { counts, refusal, read, observed, nowMs }),
-      ...(standsMs > 0 ? { Ready: "kept" } : {}),
+    const graceMs = refusal === undefined ? readyGraceMs(surveyed, before, nowMs) : 0;
+    const updates: ConditionUpdates = {
+      Accepted: accepted.condition,
+      ...computeConditions(surveyed, { counts, refusal, read, observed, nowMs }),
+      ...(graceMs > 0 ? { Ready: "unchanged" } : {}),
     };
-    const conditions = nextConditions(before, judged, at);
+    const conditions = nextConditions(before, updates, at);
     return withLosses({
       actions,
       status: statusOf(counts, { observedGeneration: at.generation, conditions }),
-      events: eventsOf(previous?.conditions, conditions),
-      requeueAfterMs: Math.min(surveyed.changesAfterMs, standsMs > 0 ? standsMs : Infinity),
+      events: transitionEvents(previous?.conditions, conditions),
+      requeueAfterMs: Math.min(surveyed.changesAfterMs, graceMs > 0 ? graceMs : Infinity),
     });
   };
 }
 
-export function isAccepted({ conditions }: StatusFrame): boolean {
+export function isAccepted({ conditions }: CommonStatus): boolean {
   return conditions.some(({ type, status }) => type === "Accepted" && status === "True");
 }

@@ -1,32 +1,32 @@
 /** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
 import { maxSum, type SessionTier, type SessionTierStatus } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
-import type { Judgement } from "./conditions.ts";
+import type { ConditionValue } from "./conditions.ts";
 import { withSessionLoss } from "./losses.ts";
 import type { FrontReport, Observed } from "./observed.ts";
-import type { Keeper, Ring } from "./ring.ts";
-import { reconcilerOf } from "./served.ts";
-import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-judgement.ts";
+import type { ReliefPod, Ring } from "./ring.ts";
+import { createReconciler } from "./served.ts";
+import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-conditions.ts";
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "./survey.ts";
 
 export interface ObservedTier extends Observed<FrontReport> {
   /** Absent if the tier has no `relief`, so that each pod has its own sessions. */
-  readonly keepers?: readonly Keeper[];
+  readonly reliefPods?: readonly ReliefPod[];
   /** Absent without `relief`, and until the relief pods are created. */
   readonly ring?: Ring;
   /** Absent without `relief`. */
   readonly stuck?: StuckPods | undefined;
   /** The relief pods store the sessions in the user's Valkey. @default false */
-  readonly isElsewhere?: boolean;
+  readonly usesValkey?: boolean;
 }
 
 /** The number of replicas of each session. */
-const copies = 3;
+const replicationFactor = 3;
 
 type Counts = Omit<SessionTierStatus, "conditions" | "observedGeneration">;
 
-export const reconcileTier = reconcilerOf<
+export const reconcileTier = createReconciler<
   "SessionTier",
   SessionTier,
   FrontReport,
@@ -36,38 +36,38 @@ export const reconcileTier = reconcilerOf<
 >({
   accept: acceptance,
   countsOf,
-  judge: (surveyed, { refusal, read, observed }) => {
-    const { keepers, ring, stuck, isElsewhere = false } = observed;
+  computeConditions: (surveyed, { refusal, read, observed }) => {
+    const { reliefPods, ring, stuck, usesValkey = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
-    const missing = missingPods(notReady(keepers ?? []), isElsewhere);
+    const missing = missingPods(notReady(reliefPods ?? []), usesValkey);
     // New sessions are refused only if two of their owners are full.
-    const full = (keepers ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
-    const served = keepers === undefined && surveyed.applied.length > 1 ? notShared : serving;
+    const full = (reliefPods ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
+    const served = reliefPods === undefined && surveyed.applied.length > 1 ? notShared : serving;
     return {
       Ready: refusal ?? unapplied ?? missing.ready ?? served,
-      Progressing: moving(ring) ?? rollingOut(surveyed),
+      Progressing: membershipChange(ring) ?? rollingOut(surveyed),
       Degraded:
         stuck?.degraded ?? sidecarsMissing(surveyed) ?? full ?? missing.degraded ?? asExpected,
-      ...(keepers !== undefined && !isElsewhere && { Redundant: redundancy(keepers) }),
+      ...(reliefPods !== undefined && !usesValkey && { Redundant: redundancy(reliefPods) }),
     };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
-  withLosses: (outcome, { keepers = [] }, before) =>
-    withSessionLoss(outcome, inSyncOf(keepers), before),
+  withLosses: (outcome, { reliefPods = [] }, before) =>
+    withSessionLoss(outcome, inSyncOf(reliefPods), before),
 });
 
 /** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
 function countsOf(
-  { living, fresh, applied }: Survey<FrontReport>,
-  { observed: { keepers, isElsewhere = false } }: { readonly observed: ObservedTier },
+  { active, fresh, applied }: Survey<FrontReport>,
+  { observed: { reliefPods, usesValkey = false } }: { readonly observed: ObservedTier },
 ): Counts {
   const tables = fresh.flatMap(({ report }) => report?.part ?? []);
   const pods = {
-    selectedPods: living.length,
+    selectedPods: active.length,
     fronts: applied.length,
-    ...(keepers && { reliefPodsInSync: keepers.filter(isInSync).length }),
+    ...(reliefPods && { reliefPodsInSync: reliefPods.filter(isInSync).length }),
   };
-  if (tables.length === 0 && living.length > 0) return pods;
+  if (tables.length === 0 && active.length > 0) return pods;
   const sum = (of: keyof FrontReport): number =>
     Math.min(
       maxSum,
@@ -76,9 +76,9 @@ function countsOf(
   // With relief pods, the tables are only caches, so their entries are not counted.
   return {
     ...pods,
-    ...(keepers === undefined
+    ...(reliefPods === undefined
       ? { entries: sum("entries"), capacity: sum("capacity") }
-      : keptBy(isElsewhere ? [] : keepers)),
+      : storedTotals(usesValkey ? [] : reliefPods)),
     hits: sum("hits"),
     misses: sum("misses"),
     evictions: sum("evictions"),
@@ -86,12 +86,12 @@ function countsOf(
 }
 
 /** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
-function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"> {
-  const known = keepers.flatMap((it) => (isInSync(it) ? (it.kept ?? []) : []));
+function storedTotals(reliefPods: readonly ReliefPod[]): Pick<Counts, "entries" | "capacity"> {
+  const known = reliefPods.flatMap((it) => (isInSync(it) ? (it.stored ?? []) : []));
   if (known.length === 0) return {};
   const shareOf = (of: "entries" | "capacity"): number => {
-    const mean = known.reduce((sum, kept) => sum + kept[of], 0) / known.length;
-    return Math.min(maxSum, Math.round((mean * keepers.length) / copies));
+    const mean = known.reduce((sum, stored) => sum + stored[of], 0) / known.length;
+    return Math.min(maxSum, Math.round((mean * reliefPods.length) / replicationFactor));
   };
   // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
   const capacity = shareOf("capacity");
@@ -99,20 +99,20 @@ function keptBy(keepers: readonly Keeper[]): Pick<Counts, "entries" | "capacity"
 }
 
 /** The relief pods that report having all their sessions, and how many sessions that makes. */
-function inSyncOf(keepers: readonly Keeper[]): SessionTierStatus["lastInSync"] {
-  const reporting = keepers.map((it) => ({ ...it, isReady: syncedEpochOf(it) > 0 }));
-  const { entries } = keptBy(reporting);
+function inSyncOf(reliefPods: readonly ReliefPod[]): SessionTierStatus["lastInSync"] {
+  const reporting = reliefPods.map((it) => ({ ...it, isReady: syncedEpochOf(it) > 0 }));
+  const { entries } = storedTotals(reporting);
   const starts = reporting.flatMap(({ isReady, start }) => (isReady ? (start ?? []) : []));
   return entries === undefined ? undefined : { entries, starts };
 }
 
 /** A pod can have all its sessions and still not be ready, if their partitions have no primary. */
-function isInSync(keeper: Keeper): boolean {
-  return keeper.isReady || syncedEpochOf(keeper) > 0;
+function isInSync(reliefPod: ReliefPod): boolean {
+  return reliefPod.isReady || syncedEpochOf(reliefPod) > 0;
 }
 
 /** `Progressing` while the membership of the ring changes. */
-function moving(ring: Ring | undefined): Judgement | undefined {
+function membershipChange(ring: Ring | undefined): ConditionValue | undefined {
   if (ring === undefined || ring.members === ring.pods) return undefined;
   const { members, next, pods } = ring;
   const message =
@@ -122,11 +122,11 @@ function moving(ring: Ring | undefined): Judgement | undefined {
   return { status: "True", reason: "SessionsMove", message };
 }
 
-function isFull({ kept }: Keeper): boolean {
-  return kept !== undefined && kept.entries > 0 && kept.entries >= kept.capacity;
+function isFull({ stored }: ReliefPod): boolean {
+  return stored !== undefined && stored.entries > 0 && stored.entries >= stored.capacity;
 }
 
-const storageFull: Judgement = {
+const storageFull: ConditionValue = {
   status: "True",
   reason: "StorageFull",
   message:
@@ -139,58 +139,58 @@ const storageFull: Judgement = {
  */
 function missingPods(
   missing: readonly string[],
-  isElsewhere: boolean,
-): { readonly ready?: Judgement; readonly degraded?: Judgement } {
+  usesValkey: boolean,
+): { readonly ready?: ConditionValue; readonly degraded?: ConditionValue } {
   if (missing.length === 0) return {};
   const named = `These relief pods are not ready: ${missing.join(", ")}.`;
-  const reason = isElsewhere ? "ValkeyAway" : "CopiesMissing";
+  const reason = usesValkey ? "ValkeyAway" : "CopiesMissing";
   if (missing.length === 1) {
     const message = `${named} Sessions work, but not if a second pod stops, so do not start a rollout now.`;
     return { degraded: { status: "True", reason, message } };
   }
-  const remedy = isElsewhere
+  const remedy = usesValkey
     ? "Check whether the Valkey of spec.relief.valkey can be reached, and read the logs of these pods."
     : "Check whether these pods run and reach each other.";
   const message = `${named} So sessions have no primary, and their reads and writes fail with SESSIONS_AWAY. ${remedy}`;
   return {
-    ready: { status: "False", reason: isElsewhere ? reason : "NoPrimary", message },
+    ready: { status: "False", reason: usesValkey ? reason : "NoPrimary", message },
     degraded: { status: "True", reason, message },
   };
 }
 
 /** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */
-function redundancy(keepers: readonly Keeper[]): Judgement {
-  const missing = notReady(keepers);
-  const machines = new Set(keepers.flatMap(({ machine }) => machine ?? []));
+function redundancy(reliefPods: readonly ReliefPod[]): ConditionValue {
+  const missing = notReady(reliefPods);
+  const nodeNames = new Set(reliefPods.flatMap(({ nodeName }) => nodeName ?? []));
   if (missing.length > 0) {
-    const message = `Sessions have fewer than ${String(copies)} copies, because these pods are missing: ${missing.join(", ")}.`;
+    const message = `Sessions have fewer than ${String(replicationFactor)} copies, because these pods are missing: ${missing.join(", ")}.`;
     return { status: "False", reason: "CopiesMissing", message };
   }
   // Replicas are placed without regard to nodes, so any two pods have some sessions in common.
-  if (machines.size >= Math.max(copies, keepers.length)) return redundant;
-  const message = `The ${String(keepers.length)} relief pods run only on ${[...machines].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. Add a node, or run spillway status to see whether one is free.`;
+  if (nodeNames.size >= Math.max(replicationFactor, reliefPods.length)) return redundant;
+  const message = `The ${String(reliefPods.length)} relief pods run only on ${[...nodeNames].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. Add a node, or run spillway status to see whether one is free.`;
   return { status: "False", reason: "TooFewMachines", message };
 }
 
-const redundant: Judgement = {
+const redundant: ConditionValue = {
   status: "True",
   reason: "AsExpected",
   message: "Each session has three copies, on three nodes.",
 };
 
 /** A pod that is being deleted is about to stop, even if it is still ready. */
-function notReady(keepers: readonly Keeper[]): readonly string[] {
-  return keepers.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
+function notReady(reliefPods: readonly ReliefPod[]): readonly string[] {
+  return reliefPods.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
 }
 
-const serving: Judgement = {
+const serving: ConditionValue = {
   status: "True",
   reason: "Serving",
   message: "Selected sidecars use this generation of the spec.",
 };
 
 /** Healthy, but surprising to a user who expects a session store to be shared. */
-const notShared: Judgement = {
+const notShared: ConditionValue = {
   status: "True",
   reason: "NotShared",
   message:

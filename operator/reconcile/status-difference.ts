@@ -19,15 +19,15 @@ export type StatusDifference = "none" | "counts" | "urgent";
 
 export function differenceOf(
   written: WritableStatus | undefined,
-  wanted: WritableStatus,
+  desired: WritableStatus,
 ): StatusDifference {
   if (written === undefined) return "urgent";
-  if (sameValue(written, wanted)) return "none";
+  if (deepEqual(written, desired)) return "none";
   const { conditions: before, ...countsBefore } = written;
-  const { conditions: after, ...countsAfter } = wanted;
-  const verdicts = (list: WritableStatus["conditions"]): unknown =>
+  const { conditions: after, ...countsAfter } = desired;
+  const summarize = (list: WritableStatus["conditions"]): unknown =>
     list.map((it) => [it.type, it.status, it.reason, it.observedGeneration]);
-  if (!sameValue(verdicts(before), verdicts(after))) return "urgent";
+  if (!deepEqual(summarize(before), summarize(after))) return "urgent";
   return crossesZero(countsBefore, countsAfter) ? "urgent" : "counts";
 }
 
@@ -43,11 +43,11 @@ function crossesZero(before: unknown, after: unknown): boolean {
       return crossesZero(before[key], after[key]);
     });
   }
-  if (Array.isArray(before) && Array.isArray(after)) return !sameValue(before, after);
-  return isNothing(before) !== isNothing(after);
+  if (Array.isArray(before) && Array.isArray(after)) return !deepEqual(before, after);
+  return isZeroOrAbsent(before) !== isZeroOrAbsent(after);
 }
 
-function isNothing(value: unknown): boolean {
+function isZeroOrAbsent(value: unknown): boolean {
   return value === undefined || value === 0;
 }
 
@@ -56,14 +56,14 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 /** Deep equality of plain values. An absent field equals an undefined one. */
-export function sameValue(left: unknown, right: unknown): boolean {
+export function deepEqual(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (Array.isArray(left) && Array.isArray(right)) {
-    return left.length === right.length && left.every((each, at) => sameValue(each, right[at]));
+    return left.length === right.length && left.every((each, at) => deepEqual(each, right[at]));
   }
   if (!isRecord(left) || !isRecord(right)) return false;
   // This runs for every status that is read or written, so it avoids allocations.
-  for (const key in left) if (!sameValue(left[key], right[key])) return false;
+  for (const key in left) if (!deepEqual(left[key], right[key])) return false;
   for (const key in right) if (right[key] !== undefined && left[key] === undefined) return false;
   return true;
 }

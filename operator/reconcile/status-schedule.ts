@@ -30,7 +30,7 @@
  * divides the 20 count writes a second among the kinds.
  */
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
-import { DueLine, type LineMember } from "./due-line.ts";
+import { DelayQueue, type DelayQueueMember } from "./delay-queue.ts";
 import { differenceOf, type StatusDifference, type WritableStatus } from "./status-difference.ts";
 
 export interface StatusRates {
@@ -51,13 +51,13 @@ export const statusRates: StatusRates = {
   retryMs: 1_000,
 };
 
-const longestRetryMs = 60_000;
+const maxRetryMs = 60_000;
 
-interface Entry<Status> extends LineMember {
+interface Entry<Status> extends DelayQueueMember {
   readonly key: string;
   /** The status in the API server, as far as it is known. Undefined if there is none. */
   written: Status | undefined;
-  wanted: Status;
+  desired: Status;
   /** How `desired` differs from `written`. */
   difference: StatusDifference;
   writtenAtMs: number;
@@ -65,7 +65,7 @@ interface Entry<Status> extends LineMember {
   notBeforeMs: number;
   writing: boolean;
   /** The queue that it waits in. Undefined if it is settled, or a write is in flight. */
-  line: DueLine<Entry<Status>> | undefined;
+  queue: DelayQueue<Entry<Status>> | undefined;
 }
 
 export interface DueWrite<Status> {
@@ -74,7 +74,7 @@ export interface DueWrite<Status> {
 }
 
 /** The initial state of an object that the schedule does not know yet. */
-interface StandsAt<Status> {
+interface InitialState<Status> {
   readonly stored?: Status | undefined;
   readonly writtenAtMs?: number | undefined;
 }
@@ -83,14 +83,14 @@ interface StandsAt<Status> {
 export class StatusSchedule<Status extends WritableStatus> {
   readonly #rates: StatusRates;
   readonly #entries = new Map<string, Entry<Status>>();
-  readonly #urgent = new DueLine<Entry<Status>>();
-  readonly #counts = new DueLine<Entry<Status>>();
+  readonly #urgent = new DelayQueue<Entry<Status>>();
+  readonly #counts = new DelayQueue<Entry<Status>>();
   readonly #countsRate: TokenBucket;
   #dirtyCount = 0;
   /** The highest rank that was taken so far: the virtual time of the fair queue. */
-  #servedTurn = 0;
+  #servedRank = 0;
   /** The last rank of each namespace, so that its objects queue only behind each other. */
-  readonly #lastTurns = new Map<string, number>();
+  readonly #lastRanks = new Map<string, number>();
 
   /** @param rates overrides of `statusRates`. */
   constructor(rates: Partial<StatusRates> = {}) {
@@ -109,16 +109,16 @@ export class StatusSchedule<Status extends WritableStatus> {
    * @param at.stored the status in the API server. Ignored if the object is known: use `observe`.
    * @param at.writtenAtMs what `settle` returned. Ignored if the object is known.
    */
-  want(key: string, wanted: Status, at: StandsAt<Status> & { readonly nowMs: number }) {
-    const entry = this.#entries.get(key) ?? newEntry(key, wanted, at);
+  setDesired(key: string, desired: Status, at: InitialState<Status> & { readonly nowMs: number }) {
+    const entry = this.#entries.get(key) ?? newEntry(key, desired, at);
     this.#entries.set(key, entry);
-    entry.wanted = wanted;
-    this.#judge(entry, at.nowMs);
+    entry.desired = desired;
+    this.#reschedule(entry, at.nowMs);
   }
 
   /** The last desired status, if there is one. */
-  wanted(key: string): Status | undefined {
-    return this.#entries.get(key)?.wanted;
+  desired(key: string): Status | undefined {
+    return this.#entries.get(key)?.desired;
   }
 
   /**
@@ -129,7 +129,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.writing) return;
     entry.written = stored;
-    this.#judge(entry, nowMs);
+    this.#reschedule(entry, nowMs);
   }
 
   /** Whether the object has no write that is waiting or in flight. */
@@ -155,8 +155,8 @@ export class StatusSchedule<Status extends WritableStatus> {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
-    this.#leaveLine(entry);
-    this.#note(entry, "none");
+    this.#dequeue(entry);
+    this.#setDifference(entry, "none");
   }
 
   /**
@@ -168,10 +168,10 @@ export class StatusSchedule<Status extends WritableStatus> {
     while (due.length < limit) {
       const entry = this.#urgent.take(nowMs) ?? this.#takeCounts(nowMs);
       if (entry === undefined) break;
-      entry.line = undefined;
+      entry.queue = undefined;
       entry.writing = true;
-      this.#servedTurn = Math.max(this.#servedTurn, entry.turn);
-      due.push({ key: entry.key, status: entry.wanted });
+      this.#servedRank = Math.max(this.#servedRank, entry.rank);
+      due.push({ key: entry.key, status: entry.desired });
     }
     return due;
   }
@@ -185,8 +185,8 @@ export class StatusSchedule<Status extends WritableStatus> {
     entry.failures = 0;
     entry.notBeforeMs = 0;
     entry.writtenAtMs = nowMs;
-    this.#note(entry, "none");
-    this.#judge(entry, nowMs);
+    this.#setDifference(entry, "none");
+    this.#reschedule(entry, nowMs);
   }
 
   /** Records a failed write, which will be retried. */
@@ -196,8 +196,8 @@ export class StatusSchedule<Status extends WritableStatus> {
     entry.writing = false;
     entry.failures += 1;
     const pauseMs = this.#rates.retryMs * 2 ** Math.min(entry.failures - 1, 10);
-    entry.notBeforeMs = nowMs + Math.min(pauseMs, longestRetryMs);
-    this.#joinLine(entry, nowMs);
+    entry.notBeforeMs = nowMs + Math.min(pauseMs, maxRetryMs);
+    this.#enqueue(entry, nowMs);
   }
 
   /** Records a permanent failure. The object is never due again until it is forgotten. */
@@ -206,7 +206,7 @@ export class StatusSchedule<Status extends WritableStatus> {
     if (entry === undefined) return;
     entry.writing = false;
     entry.notBeforeMs = Number.POSITIVE_INFINITY;
-    this.#joinLine(entry, nowMs);
+    this.#enqueue(entry, nowMs);
   }
 
   /** When `takeDue` may next return a write. Infinity if that needs a change. */
@@ -222,54 +222,54 @@ export class StatusSchedule<Status extends WritableStatus> {
     return entry;
   }
 
-  #judge(entry: Entry<Status>, nowMs: number): void {
-    this.#leaveLine(entry);
-    this.#note(entry, differenceOf(entry.written, entry.wanted));
-    this.#joinLine(entry, nowMs);
+  #reschedule(entry: Entry<Status>, nowMs: number): void {
+    this.#dequeue(entry);
+    this.#setDifference(entry, differenceOf(entry.written, entry.desired));
+    this.#enqueue(entry, nowMs);
   }
 
   /** An object that becomes dirty queues behind the other objects of its namespace. */
-  #note(entry: Entry<Status>, difference: StatusDifference): void {
+  #setDifference(entry: Entry<Status>, difference: StatusDifference): void {
     if (entry.difference === "none" && difference !== "none") {
       this.#dirtyCount += 1;
       const namespace = entry.key.slice(0, Math.max(0, entry.key.indexOf("/")));
-      entry.turn = Math.max(this.#servedTurn, this.#lastTurns.get(namespace) ?? 0) + 1;
-      this.#lastTurns.set(namespace, entry.turn);
+      entry.rank = Math.max(this.#servedRank, this.#lastRanks.get(namespace) ?? 0) + 1;
+      this.#lastRanks.set(namespace, entry.rank);
     }
     if (entry.difference !== "none" && difference === "none") this.#dirtyCount -= 1;
-    if (this.#dirtyCount === 0) this.#lastTurns.clear();
+    if (this.#dirtyCount === 0) this.#lastRanks.clear();
     entry.difference = difference;
   }
 
-  #leaveLine(entry: Entry<Status>): void {
-    entry.line?.remove(entry);
-    entry.line = undefined;
+  #dequeue(entry: Entry<Status>): void {
+    entry.queue?.remove(entry);
+    entry.queue = undefined;
   }
 
-  #joinLine(entry: Entry<Status>, nowMs: number): void {
+  #enqueue(entry: Entry<Status>, nowMs: number): void {
     const { difference, notBeforeMs, writtenAtMs, writing } = entry;
     if (difference === "none" || writing) return;
     const urgent = difference === "urgent";
     const pauseMs = urgent ? this.#rates.intervalMs : this.#rates.countsIntervalMs;
     entry.readyAtMs = Math.max(notBeforeMs, writtenAtMs + pauseMs);
-    entry.line = urgent ? this.#urgent : this.#counts;
-    entry.line.add(entry, nowMs);
+    entry.queue = urgent ? this.#urgent : this.#counts;
+    entry.queue.add(entry, nowMs);
   }
 }
 
-function newEntry<Status>(key: string, wanted: Status, at: StandsAt<Status>): Entry<Status> {
+function newEntry<Status>(key: string, desired: Status, at: InitialState<Status>): Entry<Status> {
   return {
     key,
     written: at.stored,
-    wanted,
+    desired,
     difference: "none",
     writtenAtMs: at.writtenAtMs ?? Number.NEGATIVE_INFINITY,
     failures: 0,
     notBeforeMs: 0,
     writing: false,
-    line: undefined,
+    queue: undefined,
     readyAtMs: 0,
-    turn: 0,
-    place: -1,
+    rank: 0,
+    heapIndex: -1,
   };
 }

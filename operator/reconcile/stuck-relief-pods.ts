@@ -13,8 +13,8 @@
  *
  * Source: Kubernetes, "Force Delete StatefulSet Pods".
  */
-import type { Judgement } from "./conditions.ts";
-import type { Keeper, Ring } from "./ring.ts";
+import type { ConditionValue } from "./conditions.ts";
+import type { ReliefPod, Ring } from "./ring.ts";
 
 /** A working kubelet removes a pod long before this time has passed after its grace period. */
 const stuckAfterMs = 60_000;
@@ -23,7 +23,7 @@ const stuckAfterMs = 60_000;
 export interface ObservedReliefPods {
   readonly namespace: string;
   /** All of them, in the order of their names. */
-  readonly keepers: readonly Keeper[];
+  readonly reliefPods: readonly ReliefPod[];
   readonly ring: Ring;
   readonly hasClaims: boolean;
 }
@@ -31,7 +31,7 @@ export interface ObservedReliefPods {
 interface StuckPod {
   readonly pod: string;
   readonly uid: string;
-  readonly machine: string;
+  readonly nodeName: string;
 }
 
 /** The decision about the pods that are still there a minute after their grace period. */
@@ -39,35 +39,35 @@ export interface StuckPods {
   /** Delete this one by force. */
   readonly replace?: StuckPod;
   /** Present if a user must act. The message contains the command. */
-  readonly degraded?: Judgement;
+  readonly degraded?: ConditionValue;
   /** When time alone changes the decision. Infinity if it never does. */
   readonly changesAfterMs: number;
 }
 
 /** Decides which pod the operator replaces, or what a person must do. */
 export function stuckReliefPods(observed: ObservedReliefPods, nowMs: number): StuckPods {
-  const { namespace, keepers, ring, hasClaims } = observed;
+  const { namespace, reliefPods, ring, hasClaims } = observed;
   const stuck: StuckPod[] = [];
   let changesAfterMs = Infinity;
-  for (const { pod, deletion, machine = "" } of keepers) {
+  for (const { pod, deletion, nodeName = "" } of reliefPods) {
     if (deletion === undefined) continue;
     const leftMs = deletion.graceEndsAtMs + stuckAfterMs - nowMs;
     if (leftMs > 0) changesAfterMs = Math.min(changesAfterMs, leftMs);
-    else stuck.push({ pod, uid: deletion.uid, machine });
+    else stuck.push({ pod, uid: deletion.uid, nodeName });
   }
   if (stuck.length === 0) return { changesAfterMs };
   // Pods beyond these have no sessions yet, or none any more.
-  const away = keepers
+  const outOfSync = reliefPods
     .slice(0, Math.max(ring.members, ring.next))
     .filter((it) => it.deletion !== undefined || syncedEpochOf(it) !== ring.epoch)
     .map(({ pod }) => pod);
-  const replace = stuck.find(({ pod }) => away.every((it) => it === pod));
+  const replace = stuck.find(({ pod }) => outOfSync.every((it) => it === pod));
   if (replace !== undefined && !hasClaims) return { replace, changesAfterMs };
   const why = hasClaims
     ? "The operator does not replace a pod that has a claim."
-    : `The operator replaces a pod only while all others are in sync, but these are not: ${away.join(", ")}.`;
+    : `The operator replaces a pod only while all others are in sync, but these are not: ${outOfSync.join(", ")}.`;
   const names = stuck.map(({ pod }) => pod);
-  const nodes = [...new Set(stuck.map(({ machine }) => machine))];
+  const nodes = [...new Set(stuck.map(({ nodeName }) => nodeName))];
   const message =
     `These relief pods are still terminating a minute after their grace period: ${names.join(", ")}. ` +
     `${why} First make sure that these nodes are switched off: ${nodes.join(", ")}. Then run: ` +
@@ -80,6 +80,6 @@ export function stuckReliefPods(observed: ObservedReliefPods, nowMs: number): St
  * A pod stays ready for a while after its node has died, so this goes by its sidecar's report.
  * @returns the epoch in which a relief pod is in sync; 0 if it is not, or does not report.
  */
-export function syncedEpochOf({ start, kept }: Keeper): number {
-  return start === undefined ? 0 : (kept?.wholeEpoch ?? 0);
+export function syncedEpochOf({ start, stored }: ReliefPod): number {
+  return start === undefined ? 0 : (stored?.wholeEpoch ?? 0);
 }

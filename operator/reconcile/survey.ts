@@ -24,8 +24,8 @@ export interface AppliedPod<Part> {
 
 /** The selected pods by class. Pods that have terminated or are being deleted are left out. */
 export interface Survey<Part> {
-  readonly living: readonly SelectedPod<Part>[];
-  readonly silent: readonly SelectedPod<Part>[];
+  readonly active: readonly SelectedPod<Part>[];
+  readonly unreported: readonly SelectedPod<Part>[];
   readonly stale: readonly SelectedPod<Part>[];
   /** Stale pods, and unreported ones that predate this leader and had time to reconnect. */
   readonly lost: readonly SelectedPod<Part>[];
@@ -41,7 +41,7 @@ export interface Survey<Part> {
   readonly changesAfterMs: number;
 }
 
-export interface SurveyedAt {
+export interface SurveyContext {
   readonly generation: number;
   readonly leaderSinceMs: number;
   readonly nowMs: number;
@@ -50,30 +50,30 @@ export interface SurveyedAt {
 /** Classifies the selected pods in linear time. */
 export function survey<Part>(
   pods: readonly SelectedPod<Part>[],
-  { generation, leaderSinceMs, nowMs }: SurveyedAt,
+  { generation, leaderSinceMs, nowMs }: SurveyContext,
 ): Survey<Part> {
-  const living = pods.filter(({ pod }) => !pod.deleted && !pod.ended);
-  const silent = living.filter(({ report }) => report === undefined);
-  const fresh = living.filter(({ report }) => report !== undefined && isFresh(report, nowMs));
-  const stale = living.filter(({ report }) => report !== undefined && !isFresh(report, nowMs));
+  const active = pods.filter(({ pod }) => !pod.deleted && !pod.terminated);
+  const unreported = active.filter(({ report }) => report === undefined);
+  const fresh = active.filter(({ report }) => report !== undefined && isFresh(report, nowMs));
+  const stale = active.filter(({ report }) => report !== undefined && !isFresh(report, nowMs));
   const applied = fresh.flatMap((selected): AppliedPod<Part>[] => {
     const { report } = selected;
     const known = report?.acknowledged;
     if (report === undefined || known === undefined) return [];
-    const inForce = known.generation >= generation && known.refusal === undefined;
-    return inForce ? [{ selected, report }] : [];
+    const isApplied = known.generation >= generation && known.refusal === undefined;
+    return isApplied ? [{ selected, report }] : [];
   });
   const appliedPods = new Set(applied.map(({ selected }) => selected));
   const settleEndMs = leaderSinceMs + settleMs;
-  const older = silent.filter(({ pod }) => pod.createdAtMs < leaderSinceMs && !pod.pending);
+  const older = unreported.filter(({ pod }) => pod.createdAtMs < leaderSinceMs && !pod.pending);
   const settling = older.length > 0 && nowMs < settleEndMs;
   const deadlines = fresh.flatMap(({ report }) =>
     report === undefined || report.connected ? [] : [report.receivedAtMs + staleAfterMs],
   );
   if (settling) deadlines.push(settleEndMs);
   return {
-    living,
-    silent,
+    active,
+    unreported,
     stale,
     lost: settling ? stale : [...stale, ...older],
     fresh,

@@ -28,15 +28,15 @@ export function usableReplicas(
 ): number {
   const slotCounts: number[] = [];
   let usableItems = 0;
-  let mostBusySlots = 0;
+  let maxBusySlots = 0;
   for (const { items, unblockedItems, maxProviders, providers } of queues) {
     const slots = Math.max(0, maxProviders - providers.filter((it) => !podUids.has(it)).length);
     slotCounts.push(slots);
     usableItems += Math.min(items, Math.min(slots, unblockedItems) * itemsPerReplica);
-    if (items > 0) mostBusySlots = Math.max(mostBusySlots, slots);
+    if (items > 0) maxBusySlots = Math.max(maxBusySlots, slots);
   }
   // An empty queue with very many slots must not raise the limit for the queues that have work.
-  const allSlots = slotCounts.reduce((sum, slots) => sum + Math.min(slots, mostBusySlots), 0);
-  const admitted = Math.max(mostBusySlots, Math.ceil(allSlots / maxDemands));
+  const allSlots = slotCounts.reduce((sum, slots) => sum + Math.min(slots, maxBusySlots), 0);
+  const admitted = Math.max(maxBusySlots, Math.ceil(allSlots / maxDemands));
   return Math.min(Math.ceil(usableItems / itemsPerReplica), admitted);
 }

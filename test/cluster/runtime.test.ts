@@ -13,7 +13,7 @@ import {
   kubeconfigCredentials,
   LeaderElection,
   leases,
-  realSurroundings,
+  realDependencies,
   ResourceCache,
   resourceType,
   RuntimeMetrics,
@@ -34,7 +34,7 @@ const configMaps = resourceType<ConfigMap>({
 });
 
 const namespace = "runtime";
-const surroundings = realSurroundings();
+const dependencies = realDependencies();
 let cluster: Cluster;
 let client: ApiClient;
 let metrics: RuntimeMetrics;
@@ -50,7 +50,7 @@ function cacheOf(options: { readonly streamedList?: boolean; readonly pageSize?:
       backoff: { initialMs: 50, maxMs: 500 },
       ...options,
     },
-    { client, surroundings, metrics },
+    { client, dependencies, metrics },
   );
   endings.push(() => cache.stop());
   return cache;
@@ -69,7 +69,7 @@ beforeAll(async () => {
   await cluster.addNamespace(namespace);
   metrics = new RuntimeMetrics();
   const credentials = await kubeconfigCredentials({ path: cluster.admin.kubeconfig });
-  client = ApiClient.connect(credentials, { surroundings, metrics });
+  client = ApiClient.connect(credentials, { dependencies, metrics });
 });
 
 afterAll(async () => {
@@ -125,7 +125,10 @@ describe("the client", () => {
     writeFileSync(join(folder, "namespace"), namespace);
     const { hostname: host, port } = new URL(cluster.server);
     const credentials = await inClusterCredentials({ host, port, folder });
-    const pod = ApiClient.connect(credentials, { surroundings, metrics: new RuntimeMetrics() });
+    const pod = ApiClient.connect(credentials, {
+      dependencies,
+      metrics: new RuntimeMetrics(),
+    });
     const refused = pod.list(configMaps, { namespace });
     await expect(refused).rejects.toMatchObject({ code: "FORBIDDEN", status: 403 });
     await pod.close();
@@ -198,7 +201,7 @@ describe("a controller over a cache", () => {
           return {};
         },
       },
-      { surroundings, metrics },
+      { dependencies, metrics },
     );
     cache.onChange(({ object }) => {
       controller.enqueue(keyOf(object));
@@ -233,7 +236,7 @@ describe("leader election", () => {
         onElected: () => told.push("elected"),
         onLost: (why) => told.push(why),
       },
-      { client, surroundings, metrics },
+      { client, dependencies, metrics },
     );
     endings.push(() => election.release());
     return { election, told };
@@ -270,7 +273,7 @@ describe("events", () => {
   it("are written once, and repeated ones as a series", async () => {
     const recorder = new EventRecorder(
       { reportingController: "example.com/painter", reportingInstance: "painter-1" },
-      { client, surroundings, metrics },
+      { client, dependencies, metrics },
     );
     const object = await paint("told", "red");
     const event = {

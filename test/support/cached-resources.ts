@@ -3,9 +3,9 @@ import {
   type CachedCapability,
   type CachedDemand,
   type CachedTier,
-  keepCapability,
-  keepDemand,
-  keepTier,
+  transformCapability,
+  transformDemand,
+  transformTier,
 } from "../../operator/controller/cached-resource.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
 
@@ -29,7 +29,7 @@ export function cachedDemand(
   const manifest = demandManifest();
   manifest.metadata = metadata("thumbnails");
   change(manifest);
-  return keepDemand(manifest, known);
+  return transformDemand(manifest, known);
 }
 
 /** The Capability `thumbnailer`; as `cachedDemand`. */
@@ -40,7 +40,7 @@ export function cachedCapability(
   const manifest = capabilityManifest();
   manifest.metadata = metadata("thumbnailer");
   change(manifest);
-  return keepCapability(manifest, known);
+  return transformCapability(manifest, known);
 }
 
 /** The SessionTier `carts`; as `cachedDemand`. */
@@ -48,5 +48,5 @@ export function cachedTier(change: (it: Json) => void = () => {}, known?: Cached
   const manifest = tierManifest();
   manifest.metadata = metadata("carts");
   change(manifest);
-  return keepTier(manifest, known);
+  return transformTier(manifest, known);
 }

@@ -92,9 +92,9 @@ export async function controllerRig(
 ) {
   const server = await FakeApiServer.start();
   const rig = runtimeRig();
-  const { surroundings, metrics, time } = rig;
+  const { dependencies, metrics, time } = rig;
   const client = rig.client(server);
-  const acting = { client, surroundings, metrics };
+  const acting = { client, dependencies, metrics };
   const sidecars = new NotedSidecars();
   const reporter = { reportingController: "spillway.dev/operator", reportingInstance: "test" };
   const recorder = new EventRecorder(reporter, acting);

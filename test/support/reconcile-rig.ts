@@ -69,7 +69,7 @@ export function pod(name: string, change: Partial<ObservedPod> = {}): ObservedPo
     name,
     labels: { app: "web" },
     deleted: false,
-    ended: false,
+    terminated: false,
     pending: false,
     removedFirst: false,
     createdAtMs: startMs - 3_600_000,

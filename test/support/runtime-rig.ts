@@ -1,5 +1,5 @@
 /**
- * What tests of operator/kubernetes are built from: surroundings with fake time, a client,
+ * What tests of operator/kubernetes are built from: dependencies with fake time, a client,
  * resources.
  */
 import {
@@ -8,7 +8,7 @@ import {
   type LogLine,
   resourceType,
   RuntimeMetrics,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../../operator/kubernetes/index.ts";
 import type { FakeApiServer } from "./fake-api-server.ts";
 import { FakeTime } from "./fake-time.ts";
@@ -41,7 +41,7 @@ export interface RuntimeRig {
   readonly time: FakeTime;
   /** The wall clock; a test may set it. */
   readonly wall: { epochMs: number };
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
   /** Sentences that were logged. */
   readonly lines: string[];
@@ -49,14 +49,14 @@ export interface RuntimeRig {
   client(server: FakeApiServer): ApiClient;
 }
 
-/** Builds surroundings: time passes only when the test says so; chance comes from one seed. */
+/** Builds dependencies: time passes only when the test says so; chance comes from one seed. */
 export function runtimeRig(seed = 1): RuntimeRig {
   const time = new FakeTime();
   const wall = { epochMs: Date.parse("2026-01-01T00:00:00Z") };
   const lines: string[] = [];
   const metrics = new RuntimeMetrics();
   const line: LogLine = (_fields, message) => lines.push(message);
-  const surroundings: Surroundings = {
+  const dependencies: RuntimeDependencies = {
     clock: time,
     // Runs with the fake time; `epochMs` is where it began.
     wallClock: { nowEpochMs: () => wall.epochMs + time.nowMs() },
@@ -66,8 +66,8 @@ export function runtimeRig(seed = 1): RuntimeRig {
     log: { info: line, warn: line, error: line },
   };
   const client = (server: FakeApiServer): ApiClient =>
-    ApiClient.connect(server.credentials(), { surroundings, metrics });
-  return { time, wall, surroundings, metrics, lines, client };
+    ApiClient.connect(server.credentials(), { dependencies, metrics });
+  return { time, wall, dependencies, metrics, lines, client };
 }
 
 /** @returns the value of one series in the Prometheus text; undefined if it is not there. */

@@ -10,9 +10,9 @@ import { LaterError } from "../later-error.ts";
  */
 const decoding = { burst: 5_000, perSecond: 100 } as const;
 /** One set is charged at most this, because the machine may have been paused meanwhile. */
-const mostDecodingMs = 200;
+const maxChargeMs = 200;
 /** The requeue delay of a resource whose decoding was postponed. */
-const laterMs = { least: 5_000, spread: 30_000 } as const;
+const retryMs = { min: 5_000, spread: 30_000 } as const;
 /** The limit of namespaces that have a bucket. */
 const maxNamespaces = 1_000;
 
@@ -35,11 +35,11 @@ export class DecodingTime {
     const beganMs = this.#clock.nowMs();
     if (bucket.waitMs(beganMs) > 0) {
       // The delays differ, so that thousands of resources do not come back together.
-      const afterMs = laterMs.least + ((content.at(-1) ?? 0) / 256) * laterMs.spread;
+      const afterMs = retryMs.min + ((content.at(-1) ?? 0) / 256) * retryMs.spread;
       throw new LaterError("many contracts of this namespace have changed lately", afterMs);
     }
     const decoded = decode(content);
-    const tookMs = Math.min(this.#clock.nowMs() - beganMs, mostDecodingMs);
+    const tookMs = Math.min(this.#clock.nowMs() - beganMs, maxChargeMs);
     for (let ms = 0; ms < tookMs; ms += 1) bucket.take(beganMs, Infinity);
     return decoded;
   }

@@ -19,15 +19,15 @@ const usualBytes = 6_144;
  */
 export function estimatedBytes(object: ApiObject): number {
   const labelCount = Object.keys(object.metadata.labels ?? {}).length;
-  const sizeBytes = objectBytes + bytesOf(object) + labelCount * labelBytes;
+  const sizeBytes = objectBytes + valueSize(object) + labelCount * labelBytes;
   return sizeBytes + Math.max(0, sizeBytes - usualBytes);
 }
 
-function bytesOf(value: unknown): number {
+function valueSize(value: unknown): number {
   if (typeof value === "string") return valueBytes + 2 * value.length;
   if (value instanceof Serialized) return valueBytes + value.sizeBytes;
   if (typeof value !== "object" || value === null) return 0;
   let sizeBytes = valueBytes;
-  for (const [key, part] of Object.entries(value)) sizeBytes += 2 * key.length + bytesOf(part);
+  for (const [key, part] of Object.entries(value)) sizeBytes += 2 * key.length + valueSize(part);
   return sizeBytes;
 }

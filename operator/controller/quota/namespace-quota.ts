@@ -67,7 +67,7 @@ export class NamespaceQuota {
 
   constructor(components: NamespaceQuotaComponents) {
     this.#components = components;
-    this.decodingTime = new DecodingTime(components.surroundings.clock);
+    this.decodingTime = new DecodingTime(components.dependencies.clock);
   }
 
   /**
@@ -92,8 +92,8 @@ export class NamespaceQuota {
       const beforeBytes = chargedBytes.get(key) ?? 0;
       if (change.type === "removed") chargedBytes.delete(key);
       else {
-        const leastBytes = change.previous?.metadata.uid === uid ? beforeBytes : 0;
-        chargedBytes.set(key, Math.max(leastBytes, sizeOf(change.object)));
+        const minBytes = change.previous?.metadata.uid === uid ? beforeBytes : 0;
+        chargedBytes.set(key, Math.max(minBytes, sizeOf(change.object)));
       }
       this.charge(namespace, (chargedBytes.get(key) ?? 0) - beforeBytes);
     });
@@ -160,8 +160,8 @@ export class NamespaceQuota {
 
   #stayFull(namespace: string, full: FullNamespace): void {
     if (this.#isStopped) return;
-    const { metrics, surroundings, namespaceQuotaBytes: maxBytes } = this.#components;
-    const { timers, log } = surroundings;
+    const { metrics, dependencies, namespaceQuotaBytes: maxBytes } = this.#components;
+    const { timers, log } = dependencies;
     full.cancelReload = timers.after(reloadMs, () => void this.#reload(namespace, full));
     metrics.reflector.full.set({ full_namespace: namespace }, 1);
     log.error(
@@ -180,14 +180,14 @@ export class NamespaceQuota {
     if (full.incomplete.size > 0 || !this.#fits(namespace, 0)) {
       return this.#stayFull(namespace, full);
     }
-    const { metrics, surroundings } = this.#components;
+    const { metrics, dependencies } = this.#components;
     this.#full.delete(namespace);
     metrics.reflector.full.remove({ full_namespace: namespace });
-    surroundings.log.info({ namespace }, "the objects of a namespace fit again");
+    dependencies.log.info({ namespace }, "the objects of a namespace fit again");
   }
 
   #recordEvent(namespace: string, full: FullNamespace): void {
-    const nowMs = this.#components.surroundings.clock.nowMs();
+    const nowMs = this.#components.dependencies.clock.nowMs();
     if (nowMs < full.reportedAtMs + namespaceFull.gapMs) return;
     const object = this.#reporter?.objectIn(namespace);
     if (object === undefined) return;

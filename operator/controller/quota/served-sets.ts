@@ -24,7 +24,7 @@ export class ServedSets {
   }
 
   /** Whether one more resource may be served with a set. */
-  hasRoomFor(
+  hasCapacityFor(
     namespace: string,
     { hash, sizeBytes }: { readonly hash: string; readonly sizeBytes: number },
   ): boolean {

@@ -7,7 +7,7 @@
 import { TokenBucket } from "./token-bucket.ts";
 
 /** One occurrence of an event. Equal occurrences form a series. */
-export interface Statement {
+export interface Occurrence {
   /** The uid of the object, or its key if it has none. */
   readonly regarding: string;
   readonly type: "Normal" | "Warning";
@@ -37,7 +37,7 @@ interface Series {
 }
 
 /** A series ends after this long without an occurrence. */
-export const seriesSilenceMs = 6 * 60_000;
+export const seriesIdleMs = 6 * 60_000;
 
 /** The minimum time between two updates of a series. */
 export const seriesWriteMs = 60_000;
@@ -54,12 +54,12 @@ export class EventSeries {
   readonly #objects = new Map<string, TokenBucket>();
   #lastId = 0;
 
-  say(statement: Statement, nowMs: number): EventWrite {
-    const { regarding, type, reason, action, note } = statement;
+  record(occurrence: Occurrence, nowMs: number): EventWrite {
+    const { regarding, type, reason, action, note } = occurrence;
     const key = [regarding, type, reason, action, note].join("\n");
     const known = this.#series.get(key);
-    if (known !== undefined && nowMs - known.lastMs < seriesSilenceMs) {
-      return this.#again(known, nowMs);
+    if (known !== undefined && nowMs - known.lastMs < seriesIdleMs) {
+      return this.#repeat(known, nowMs);
     }
     if (!this.#bucketOf(regarding).tryTake(nowMs)) return { type: "dropped", why: "rate" };
     this.#lastId += 1;
@@ -73,7 +73,7 @@ export class EventSeries {
       lastMs: nowMs,
       writtenAtMs: nowMs,
     });
-    forgetOldest(this.#series);
+    evictOldest(this.#series);
     return { type: "create", series: id };
   }
 
@@ -92,14 +92,14 @@ export class EventSeries {
     for (const [key, series] of this.#series) {
       if (series.count > series.writtenCount) {
         if (nowMs >= series.writtenAtMs + seriesWriteMs) writes.push(this.#write(series, nowMs));
-      } else if (nowMs - series.lastMs >= seriesSilenceMs) {
+      } else if (nowMs - series.lastMs >= seriesIdleMs) {
         this.#series.delete(key);
       }
     }
     return writes;
   }
 
-  #again(series: Series, nowMs: number): EventWrite {
+  #repeat(series: Series, nowMs: number): EventWrite {
     series.count += 1;
     series.lastMs = nowMs;
     // The second occurrence is written at once, because it turns the event into a series.
@@ -120,12 +120,12 @@ export class EventSeries {
     // Reinsert it, so that the Map's first entry is the least recently used.
     this.#objects.delete(regarding);
     this.#objects.set(regarding, bucket);
-    forgetOldest(this.#objects);
+    evictOldest(this.#objects);
     return bucket;
   }
 }
 
-function forgetOldest(map: Map<string, unknown>): void {
+function evictOldest(map: Map<string, unknown>): void {
   if (map.size <= maxSeries) return;
   const oldest = map.keys().next();
   if (oldest.done !== true) map.delete(oldest.value);

@@ -30,7 +30,7 @@ export interface ElectionOptions {
 }
 
 /** The fields of a Lease that the election uses. */
-export interface LeaseNote {
+export interface LeaseRecord {
   /** The holder's identity, or "" if the Lease was released. */
   readonly holder: string;
   /** How long other candidates must wait. */
@@ -43,11 +43,11 @@ export interface LeaseNote {
 
 export type ElectionInput =
   | { readonly type: "start" }
-  /** The response to `look`. The record is undefined if there is no Lease. */
-  | { readonly type: "seen"; readonly note: LeaseNote | undefined }
+  /** The response to `read`. The record is undefined if there is no Lease. */
+  | { readonly type: "seen"; readonly record: LeaseRecord | undefined }
   /** The response to `write`, with the Lease as it is now stored. */
-  | { readonly type: "written"; readonly note: LeaseNote }
-  /** A `look` or `write` has failed. `conflict` means that another client wrote first. */
+  | { readonly type: "written"; readonly record: LeaseRecord }
+  /** A `read` or `write` has failed. `conflict` means that another client wrote first. */
   | { readonly type: "failed"; readonly conflict: boolean }
   /** The host was suspended, so our clock missed this time. It shortens a leader's term. */
   | { readonly type: "slept"; readonly sleptMs: number }
@@ -56,7 +56,7 @@ export type ElectionInput =
 
 /** What the caller must do. At most one request is in flight. */
 export type ElectionEffect =
-  | { readonly type: "look" }
+  | { readonly type: "read" }
   | {
       readonly type: "write";
       /** The expected version. Undefined if the Lease must not exist. */
@@ -84,7 +84,7 @@ const defaultTimes = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPe
 const jitter = 0.2;
 
 /** A release without a response is abandoned after this time. The Lease then expires by itself. */
-const releaseWithinMs = 3_000;
+const releaseTimeoutMs = 3_000;
 
 /** The state machine of one candidate. */
 export class LeaseElector {
@@ -93,15 +93,15 @@ export class LeaseElector {
   readonly times: Required<ElectionOptions>;
   readonly #random: Random;
   #state: State = { type: "idle" };
-  #note: LeaseNote | undefined;
+  #record: LeaseRecord | undefined;
   /** The holder in the last `leaderChanged`. Undefined before the first one. */
-  #toldHolder: string | undefined;
+  #reportedHolder: string | undefined;
   /** When we last saw the Lease change. */
   #changedAtMs = 0;
   /** The request in flight. */
-  #asked: "look" | "write" | undefined;
-  #askedAtMs = 0;
-  #nextAskMs = Infinity;
+  #inFlight: "read" | "write" | undefined;
+  #sentAtMs = 0;
+  #nextRequestMs = Infinity;
 
   /** @throws {RangeError} if the identity is empty or the times are inconsistent. */
   constructor(identity: string, options: ElectionOptions, random: Random) {
@@ -125,7 +125,7 @@ export class LeaseElector {
 
   /** The last observed holder, or "" if there is none. */
   get holder(): string {
-    return this.#note?.holder ?? "";
+    return this.#record?.holder ?? "";
   }
 
   /** Whether this candidate may write now. Check it before each write. */
@@ -143,9 +143,11 @@ export class LeaseElector {
       case "start":
         return this.#state.type === "idle" ? this.#start(nowMs) : late;
       case "seen":
-        return this.#answers("look") ? [...late, ...this.#seen(input.note, nowMs)] : late;
+        return this.#completeRequest("read") ? [...late, ...this.#seen(input.record, nowMs)] : late;
       case "written":
-        return this.#answers("write") ? [...late, ...this.#written(input.note, nowMs)] : late;
+        return this.#completeRequest("write")
+          ? [...late, ...this.#written(input.record, nowMs)]
+          : late;
       case "failed":
         return [...late, ...this.#failed(input.conflict, nowMs)];
       case "slept":
@@ -161,10 +163,10 @@ export class LeaseElector {
 
   /** When to call `advance`. Infinity if only an input can change anything. */
   nextDeadlineMs(): number {
-    const askMs = this.#asked === undefined ? this.#nextAskMs : Infinity;
-    if (this.#state.type === "leading") return Math.min(askMs, this.#state.heldUntilMs);
+    const requestMs = this.#inFlight === undefined ? this.#nextRequestMs : Infinity;
+    if (this.#state.type === "leading") return Math.min(requestMs, this.#state.heldUntilMs);
     if (this.#state.type === "releasing") return this.#state.untilMs;
-    return this.#state.type === "following" ? askMs : Infinity;
+    return this.#state.type === "following" ? requestMs : Infinity;
   }
 
   advance(nowMs: number): ElectionEffect[] {
@@ -176,7 +178,7 @@ export class LeaseElector {
       case "releasing":
         return this.#end(undefined);
       case "following":
-        return [this.#look(nowMs)];
+        return [this.#read(nowMs)];
       default:
         return [];
     }
@@ -188,40 +190,40 @@ export class LeaseElector {
 
   #start(nowMs: number): ElectionEffect[] {
     this.#state = { type: "following" };
-    return [this.#look(nowMs)];
+    return [this.#read(nowMs)];
   }
 
-  #answers(asked: "look" | "write"): boolean {
-    if (this.#asked !== asked) return false;
-    this.#asked = undefined;
+  #completeRequest(request: "read" | "write"): boolean {
+    if (this.#inFlight !== request) return false;
+    this.#inFlight = undefined;
     return true;
   }
 
-  #seen(note: LeaseNote | undefined, nowMs: number): ElectionEffect[] {
-    const effects = this.#remember(note, nowMs);
+  #seen(record: LeaseRecord | undefined, nowMs: number): ElectionEffect[] {
+    const effects = this.#observe(record, nowMs);
     if (this.#state.type === "leading") {
       // We read the Lease after a conflict. Check that we still hold it.
-      if (note?.holder !== this.identity) return [...effects, ...this.#end("taken")];
+      if (record?.holder !== this.identity) return [...effects, ...this.#end("taken")];
       return [...effects, this.#write("renew", nowMs)];
     }
-    if (this.#state.type === "releasing") return [...effects, ...this.#giveBack(nowMs)];
+    if (this.#state.type === "releasing") return [...effects, ...this.#clearHolder(nowMs)];
     if (this.#state.type !== "following") return effects;
     if (nowMs >= this.#freeAtMs()) return [...effects, this.#write("take", nowMs)];
-    this.#nextAskMs = Math.min(this.#retryAtMs(nowMs), this.#freeAtMs());
+    this.#nextRequestMs = Math.min(this.#retryAtMs(nowMs), this.#freeAtMs());
     return effects;
   }
 
-  #written(note: LeaseNote, nowMs: number): ElectionEffect[] {
-    const effects = this.#remember(note, nowMs);
-    if (this.#state.type === "releasing") return [...effects, ...this.#giveBack(nowMs)];
+  #written(record: LeaseRecord, nowMs: number): ElectionEffect[] {
+    const effects = this.#observe(record, nowMs);
+    if (this.#state.type === "releasing") return [...effects, ...this.#clearHolder(nowMs)];
     // Counted from when the write was sent, because the server may have applied it that early.
-    const heldUntilMs = this.#askedAtMs + this.times.renewDeadlineMs;
+    const heldUntilMs = this.#sentAtMs + this.times.renewDeadlineMs;
     if (nowMs >= heldUntilMs) {
       // The response is too late to rely on. A follower polls again. A leader has already ended.
-      this.#nextAskMs = nowMs;
+      this.#nextRequestMs = nowMs;
       return effects;
     }
-    this.#nextAskMs = this.#askedAtMs + this.times.retryPeriodMs;
+    this.#nextRequestMs = this.#sentAtMs + this.times.retryPeriodMs;
     if (this.#state.type === "leading") {
       this.#state.heldUntilMs = heldUntilMs;
       return effects;
@@ -231,12 +233,12 @@ export class LeaseElector {
   }
 
   #failed(conflict: boolean, nowMs: number): ElectionEffect[] {
-    const asked = this.#asked;
-    if (asked === undefined) return [];
-    this.#asked = undefined;
+    const request = this.#inFlight;
+    if (request === undefined) return [];
+    this.#inFlight = undefined;
     if (this.#state.type === "releasing") return this.#end(undefined);
-    if (conflict && asked === "write") return [this.#look(nowMs)];
-    this.#nextAskMs = this.#retryAtMs(nowMs);
+    if (conflict && request === "write") return [this.#read(nowMs)];
+    this.#nextRequestMs = this.#retryAtMs(nowMs);
     return [];
   }
 
@@ -245,7 +247,7 @@ export class LeaseElector {
    */
   #slept(sleptMs: number, nowMs: number): ElectionEffect[] {
     // A request in flight is also older than it seems.
-    this.#askedAtMs -= sleptMs;
+    this.#sentAtMs -= sleptMs;
     if (this.#state.type === "leading") this.#state.heldUntilMs -= sleptMs;
     return this.advance(nowMs);
   }
@@ -253,16 +255,16 @@ export class LeaseElector {
   #release(nowMs: number): ElectionEffect[] {
     if (this.#state.type === "releasing") return [];
     if (this.#state.type !== "leading") return this.#end(undefined);
-    this.#state = { type: "releasing", untilMs: nowMs + releaseWithinMs, sent: false };
+    this.#state = { type: "releasing", untilMs: nowMs + releaseTimeoutMs, sent: false };
     const lost: ElectionEffect = { type: "lost", why: "released" };
     // Wait for a renewal in flight, because it changes the expected version.
-    return this.#asked === undefined ? [lost, ...this.#giveBack(nowMs)] : [lost];
+    return this.#inFlight === undefined ? [lost, ...this.#clearHolder(nowMs)] : [lost];
   }
 
   /** Clears the holder with a single attempt, and then ends. */
-  #giveBack(nowMs: number): ElectionEffect[] {
+  #clearHolder(nowMs: number): ElectionEffect[] {
     if (this.#state.type !== "releasing") return [];
-    const ours = this.#note?.holder === this.identity;
+    const ours = this.#record?.holder === this.identity;
     if (this.#state.sent || !ours) return this.#end(undefined);
     this.#state.sent = true;
     return [this.#write("release", nowMs)];
@@ -275,37 +277,37 @@ export class LeaseElector {
   }
 
   /** Stores the record, and the time if it has changed. */
-  #remember(note: LeaseNote | undefined, nowMs: number): ElectionEffect[] {
-    if (this.#note?.resourceVersion !== note?.resourceVersion) this.#changedAtMs = nowMs;
-    this.#note = note;
-    const holder = note?.holder ?? "";
-    if (holder === this.#toldHolder) return [];
-    this.#toldHolder = holder;
+  #observe(record: LeaseRecord | undefined, nowMs: number): ElectionEffect[] {
+    if (this.#record?.resourceVersion !== record?.resourceVersion) this.#changedAtMs = nowMs;
+    this.#record = record;
+    const holder = record?.holder ?? "";
+    if (holder === this.#reportedHolder) return [];
+    this.#reportedHolder = holder;
     return [{ type: "leaderChanged", holder }];
   }
 
   /** The time from which the Lease may be acquired. */
   #freeAtMs(): number {
-    const note = this.#note;
+    const record = this.#record;
     // If we are the holder, an earlier incarnation of this process wrote that, and it is gone.
-    const free = note === undefined || note.holder === "" || note.holder === this.identity;
-    if (free || note.isOrphaned === true) return -Infinity;
-    return this.#changedAtMs + note.durationMs;
+    const free = record === undefined || record.holder === "" || record.holder === this.identity;
+    if (free || record.isOrphaned === true) return -Infinity;
+    return this.#changedAtMs + record.durationMs;
   }
 
   #retryAtMs(nowMs: number): number {
     return nowMs + this.times.retryPeriodMs * (1 + jitter * this.#random.next());
   }
 
-  #look(nowMs: number): ElectionEffect {
-    this.#asked = "look";
-    this.#askedAtMs = nowMs;
-    return { type: "look" };
+  #read(nowMs: number): ElectionEffect {
+    this.#inFlight = "read";
+    this.#sentAtMs = nowMs;
+    return { type: "read" };
   }
 
   #write(purpose: "take" | "renew" | "release", nowMs: number): ElectionEffect {
-    this.#asked = "write";
-    this.#askedAtMs = nowMs;
-    return { type: "write", resourceVersion: this.#note?.resourceVersion, purpose };
+    this.#inFlight = "write";
+    this.#sentAtMs = nowMs;
+    return { type: "write", resourceVersion: this.#record?.resourceVersion, purpose };
   }
 }

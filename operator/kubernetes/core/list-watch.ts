@@ -36,7 +36,7 @@ export interface ListWatchOptions {
    * A watch that receives nothing for this long is aborted, because its connection may be
    * half-open. The API server sends a bookmark about every minute. @default 100,000
    */
-  readonly silenceMs?: number;
+  readonly idleTimeoutMs?: number;
   /** The backoff after failures. @default 200 ms … 10 s */
   readonly backoff?: Backoff;
   /** Whether to try a streamed list first. @default true */
@@ -91,7 +91,7 @@ export type ListWatchEffect<T extends ApiObject> =
   | { readonly type: "synced" }
   /** For logs and metrics. */
   | {
-      readonly type: "trouble";
+      readonly type: "problem";
       readonly what: "failed" | "silent" | "gone" | "notStreamed" | "tooLong";
       readonly code: ApiErrorCode | undefined;
       readonly retryInMs: number;
@@ -116,11 +116,11 @@ type State =
   | { readonly type: "waiting"; readonly untilMs: number; readonly next: Next }
   | { readonly type: "stopped" };
 
-const defaultPolicy = { pageSize: 500, silenceMs: 100_000, streamedList: true } as const;
+const defaultPolicy = { pageSize: 500, idleTimeoutMs: 100_000, streamedList: true } as const;
 const defaultBackoff: Backoff = { initialMs: 200, maxMs: 10_000 };
 
 /** A longer `Retry-After` is capped to this. */
-const longestRetryAfterMs = 60_000;
+const maxRetryAfterMs = 60_000;
 
 /**
  * A watch that ends sooner without events counts as failed. Retrying at once would be a hot loop.
@@ -130,25 +130,25 @@ const shortWatchMs = 1_000;
 /** Decides what to list and watch next. */
 export class ListWatch<T extends ApiObject> {
   readonly #pageSize: number;
-  readonly #silenceMs: number;
+  readonly #idleTimeoutMs: number;
   readonly #backoff: JitteredBackoff;
   #streamedList: boolean;
   #state: State = { type: "idle" };
   #attempt = 0;
   /** All changes up to this version were seen. "" before the first list. */
   #resourceVersion = "";
-  #lastSignMs = -Infinity;
+  #lastActivityMs = -Infinity;
   #synced = false;
 
   constructor(options: ListWatchOptions, random: Random) {
-    const { pageSize, silenceMs, streamedList } = { ...defaultPolicy, ...options };
-    if (!Number.isInteger(pageSize) || pageSize < 1 || !(silenceMs > 0)) {
+    const { pageSize, idleTimeoutMs, streamedList } = { ...defaultPolicy, ...options };
+    if (!Number.isInteger(pageSize) || pageSize < 1 || !(idleTimeoutMs > 0)) {
       throw new RangeError(
-        `list-watch: pageSize ${pageSize} is an integer ≥ 1, silenceMs ${silenceMs} > 0`,
+        `list-watch: pageSize ${pageSize} is an integer ≥ 1, idleTimeoutMs ${idleTimeoutMs} > 0`,
       );
     }
     this.#pageSize = pageSize;
-    this.#silenceMs = silenceMs;
+    this.#idleTimeoutMs = idleTimeoutMs;
     this.#streamedList = streamedList;
     this.#backoff = new JitteredBackoff(options.backoff ?? defaultBackoff, random);
   }
@@ -169,7 +169,7 @@ export class ListWatch<T extends ApiObject> {
     if (input.type === "start") return this.#state.type === "idle" ? this.#list(nowMs) : [];
     if (input.type === "stop") return this.#stop();
     if (input.attempt !== this.#attempt || this.#state.type === "waiting") return [];
-    this.#lastSignMs = nowMs;
+    this.#lastActivityMs = nowMs;
     switch (input.type) {
       case "listed":
         return this.#state.type === "listing" ? this.#listed(this.#state, input, nowMs) : [];
@@ -193,7 +193,7 @@ export class ListWatch<T extends ApiObject> {
         return this.#state.untilMs;
       case "streaming":
       case "watching":
-        return this.#lastSignMs + this.#silenceMs;
+        return this.#lastActivityMs + this.#idleTimeoutMs;
       default:
         // A list is limited by the timeout of its request.
         return Infinity;
@@ -212,7 +212,7 @@ export class ListWatch<T extends ApiObject> {
 
   #list(nowMs: number, how: "list" | "pages" = "list"): ListWatchEffect<T>[] {
     this.#attempt += 1;
-    this.#lastSignMs = nowMs;
+    this.#lastActivityMs = nowMs;
     const attempt = this.#attempt;
     if (this.#streamedList && how === "list") {
       this.#state = { type: "streaming" };
@@ -234,7 +234,7 @@ export class ListWatch<T extends ApiObject> {
 
   #watch(nowMs: number): ListWatchEffect<T>[] {
     this.#attempt += 1;
-    this.#lastSignMs = nowMs;
+    this.#lastActivityMs = nowMs;
     this.#state = { type: "watching", sinceMs: nowMs, eventCount: 0 };
     const resourceVersion = this.#resourceVersion;
     return [{ type: "watch", attempt: this.#attempt, resourceVersion, initialEvents: false }];
@@ -250,11 +250,11 @@ export class ListWatch<T extends ApiObject> {
       const next = { limit: Math.min(limit * 2, this.#pageSize), continueToken };
       return [...upserts, this.#page(next)];
     }
-    return [...upserts, ...this.#whole(resourceVersion), ...this.#watch(nowMs)];
+    return [...upserts, ...this.#listComplete(resourceVersion), ...this.#watch(nowMs)];
   }
 
   /** The cache is complete as of this version. */
-  #whole(resourceVersion: string): ListWatchEffect<T>[] {
+  #listComplete(resourceVersion: string): ListWatchEffect<T>[] {
     this.#resourceVersion = resourceVersion;
     this.#backoff.reset();
     if (this.#synced) return [{ type: "endReplace" }];
@@ -263,7 +263,7 @@ export class ListWatch<T extends ApiObject> {
   }
 
   #event(event: WatchEvent<T>, nowMs: number): ListWatchEffect<T>[] {
-    if (event.type === "tooLong") return [trouble("tooLong", undefined, 0)];
+    if (event.type === "tooLong") return [problem("tooLong", undefined, 0)];
     if (this.#state.type === "streaming") return this.#initialEvent(event, nowMs);
     if (this.#state.type !== "watching") return [];
     this.#state.eventCount += 1;
@@ -287,7 +287,7 @@ export class ListWatch<T extends ApiObject> {
     if (event.type !== "bookmark") return [toStore(event)];
     if (!event.initialEventsEnd) return [];
     this.#state = { type: "watching", sinceMs: nowMs, eventCount: 1 };
-    return this.#whole(event.resourceVersion);
+    return this.#listComplete(event.resourceVersion);
   }
 
   #ended(nowMs: number): ListWatchEffect<T>[] {
@@ -300,9 +300,9 @@ export class ListWatch<T extends ApiObject> {
 
   #failed(failure: ListWatchFailure, nowMs: number): ListWatchEffect<T>[] {
     const state = this.#state;
-    if (state.type === "streaming" && isUnknownToServer(failure.code)) {
+    if (state.type === "streaming" && isUnsupported(failure.code)) {
       this.#streamedList = false;
-      return [trouble("notStreamed", failure.code, 0), ...this.#list(nowMs)];
+      return [problem("notStreamed", failure.code, 0), ...this.#list(nowMs)];
     }
     if (state.type === "streaming" && failure.code === "SERVER_ERROR") {
       return this.#wait("notStreamed", { next: "pages", nowMs, failure });
@@ -320,11 +320,11 @@ export class ListWatch<T extends ApiObject> {
     if (state.type === "listing" && state.limit !== undefined) {
       this.#attempt += 1;
       const all = this.#page({ limit: undefined, continueToken: undefined });
-      return [trouble("gone", "GONE", 0), { type: "beginReplace" }, all];
+      return [problem("gone", "GONE", 0), { type: "beginReplace" }, all];
     }
     // Relist at once if the watch worked for a while. Otherwise back off, to avoid a hot loop.
     const worked = state.type === "watching" && nowMs - state.sinceMs >= shortWatchMs;
-    if (worked) return [trouble("gone", "GONE", 0), ...this.#list(nowMs)];
+    if (worked) return [problem("gone", "GONE", 0), ...this.#list(nowMs)];
     return this.#wait("gone", { next: "list", nowMs, failure });
   }
 
@@ -337,10 +337,10 @@ export class ListWatch<T extends ApiObject> {
     },
   ): ListWatchEffect<T>[] {
     const { next, nowMs, failure } = after;
-    const askedMs = Math.min(failure?.retryAfterMs ?? 0, longestRetryAfterMs);
-    const retryInMs = Math.max(this.#backoff.nextMs(), askedMs);
+    const retryAfterMs = Math.min(failure?.retryAfterMs ?? 0, maxRetryAfterMs);
+    const retryInMs = Math.max(this.#backoff.nextMs(), retryAfterMs);
     this.#state = { type: "waiting", untilMs: nowMs + retryInMs, next };
-    return [trouble(what, failure?.code, retryInMs)];
+    return [problem(what, failure?.code, retryInMs)];
   }
 
   #stop(): ListWatchEffect<T>[] {
@@ -350,7 +350,7 @@ export class ListWatch<T extends ApiObject> {
 }
 
 /** A server without streamed lists refuses their query. */
-function isUnknownToServer(code: ApiErrorCode): boolean {
+function isUnsupported(code: ApiErrorCode): boolean {
   return code === "BAD_REQUEST" || code === "INVALID";
 }
 
@@ -360,10 +360,10 @@ function toStore<T extends ApiObject>(
   return { type: event.type === "upserted" ? "upsert" : "remove", object: event.object };
 }
 
-function trouble(
-  what: Extract<ListWatchEffect<ApiObject>, { type: "trouble" }>["what"],
+function problem(
+  what: Extract<ListWatchEffect<ApiObject>, { type: "problem" }>["what"],
   code: ApiErrorCode | undefined,
   retryInMs: number,
 ) {
-  return { type: "trouble", what, code, retryInMs } as const;
+  return { type: "problem", what, code, retryInMs } as const;
 }

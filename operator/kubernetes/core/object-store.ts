@@ -69,7 +69,7 @@ export class ObjectStore<T extends ApiObject> {
     const changes: StoreChange<T>[] = [];
     for (const [key, { object, round }] of [...this.#objects]) {
       if (round === this.#round) continue;
-      this.#take(key, object);
+      this.#delete(key, object);
       changes.push({ type: "removed", object });
     }
     return changes;
@@ -87,7 +87,7 @@ export class ObjectStore<T extends ApiObject> {
       return undefined;
     }
     this.#objects.set(key, { object, round: this.#round });
-    this.#index(key, previous, object);
+    this.#reindex(key, previous, object);
     return { type: "upserted", object, previous };
   }
 
@@ -101,17 +101,17 @@ export class ObjectStore<T extends ApiObject> {
     if (other && isNotNewer(object.metadata.resourceVersion, known.metadata.resourceVersion)) {
       return undefined;
     }
-    this.#take(key, known);
+    this.#delete(key, known);
     return { type: "removed", object };
   }
 
-  #take(key: string, object: T): void {
+  #delete(key: string, object: T): void {
     this.#objects.delete(key);
-    this.#index(key, object, undefined);
+    this.#reindex(key, object, undefined);
   }
 
   /** Updates the indexes. Most changes do not affect the indexed values. */
-  #index(key: string, before: T | undefined, after: T | undefined): void {
+  #reindex(key: string, before: T | undefined, after: T | undefined): void {
     for (const [name, valuesOf] of Object.entries(this.#indexes)) {
       const old = before === undefined ? [] : valuesOf(before);
       const values = after === undefined ? [] : valuesOf(after);

@@ -18,34 +18,34 @@ export interface FailedAttempt {
   /** The time limit for all attempts together. */
   readonly timeoutMs: number;
   /** A longer `Retry-After` is capped to this. Absent means no cap. */
-  readonly longestAskedMs?: number | undefined;
+  readonly maxRetryAfterMs?: number | undefined;
   /** A random number in [0, 1). */
-  readonly chance: number;
+  readonly random: number;
 }
 
 /** Further retries are left to the work queue. */
 export const maxAttempts = 5;
 
 /** If the server asks for a longer wait, the request fails and the caller decides. */
-const longestDelayMs = 10_000;
+const maxDelayMs = 10_000;
 
-const waits = { initialMs: 100, maxMs: 2_000 };
+const backoff = { initialMs: 100, maxMs: 2_000 };
 
 /** Returns the delay before the next attempt, or undefined to give up. */
 export function retryDelayMs(failed: FailedAttempt): number | undefined {
-  const { error, attempts, elapsedMs, timeoutMs, chance, longestAskedMs = Infinity } = failed;
-  if (attempts >= maxAttempts || !mayRepeat(failed)) return undefined;
-  const wholeMs = backoffCeilingMs(waits, attempts);
-  const jitteredMs = wholeMs / 2 + (wholeMs / 2) * chance;
+  const { error, attempts, elapsedMs, timeoutMs, random, maxRetryAfterMs = Infinity } = failed;
+  if (attempts >= maxAttempts || !isRetryable(failed)) return undefined;
+  const backoffMs = backoffCeilingMs(backoff, attempts);
+  const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random;
   // Add jitter to `Retry-After`, because the server gives all clients the same value.
-  const asked =
-    error.retryAfterMs === undefined ? undefined : Math.min(error.retryAfterMs, longestAskedMs);
-  const delayMs = asked === undefined ? jitteredMs : asked + jitteredMs;
-  if (delayMs > longestDelayMs || elapsedMs + delayMs >= timeoutMs) return undefined;
+  const retryAfterMs =
+    error.retryAfterMs === undefined ? undefined : Math.min(error.retryAfterMs, maxRetryAfterMs);
+  const delayMs = retryAfterMs === undefined ? jitteredMs : retryAfterMs + jitteredMs;
+  if (delayMs > maxDelayMs || elapsedMs + delayMs >= timeoutMs) return undefined;
   return delayMs;
 }
 
-function mayRepeat({ error, idempotent }: FailedAttempt): boolean {
+function isRetryable({ error, idempotent }: FailedAttempt): boolean {
   switch (error.code) {
     // The server rejected it without processing it.
     case "TOO_MANY_REQUESTS":

@@ -93,7 +93,7 @@ export class WorkQueue {
   /** Ready keys, in one queue for each namespace. */
   #ready = new FairQueue<Entry>();
   #running = new Set<Entry>();
-  #life: "collecting" | "open" | "shutdown" | "drained" = "collecting";
+  #phase: "collecting" | "open" | "shutdown" | "drained" = "collecting";
 
   /** @throws {RangeError} if an option is out of range. */
   constructor(options: WorkQueueOptions) {
@@ -138,16 +138,16 @@ export class WorkQueue {
   handle(input: QueueInput, nowMs: number): QueueEffect[] {
     switch (input.type) {
       case "add":
-        if (!this.#ends()) this.#add(this.#entry(input.key), nowMs);
+        if (!this.#isShutDown()) this.#add(this.#entry(input.key), nowMs);
         break;
       case "addAfter":
-        if (!this.#ends()) this.#addAfter(input.key, nowMs, input.delayMs);
+        if (!this.#isShutDown()) this.#addAfter(input.key, nowMs, input.delayMs);
         break;
       case "done":
         this.#done(input.key, input.outcome, nowMs);
         break;
       case "open":
-        if (this.#life === "collecting") this.#life = "open";
+        if (this.#phase === "collecting") this.#phase = "open";
         break;
       case "shutdown":
         this.#shutdown();
@@ -173,7 +173,7 @@ export class WorkQueue {
       this.#deadlines.pop();
       this.#due(next.key, nowMs);
     }
-    return this.#life === "open" ? this.#begin(nowMs) : this.#maybeDrained();
+    return this.#phase === "open" ? this.#startReady(nowMs) : this.#maybeDrained();
   }
 
   #entry(key: string): Entry {
@@ -235,7 +235,7 @@ export class WorkQueue {
     if (requeue || add) this.#add(entry, nowMs);
   }
 
-  #begin(nowMs: number): QueueEffect[] {
+  #startReady(nowMs: number): QueueEffect[] {
     const effects: QueueEffect[] = [];
     while (this.#running.size < this.#concurrency) {
       const entry = this.#ready.next();
@@ -264,12 +264,12 @@ export class WorkQueue {
       entry.failures = 0;
       if (outcome.type === "after") this.#requeue(entry, nowMs, outcome.delayMs);
     }
-    if (entry.dirty && !this.#ends()) this.#add(entry, nowMs);
+    if (entry.dirty && !this.#isShutDown()) this.#add(entry, nowMs);
     this.#forgetIdle(entry);
   }
 
   #requeue(entry: Entry, nowMs: number, delayMs: number): void {
-    if (this.#ends()) return;
+    if (this.#isShutDown()) return;
     // Wait at least 1 ms, or a key that always asks for 0 would starve the event loop.
     entry.requeueAtMs = nowMs + Math.max(1, delayMs);
     this.#wait(entry, entry.requeueAtMs);
@@ -281,13 +281,13 @@ export class WorkQueue {
     this.#entries.delete(entry.key);
   }
 
-  #ends(): boolean {
-    return this.#life === "shutdown" || this.#life === "drained";
+  #isShutDown(): boolean {
+    return this.#phase === "shutdown" || this.#phase === "drained";
   }
 
   #shutdown(): void {
-    if (this.#ends()) return;
-    this.#life = "shutdown";
+    if (this.#isShutDown()) return;
+    this.#phase = "shutdown";
     this.#ready = new FairQueue();
     this.#deadlines.retain(() => false);
     for (const entry of [...this.#entries.values()]) {
@@ -296,8 +296,8 @@ export class WorkQueue {
   }
 
   #maybeDrained(): QueueEffect[] {
-    if (this.#life !== "shutdown" || this.#running.size > 0) return [];
-    this.#life = "drained";
+    if (this.#phase !== "shutdown" || this.#running.size > 0) return [];
+    this.#phase = "drained";
     this.#entries.clear();
     return [{ type: "drained" }];
   }

@@ -6,7 +6,7 @@ import {
   type ElectionEffect,
   type ElectionInput,
   LeaseElector,
-  type LeaseNote,
+  type LeaseRecord,
 } from "../../../operator/kubernetes/core/lease-elector.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { Schedule } from "./schedule.ts";
@@ -59,7 +59,7 @@ export class ElectionWorld {
   readonly #random: SeededRandom;
   readonly #brokenBy: ElectionBreak | undefined;
   readonly #candidates: Candidate[];
-  #note: LeaseNote | undefined;
+  #note: LeaseRecord | undefined;
   #version = 0;
   #faults = true;
 
@@ -176,7 +176,7 @@ export class ElectionWorld {
 
   #carryOut(candidate: Candidate, effects: readonly ElectionEffect[]): void {
     for (const effect of effects) {
-      if (effect.type === "look" || effect.type === "write") this.#ask(candidate, effect);
+      if (effect.type === "read" || effect.type === "write") this.#ask(candidate, effect);
       else if (effect.type === "elected") this.electedCount += 1;
       // The process exits and is started again.
       else if (effect.type === "ended") this.#restart(candidate);
@@ -209,7 +209,7 @@ export class ElectionWorld {
   }
 
   /** A request: late, lost on the way there, or lost on the way back. */
-  #ask(candidate: Candidate, effect: Extract<ElectionEffect, { type: "look" | "write" }>): void {
+  #ask(candidate: Candidate, effect: Extract<ElectionEffect, { type: "read" | "write" }>): void {
     const random = this.#random;
     const { life } = candidate;
     const answer = (delayMs: number, input: ElectionInput): void => {
@@ -235,9 +235,9 @@ export class ElectionWorld {
 
   #serve(
     identity: string,
-    effect: Extract<ElectionEffect, { type: "look" | "write" }>,
+    effect: Extract<ElectionEffect, { type: "read" | "write" }>,
   ): ElectionInput {
-    if (effect.type === "look") return { type: "seen", note: this.#note };
+    if (effect.type === "read") return { type: "seen", record: this.#note };
     if (effect.resourceVersion !== this.#note?.resourceVersion) {
       return { type: "failed", conflict: true };
     }
@@ -248,6 +248,6 @@ export class ElectionWorld {
       durationMs: releases ? 1_000 : 15_000,
       resourceVersion: `${this.#version}`,
     };
-    return { type: "written", note: this.#note };
+    return { type: "written", record: this.#note };
   }
 }

@@ -45,9 +45,12 @@ export class ListWatchWorld {
   constructor(random: SeededRandom, brokenBy?: ListWatchBreak) {
     this.#random = random;
     this.#brokenBy = brokenBy;
-    const silenceMs = brokenBy === "waitsForSilence" ? 1e12 : 20_000;
+    const idleTimeoutMs = brokenBy === "waitsForSilence" ? 1e12 : 20_000;
     const streamedList = random.chance(0.5);
-    this.#engine = new ListWatch<Thing>({ pageSize: 3, silenceMs, streamedList }, random.fork());
+    this.#engine = new ListWatch<Thing>(
+      { pageSize: 3, idleTimeoutMs, streamedList },
+      random.fork(),
+    );
   }
 
   /**
@@ -207,7 +210,7 @@ export class ListWatchWorld {
       case "synced":
         this.#syncedCount += 1;
         break;
-      case "trouble":
+      case "problem":
         break;
     }
   }

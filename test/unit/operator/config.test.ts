@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { anyAddressOf, controlAddressOf, readConfig } from "../../../operator/config.ts";
+import { wildcardAddress, controlAddressOf, readConfig } from "../../../operator/config.ts";
 
 const environment = {
   POD_NAMESPACE: "spillway-system",
@@ -68,8 +68,8 @@ describe("the operator's configuration", () => {
 
   test("addresses of either family are written as they are dialled", () => {
     const six = { podIp: "fd00::7", controlPort: 17_079 };
-    expect([controlAddressOf(six), anyAddressOf(six)]).toEqual(["[fd00::7]:17079", "::"]);
+    expect([controlAddressOf(six), wildcardAddress(six)]).toEqual(["[fd00::7]:17079", "::"]);
     const four = { podIp: "10.0.0.7", controlPort: 1 };
-    expect([controlAddressOf(four), anyAddressOf(four)]).toEqual(["10.0.0.7:1", "0.0.0.0"]);
+    expect([controlAddressOf(four), wildcardAddress(four)]).toEqual(["10.0.0.7:1", "0.0.0.0"]);
   });
 });

@@ -16,12 +16,12 @@ function rig(tiers: CachedTier[] = []) {
   // The same list until one changes.
   const keepers: [] = [];
   const assignments = new Assignments({
-    world: {
+    cluster: {
       selecting: () => ({ demands: [demand], capabilities: [capability], tiers }),
-      keeperPodsOf: () => keepers,
+      reliefSlotsOf: () => keepers,
       ringOf: () => undefined,
       podsSelectedBy,
-      unreadIn: () => ({ demands: [], capabilities: [], tiers: [] }),
+      invalidIn: () => ({ demands: [], capabilities: [], tiers: [] }),
     },
     quota: { charge: () => {} },
     sidecars: { release: () => {}, assign: (it) => told.push(it) },
@@ -41,10 +41,10 @@ function names(told: readonly PodAssignment[]): string[][] {
 test("a pod is told of nothing before everything that selects it was looked at", () => {
   const { assignments, told } = rig();
   assignments.assign(pod);
-  assignments.demands.decide(demand, descriptorSet);
+  assignments.demands.update(demand, descriptorSet);
   assignments.assign(pod);
   expect(told).toEqual([]);
-  assignments.capabilities.decide(capability, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
   assignments.assign(pod);
   expect(names(told)).toEqual([["Demand thumbnails", "Capability thumbnailer"]]);
 });
@@ -52,11 +52,11 @@ test("a pod is told of nothing before everything that selects it was looked at",
 test("a SessionTier has no contract, and is waited for like the others", () => {
   const tier = cachedTier();
   const { assignments, told } = rig([tier]);
-  assignments.demands.decide(demand, descriptorSet);
-  assignments.capabilities.decide(capability, descriptorSet);
+  assignments.demands.update(demand, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
   assignments.assign(pod);
   expect(told).toEqual([]);
-  assignments.tiers.decide(tier, noDescriptors);
+  assignments.tiers.update(tier, noDescriptors);
   assignments.assign(pod);
   const all = ["Demand thumbnails", "Capability thumbnailer", "SessionTier carts"];
   expect(names(told)).toEqual([all]);
@@ -65,9 +65,9 @@ test("a SessionTier has no contract, and is waited for like the others", () => {
 test("who uses tiers that share sessions costs no look at all pods for each, nor a copy", () => {
   const tier = cachedTier((it) => (it.spec.relief = {}));
   const { assignments, told, podsSelectedBy } = rig([tier]);
-  assignments.demands.decide(demand, descriptorSet);
-  assignments.capabilities.decide(capability, descriptorSet);
-  assignments.tiers.decide(tier, noDescriptors);
+  assignments.demands.update(demand, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
+  assignments.tiers.update(tier, noDescriptors);
   assignments.assign(pod);
   assignments.assign({ metadata: { ...pod.metadata, name: "web-1", uid: "uid-web-1" } });
   expect(told[0]?.tiers[0]?.part.value).toHaveProperty("resource.sharing");
@@ -88,9 +88,9 @@ test("a pod that thousands of tiers select costs no look at all of them for each
     return Object.defineProperty(counted, "metadata", { get: () => ((looks += 1), metadata) });
   });
   const { assignments, told } = rig(tiers);
-  assignments.demands.decide(demand, descriptorSet);
-  assignments.capabilities.decide(capability, descriptorSet);
-  for (const tier of tiers) assignments.tiers.decide(tier, noDescriptors);
+  assignments.demands.update(demand, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
+  for (const tier of tiers) assignments.tiers.update(tier, noDescriptors);
   looks = 0;
   assignments.assign(pod);
   expect(told[0]?.tiers).toHaveLength(256);
@@ -103,7 +103,7 @@ test("who shares the sessions of a tier is worked out once for all pods that onl
   const toldWith = (all: ReturnType<typeof keepers>) =>
     sharingOf(
       tier,
-      { keeperPodsOf: () => all, podsSelectedBy: () => [], ringOf: () => undefined },
+      { reliefSlotsOf: () => all, podsSelectedBy: () => [], ringOf: () => undefined },
       pod,
     );
   const before = keepers("a");
@@ -114,42 +114,42 @@ test("who shares the sessions of a tier is worked out once for all pods that onl
 
 test("a Demand whose contract is lost is served as before", () => {
   const { assignments, told } = rig();
-  assignments.capabilities.decide(capability, undefined);
-  assignments.demands.decide(demand, descriptorSet);
-  assignments.demands.decide(demand, undefined);
+  assignments.capabilities.update(capability, undefined);
+  assignments.demands.update(demand, descriptorSet);
+  assignments.demands.update(demand, undefined);
   assignments.assign(pod);
   expect(names(told)).toEqual([["Demand thumbnails", "Capability thumbnailer, kept"]]);
 });
 
 test("only what differs is worth telling", () => {
   const { assignments } = rig();
-  expect(assignments.demands.decide(demand, descriptorSet)).toBe(true);
-  expect(assignments.demands.decide(demand, descriptorSet)).toBe(false);
-  expect(assignments.demands.decide(demand, undefined)).toBe(false);
-  expect(assignments.demands.decide(demand, { ...descriptorSet, hash: "other" })).toBe(true);
+  expect(assignments.demands.update(demand, descriptorSet)).toBe(true);
+  expect(assignments.demands.update(demand, descriptorSet)).toBe(false);
+  expect(assignments.demands.update(demand, undefined)).toBe(false);
+  expect(assignments.demands.update(demand, { ...descriptorSet, hash: "other" })).toBe(true);
   const edited = { ...demand, metadata: { ...demand.metadata, generation: 2 } };
-  expect(assignments.demands.decide(edited, { ...descriptorSet, hash: "other" })).toBe(true);
+  expect(assignments.demands.update(edited, { ...descriptorSet, hash: "other" })).toBe(true);
 });
 
 test("what was decided is what a later pod gets, though the object has another spec by now", () => {
   const { assignments, told } = rig();
-  assignments.capabilities.decide(capability, descriptorSet);
-  assignments.demands.decide(demand, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
+  assignments.demands.update(demand, descriptorSet);
   const edited = cachedDemand((it) => {
     it.metadata.generation = 2;
     it.spec.maxProviders = 7;
   }, demand);
-  assignments.demands.decide(edited, undefined);
+  assignments.demands.update(edited, undefined);
   assignments.assign(pod);
-  assignments.demands.decide(edited, { ...descriptorSet, hash: "other" });
+  assignments.demands.update(edited, { ...descriptorSet, hash: "other" });
   assignments.assign(pod);
   expect(told.map(({ demands }) => demands[0]?.maxProviders)).toEqual([10, 7]);
 });
 
 test("every pod is told of the same thing, made once", () => {
   const { assignments, told } = rig();
-  assignments.demands.decide(demand, descriptorSet);
-  assignments.capabilities.decide(capability, descriptorSet);
+  assignments.demands.update(demand, descriptorSet);
+  assignments.capabilities.update(capability, descriptorSet);
   assignments.assign(pod);
   assignments.assign({ metadata: { ...pod.metadata, name: "web-1", uid: "uid-web-1" } });
   expect(told[0]?.demands[0]).toBe(told[1]?.demands[0]);

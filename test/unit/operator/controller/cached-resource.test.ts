@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
-import { readOf } from "../../../../operator/controller/cached-resource.ts";
+import { readCached } from "../../../../operator/controller/cached-resource.ts";
 import { cachedCapability, cachedDemand } from "../../../support/cached-resources.ts";
 import { type Json } from "../../../support/manifests.ts";
 import { storedCapability, storedDemand } from "../../../support/reconcile-rig.ts";
@@ -31,19 +31,19 @@ test.each([
   ["one that is paused", (it: Json) => (it.metadata.annotations = paused)],
   ["one that ends", (it: Json) => (it.metadata.deletionTimestamp = "2026-01-01T00:00:00Z")],
 ])("a Demand is read as it came: %s", (_, change: (it: Json) => void) => {
-  expect(readOf(cachedDemand(change))).toEqual(storedDemand(change));
+  expect(readCached(cachedDemand(change))).toEqual(storedDemand(change));
 });
 
 const paused = { "spillway.dev/reconcile": "paused" };
 
 test("a Capability is read as it came", () => {
-  expect(readOf(cachedCapability(scaled))).toEqual(storedCapability(scaled));
+  expect(readCached(cachedCapability(scaled))).toEqual(storedCapability(scaled));
 });
 
 test("what is asked of all at once is there without reading", () => {
   const contractMap = "shop/images";
   const route = "shop/images.v1.ThumbnailRequest/images.v1.Thumbnail";
-  expect(cachedDemand().kept?.facts).toEqual({
+  expect(cachedDemand().cachedSpec?.summary).toEqual({
     selector: { matchLabels: { app: "web" } },
     route,
     contractMap,
@@ -52,10 +52,10 @@ test("what is asked of all at once is there without reading", () => {
     maxProviders: 10,
     maxItems: 10_000,
   });
-  expect(cachedCapability(scaled).kept?.facts).toMatchObject({
+  expect(cachedCapability(scaled).cachedSpec?.summary).toMatchObject({
     scaleTarget: "shop/Deployment/worker",
   });
-  expect(cachedDemand((it) => (it.spec.maxProviders = "many")).kept?.facts).toBeUndefined();
+  expect(cachedDemand((it) => (it.spec.maxProviders = "many")).cachedSpec?.summary).toBeUndefined();
 });
 
 test("a version with another status shares the rest with the one before", () => {
@@ -64,15 +64,15 @@ test("a version with another status shares the rest with the one before", () => 
     it.metadata.resourceVersion = "8";
     it.status = status;
   }, before);
-  expect(after.kept).toBe(before.kept);
+  expect(after.cachedSpec).toBe(before.cachedSpec);
   expect(after.metadata.resourceVersion).toBe("8");
   const again = cachedDemand((it) => {
     it.metadata.generation = 2;
     it.spec.maxProviders = 7;
     it.status = status;
   }, after);
-  expect(again.kept).not.toBe(before.kept);
-  expect(again.shown).toBe(after.shown);
+  expect(again.cachedSpec).not.toBe(before.cachedSpec);
+  expect(again.cachedStatus).toBe(after.cachedStatus);
 });
 
 test("a version of the same generation is what it came as, whatever else changed", () => {
@@ -83,13 +83,13 @@ test("a version of the same generation is what it came as, whatever else changed
     it.status = { ...status, observedGeneration: "odd" };
   };
   const withStatus = cachedDemand((it) => (it.status = status));
-  expect(readOf(cachedDemand(change, withStatus))).toEqual(storedDemand(change));
+  expect(readCached(cachedDemand(change, withStatus))).toEqual(storedDemand(change));
   const scaling = cachedCapability(scaled);
   const later = (it: Json) => {
     scaled(it);
     change(it);
   };
-  expect(readOf(cachedCapability(later, scaling))).toEqual(storedCapability(later));
+  expect(readCached(cachedCapability(later, scaling))).toEqual(storedCapability(later));
 });
 
 test("an object made anew under the name of another has its own metadata", () => {
@@ -99,7 +99,7 @@ test("an object made anew under the name of another has its own metadata", () =>
 
 test("what no cache took in cannot be read", () => {
   const { kind, metadata } = cachedDemand();
-  expect(() => readOf({ kind, metadata })).toThrow(/thumbnails was not read/);
+  expect(() => readCached({ kind, metadata })).toThrow(/thumbnails was not read/);
 });
 
 test("a large contract or annotation in a resource is not kept", () => {
@@ -109,9 +109,9 @@ test("a large contract or annotation in a resource is not kept", () => {
     it.spec.contract.schema = { descriptorSet };
   };
   const [demand, capability] = [cachedDemand(change), cachedCapability(change)];
-  expect([readOf(demand).ok, readOf(capability).ok]).toEqual([true, true]);
+  expect([readCached(demand).ok, readCached(capability).ok]).toEqual([true, true]);
   for (const kept of [demand, capability]) {
     expect(JSON.stringify(kept).length).toBeLessThan(10_000);
-    expect(kept.kept?.judged.sizeBytes).toBeLessThan(5_000);
+    expect(kept.cachedSpec?.validated.sizeBytes).toBeLessThan(5_000);
   }
 });

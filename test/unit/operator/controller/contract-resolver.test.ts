@@ -127,14 +127,14 @@ describe("a contract", () => {
       ok: false,
       problem: expect.stringContaining("a full name in it is longer than 512 characters"),
     });
-    expect(it.resolver.rememberedBytes).toBeLessThan(200_000);
+    expect(it.resolver.cachedBytes).toBeLessThan(200_000);
   });
 
   test("in a watched ConfigMap is read once for each version that the watch tells", async () => {
     const it = rig();
     it.watched = mapOf({ "images.binpb": base64 });
     const found = await it.resolver.resolve(owner, contract(), look);
-    expect(found).toMatchObject({ ok: true, againAfterMs: Number.POSITIVE_INFINITY });
+    expect(found).toMatchObject({ ok: true, recheckAfterMs: Number.POSITIVE_INFINITY });
     expect(found.ok && Buffer.from(found.descriptorSet.content).equals(set)).toBe(true);
     it.clock.advance(1_000_000);
     await it.resolver.resolve(owner, contract(), look);
@@ -186,7 +186,7 @@ describe("a contract", () => {
     it.stored = mapOf({ "images.binpb": base64 });
     expect(await it.resolver.resolve(owner, contract(), look)).toMatchObject({
       ok: true,
-      againAfterMs: 300_000,
+      recheckAfterMs: 300_000,
     });
     it.clock.advance(299_999);
     await it.resolver.resolve(owner, contract(), look);
@@ -202,7 +202,7 @@ describe("a contract", () => {
     expect(found).toMatchObject({
       ok: false,
       problem: expect.stringMatching(/^There is no ConfigMap images/),
-      againAfterMs: 30_000,
+      recheckAfterMs: 30_000,
     });
   });
 
@@ -261,7 +261,7 @@ describe("a contract", () => {
     const schema = { configMapRef: { name: "images", key: "large" } };
     const refused = await it.resolver.resolve(owner, contract({ schema }), look);
     expect(refused).toMatchObject({ ok: false, problem: expect.stringContaining("600000 bytes") });
-    expect(it.resolver.rememberedBytes).toBeLessThan(10_000);
+    expect(it.resolver.cachedBytes).toBeLessThan(10_000);
   });
 
   test("of one version of a ConfigMap is decoded once", async () => {
@@ -279,7 +279,7 @@ describe("a contract", () => {
       it.inline = Buffer.from(descriptors).toString("base64");
       await it.resolver.resolve(owner, inlineContract(descriptors), look);
     }
-    expect(it.resolver.rememberedBytes).toBeLessThan(5 * 2 ** 20);
+    expect(it.resolver.cachedBytes).toBeLessThan(5 * 2 ** 20);
   });
 
   test("that is served is not read again, however many there are", async () => {

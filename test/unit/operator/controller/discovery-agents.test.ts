@@ -74,7 +74,7 @@ describe("a pod is a discovery agent", () => {
 
 test("the control stream is told of agents once this process leads, and when one is gone", async () => {
   const server = await FakeApiServer.start();
-  const { surroundings, metrics, time, ...rig } = runtimeRig();
+  const { dependencies, metrics, time, ...rig } = runtimeRig();
   const client = rig.client(server);
   const noted = new NotedSidecars();
   const released: string[] = [];
@@ -82,7 +82,7 @@ test("the control stream is told of agents once this process leads, and when one
     assign: noted.assign.bind(noted),
     release: (podUid: string) => void released.push(podUid),
   };
-  const agents = new DiscoveryAgents({ client, surroundings, metrics, sidecars, namespace });
+  const agents = new DiscoveryAgents({ client, dependencies, metrics, sidecars, namespace });
   const until = (condition: () => boolean) =>
     eventually(async () => {
       await time.elapse(50);

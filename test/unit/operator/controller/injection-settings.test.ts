@@ -8,10 +8,10 @@ const collection = "/api/v1/namespaces/spillway-system/configmaps";
 
 test("the settings are those of the one ConfigMap, as they are now", async () => {
   const server = await FakeApiServer.start();
-  const { surroundings, metrics, time, ...rig } = runtimeRig();
+  const { dependencies, metrics, time, ...rig } = runtimeRig();
   const client = rig.client(server);
   const namespace = "spillway-system";
-  const cache = new InjectionSettingsCache({ client, surroundings, metrics, namespace });
+  const cache = new InjectionSettingsCache({ client, dependencies, metrics, namespace });
   const until = (condition: () => boolean) =>
     eventually(async () => {
       await time.elapse(50);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { reviewStatusOf } from "../../../../operator/controller/kubernetes-ports.ts";
+import { parseReviewStatus } from "../../../../operator/controller/kubernetes-ports.ts";
 
 describe("the status of a TokenReview", () => {
   test("is taken over", () => {
@@ -11,7 +11,7 @@ describe("the status of a TokenReview", () => {
         extra: { "authentication.kubernetes.io/pod-name": ["web-0"] },
       },
     };
-    expect(reviewStatusOf({ status })).toEqual({
+    expect(parseReviewStatus({ status })).toEqual({
       authenticated: true,
       audiences: ["spillway.dev"],
       username: "system:serviceaccount:shop:web",
@@ -22,12 +22,12 @@ describe("the status of a TokenReview", () => {
   test.each([undefined, null, 7, {}, { status: null }, { status: { authenticated: "true" } }])(
     "of %j is a refusal",
     (answer) => {
-      expect(reviewStatusOf(answer)).toMatchObject({ authenticated: false, username: "" });
+      expect(parseReviewStatus(answer)).toMatchObject({ authenticated: false, username: "" });
     },
   );
 
   test("says why", () => {
     const status = { authenticated: false, error: "expired" };
-    expect(reviewStatusOf({ status }).error).toBe("expired");
+    expect(parseReviewStatus({ status }).error).toBe("expired");
   });
 });

@@ -30,17 +30,17 @@ function putPod(namespace: string, name: string, labels: object = {}, over: obje
 }
 
 function rig(watchNamespaces: readonly string[] = []) {
-  const { surroundings, metrics: runtimeMetrics, time, lines, ...rest } = runtimeRig();
+  const { dependencies, metrics: runtimeMetrics, time, lines, ...rest } = runtimeRig();
   const client = rest.client(server);
   const metrics = createMetrics();
   const told: RecordedEvent[] = [];
   const reporter = { reportingController: "spillway.dev/operator", reportingInstance: "test" };
-  const components = { client, surroundings, metrics: runtimeMetrics };
+  const components = { client, dependencies, metrics: runtimeMetrics };
   const recorder = new EventRecorder(reporter, components);
   recorder.record = (event) => told.push(event);
   const loop = new MissingSidecarsLoop(
     { operatorNamespace: "spillway-system", watchNamespaces, injects: true },
-    { client, surroundings, metrics, recorder },
+    { client, dependencies, metrics, recorder },
   );
   const counts = async (): Promise<string[]> =>
     (await metrics.expose()).split("\n").filter((line) => /^spillway_operator_pods/.test(line));

@@ -1,7 +1,7 @@
 /** A namespace tries to make the operator keep what its room does not count. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
-import { World } from "../../../../operator/controller/world.ts";
+import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
 import {
   controllerRig,
   shopCapability,
@@ -79,11 +79,11 @@ test.each([
   const pod = { ...shopPod("brief"), status: { phase } };
   const { uid = "" } = server.put(shopPaths.pods, pod).metadata;
   await lead();
-  const remember = vi.spyOn(World.prototype, "remember");
+  const remember = vi.spyOn(ClusterCache.prototype, "rememberRemoved");
   server.remove(`${shopPaths.pods}/brief`);
   await cached("pods", 0);
-  const [world] = remember.mock.contexts as [World];
-  expect(world.gonePod(uid) !== undefined).toBe(isKept);
+  const [world] = remember.mock.contexts as [ClusterCache];
+  expect(world.removedPod(uid) !== undefined).toBe(isKept);
 });
 
 test("a pod that was replaced while the watch was down is released", async () => {

@@ -6,7 +6,7 @@ function rig() {
   const clock = new FakeClock();
   const orders: string[] = [];
   const quiesce = new QuiesceOrders({
-    world: {
+    cluster: {
       podOf: (uid) => (uid === "gone" ? undefined : { metadata: { name: uid } }),
       capabilityUidsOf: () => ["c2", "c1"],
     },
@@ -18,35 +18,35 @@ function rig() {
 
 test("a pod is quiet as a whole, and is told once", () => {
   const { orders, quiesce } = rig();
-  quiesce.want("c1", ["p"]);
-  quiesce.want("c1", ["p"]);
+  quiesce.setQuiesced("c1", ["p"]);
+  quiesce.setQuiesced("c1", ["p"]);
   expect(orders).toEqual(["p: c1 c2"]);
 });
 
 test("a pod works again when no Capability wants it to go", () => {
   const { orders, quiesce } = rig();
-  quiesce.want("c1", ["p"]);
-  quiesce.want("c2", ["p"]);
-  quiesce.want("c1", []);
+  quiesce.setQuiesced("c1", ["p"]);
+  quiesce.setQuiesced("c2", ["p"]);
+  quiesce.setQuiesced("c1", []);
   expect(orders).toEqual(["p: c1 c2"]);
-  quiesce.want("c2", []);
+  quiesce.setQuiesced("c2", []);
   expect(orders).toEqual(["p: c1 c2", "p: "]);
 });
 
 test("an order that stands is given anew before it runs out", () => {
   const { clock, orders, quiesce } = rig();
-  quiesce.want("c1", ["p"]);
+  quiesce.setQuiesced("c1", ["p"]);
   clock.advance(59_999);
-  quiesce.want("c1", ["p"]);
+  quiesce.setQuiesced("c1", ["p"]);
   expect(orders).toHaveLength(1);
   clock.advance(1);
-  quiesce.want("c1", ["p"]);
+  quiesce.setQuiesced("c1", ["p"]);
   expect(orders).toHaveLength(2);
 });
 
 test("a pod that is gone is told nothing", () => {
   const { orders, quiesce } = rig();
-  quiesce.want("c1", ["gone"]);
-  quiesce.want("c1", []);
+  quiesce.setQuiesced("c1", ["gone"]);
+  quiesce.setQuiesced("c1", []);
   expect(orders).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ReliefSets } from "../../../../operator/controller/relief-sets.ts";
-import { keepTier } from "../../../../operator/controller/cached-resource.ts";
+import { transformTier } from "../../../../operator/controller/cached-resource.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 import { shopTier } from "../../../support/controller-rig.ts";
 import { injectionSettings } from "../../../support/injection-settings.ts";
@@ -9,22 +9,22 @@ import type { Json } from "../../../support/manifests.ts";
 test("little is remembered of a StatefulSet that was written", async () => {
   let writes = 0;
   const apply = async () => ({ metadata: { generation: (writes += 1) } });
-  const world = { keepersOf: () => [], nowMs: () => 0, reliefSets: new Map() };
+  const cluster = { reliefPodsOf: () => [], nowMs: () => 0, reliefSets: new Map() };
   const sets = new ReliefSets({
     client: { apply },
-    world,
+    cluster,
     settings: () => injectionSettings,
   } as Json);
   const stored: Json = shopTier("carts", (it) => {
     it.metadata = { ...it.metadata, uid: "uid", resourceVersion: "1" };
     it.spec.relief = {};
   });
-  const tier = keepTier(stored);
+  const tier = transformTier(stored);
   const count = 3_000;
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
   for (let index = 0; index < count; index += 1) {
-    await sets.keep({ ...tier, metadata: { ...tier.metadata, uid: `uid-${index}` } });
+    await sets.reconcile({ ...tier, metadata: { ...tier.metadata, uid: `uid-${index}` } });
   }
   collectGarbage();
   expect((process.memoryUsage().heapUsed - before) / count).toBeLessThan(1_000);

@@ -6,7 +6,7 @@ import {
   frontReport,
   poolReport,
   queueReport,
-  wasHeard,
+  hasReported,
 } from "../../../../operator/controller/sidecar-reports.ts";
 import {
   AcknowledgedResourceSchema,
@@ -140,9 +140,9 @@ describe("what a sidecar says", () => {
   });
 
   test("is nothing before it attached for the first time", () => {
-    expect(wasHeard(state({ attached: false }))).toBe(false);
-    expect(wasHeard(state())).toBe(true);
-    expect(wasHeard(state({ attached: false, acknowledged: new Map() }))).toBe(true);
+    expect(hasReported(state({ attached: false }))).toBe(false);
+    expect(hasReported(state())).toBe(true);
+    expect(hasReported(state({ attached: false, acknowledged: new Map() }))).toBe(true);
   });
 });
 

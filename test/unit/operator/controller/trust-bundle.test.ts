@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { TrustBundle, type TrustPlace } from "../../../../operator/controller/index.ts";
+import { TrustBundle, type TrustTarget } from "../../../../operator/controller/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { runtimeRig } from "../../../support/runtime-rig.ts";
 
 /** A place that keeps what it is given, and fails as often as it is told. */
-class NotedPlace implements TrustPlace {
+class NotedPlace implements TrustTarget {
   readonly name: string;
   readonly kept: string[] = [];
   failures = 0;
@@ -13,7 +13,7 @@ class NotedPlace implements TrustPlace {
     this.name = name;
   }
 
-  async keep(bundlePem: string): Promise<void> {
+  async publish(bundlePem: string): Promise<void> {
     this.failures -= 1;
     if (this.failures >= 0) throw new Error("refused");
     this.kept.push(bundlePem);
@@ -21,16 +21,16 @@ class NotedPlace implements TrustPlace {
 }
 
 function rig() {
-  const { time, surroundings, lines } = runtimeRig();
+  const { time, dependencies, lines } = runtimeRig();
   const bundle = { pem: "first" };
-  const places = [new NotedPlace("one"), new NotedPlace("other")] as const;
-  const trust = new TrustBundle({ surroundings, places, bundlePem: () => bundle.pem });
+  const targets = [new NotedPlace("one"), new NotedPlace("other")] as const;
+  const trust = new TrustBundle({ dependencies, targets, bundlePem: () => bundle.pem });
   const until = (condition: () => boolean): Promise<unknown> =>
     eventually(async () => {
       await time.elapse(50);
       return condition();
     });
-  return { time, lines, bundle, places, trust, until };
+  return { time, lines, bundle, places: targets, trust, until };
 }
 
 test("it is kept in each place from the start on, and looked at every minute", async () => {

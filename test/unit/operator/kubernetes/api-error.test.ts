@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import {
   ApiError,
   codeOfStatus,
-  errorOfConnection,
-  retryAfterMsOf,
+  connectionError,
+  parseRetryAfter,
 } from "../../../../operator/kubernetes/api-error.ts";
 
 describe("an error", () => {
@@ -26,21 +26,21 @@ describe("an error", () => {
     const error = Object.assign(new Error("broke"), { code });
     const wrapped = new TypeError("fetch failed", { cause: error });
     for (const thrown of [error, wrapped, new AggregateError([error])]) {
-      expect(errorOfConnection(thrown, "GET /x")).toMatchObject({ code: expected, unsent });
+      expect(connectionError(thrown, "GET /x")).toMatchObject({ code: expected, unsent });
     }
   });
 
   it("that is one already stays what it is; what is no error gets words", () => {
     const known = new ApiError("GONE", "too old");
-    expect(errorOfConnection(known, "GET /x")).toBe(known);
-    expect(errorOfConnection("odd", "GET /x").message).toBe("GET /x: odd");
+    expect(connectionError(known, "GET /x")).toBe(known);
+    expect(connectionError("odd", "GET /x").message).toBe("GET /x: odd");
   });
 });
 
 describe("a wish to wait", () => {
   it("is seconds within an hour, or none", () => {
-    expect(["0", "7", "9999"].map(retryAfterMsOf)).toEqual([0, 7_000, 3_600_000]);
+    expect(["0", "7", "9999"].map(parseRetryAfter)).toEqual([0, 7_000, 3_600_000]);
     const none = [undefined, "", "-1", "1.5", "soon", "99999", "Wed, 21 Oct 2026 07:28:00 GMT"];
-    expect(none.map(retryAfterMsOf)).toEqual(none.map(() => undefined));
+    expect(none.map(parseRetryAfter)).toEqual(none.map(() => undefined));
   });
 });

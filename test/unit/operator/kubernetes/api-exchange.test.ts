@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ApiExchange, maxAnswerBytes } from "../../../../operator/kubernetes/api-exchange.ts";
+import { ApiExchange, maxResponseBytes } from "../../../../operator/kubernetes/api-exchange.ts";
 
 /** What undici hands to a handler, and why it was ended. */
 function controller() {
@@ -11,8 +11,8 @@ function controller() {
 test("what is ended before it has a connection fails at once, and is not sent later", async () => {
   const exchange = new ApiExchange({});
   const reason = new Error("over");
-  exchange.end(reason);
-  await expect(exchange.answer).rejects.toBe(reason);
+  exchange.abort(reason);
+  await expect(exchange.response).rejects.toBe(reason);
   const late = controller();
   exchange.onRequestStart(late);
   expect(late.reasons).toEqual([reason]);
@@ -33,7 +33,7 @@ test("an answer is whole, though characters are cut in two and others come befor
   const bytes = Buffer.from("größer");
   for (const byte of bytes) exchange.onResponseData(at, Buffer.from([byte]));
   exchange.onResponseEnd();
-  expect(await exchange.answer).toEqual({
+  expect(await exchange.response).toEqual({
     status: 429,
     retryAfter: "7",
     ok: false,
@@ -49,7 +49,7 @@ test("an answer is read as soon as it is whole, and fails as its reader does", a
     exchange.onResponseStart(at, 201, {});
     exchange.onResponseData(at, Buffer.from("[7]"));
     exchange.onResponseEnd();
-    const answer = exchange.answer.catch((error: unknown) => error);
+    const answer = exchange.response.catch((error: unknown) => error);
     const expected = read === JSON.parse ? { ok: true, value: [7] } : { message: "unread" };
     expect(await answer).toMatchObject(expected);
   }
@@ -69,7 +69,7 @@ test("a sink gets what is in an answer of 200, and nothing of another", async ()
     exchange.onResponseStart(at, status, {});
     exchange.onResponseData(at, Buffer.from("x"));
     exchange.onResponseEnd();
-    expect(await exchange.answer).toMatchObject(status === 200 ? { ok: true } : { text: "x" });
+    expect(await exchange.response).toMatchObject(status === 200 ? { ok: true } : { text: "x" });
   }
   expect(told).toEqual([200, "bytes", 500]);
 });
@@ -79,7 +79,7 @@ test("an answer that is too long is refused before it is held", () => {
   const at = controller();
   exchange.onRequestStart(at);
   exchange.onResponseStart(at, 200, {});
-  const half = Buffer.alloc(maxAnswerBytes / 2);
+  const half = Buffer.alloc(maxResponseBytes / 2);
   exchange.onResponseData(at, half);
   exchange.onResponseData(at, half);
   expect(() => {

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
 import {
   Controller,
-  realSurroundings,
-  type ReconcileAnswer,
+  realDependencies,
+  type ReconcileResult,
 } from "../../../../operator/kubernetes/index.ts";
 import { runtimeRig, seriesOf } from "../../../support/runtime-rig.ts";
 
 function controllerOf(
-  reconcile: (key: string, signal: AbortSignal) => Promise<ReconcileAnswer>,
+  reconcile: (key: string, signal: AbortSignal) => Promise<ReconcileResult>,
   options: { readonly concurrency?: number; readonly timeoutMs?: number } = {},
 ) {
   const rig = runtimeRig();
@@ -24,8 +24,8 @@ function controllerOf(
 
 /** A reconcile that ends when the test says so. */
 function held() {
-  const running = new Map<string, (answer: ReconcileAnswer) => void>();
-  const reconcile = (key: string): Promise<ReconcileAnswer> =>
+  const running = new Map<string, (answer: ReconcileResult) => void>();
+  const reconcile = (key: string): Promise<ReconcileResult> =>
     new Promise((resolve) => {
       running.set(key, (answer) => {
         running.delete(key);
@@ -137,12 +137,12 @@ describe("a controller", () => {
 
   it("lets others have a turn among many runs that wait for nothing", async () => {
     const { metrics } = runtimeRig();
-    const surroundings = realSurroundings();
-    const { clock, timers } = surroundings;
+    const dependencies = realDependencies();
+    const { clock, timers } = dependencies;
     const done = Promise.withResolvers<undefined>();
     let runs = 0;
     let runsAtTurn: number | undefined;
-    const reconcile = async (): Promise<ReconcileAnswer> => {
+    const reconcile = async (): Promise<ReconcileResult> => {
       const endMs = clock.nowMs() + 1;
       while (clock.nowMs() < endMs);
       runs += 1;
@@ -150,7 +150,7 @@ describe("a controller", () => {
       return {};
     };
     const options = { name: "widget", reconcile, concurrency: 8 };
-    const controller = new Controller(options, { surroundings, metrics });
+    const controller = new Controller(options, { dependencies, metrics });
     for (let at = 0; at < 200; at++) controller.enqueue(String(at));
     timers.after(0, () => (runsAtTurn = runs));
     controller.start();
@@ -162,10 +162,10 @@ describe("a controller", () => {
   it("lets others have a turn after each long run, and keeps the order", async () => {
     const { metrics } = runtimeRig();
     let nowMs = 0;
-    const surroundings = { ...realSurroundings(), clock: { nowMs: () => nowMs } };
+    const dependencies = { ...realDependencies(), clock: { nowMs: () => nowMs } };
     const done = Promise.withResolvers<undefined>();
     let seen = "";
-    const reconcile = async (key: string): Promise<ReconcileAnswer> => {
+    const reconcile = async (key: string): Promise<ReconcileResult> => {
       await Promise.resolve();
       nowMs += 100;
       seen += key;
@@ -174,7 +174,7 @@ describe("a controller", () => {
       return {};
     };
     const options = { name: "widget", reconcile, concurrency: 4 };
-    const controller = new Controller(options, { surroundings, metrics });
+    const controller = new Controller(options, { dependencies, metrics });
     for (const key of "abcdef") controller.enqueue(key);
     controller.start();
     await done.promise;

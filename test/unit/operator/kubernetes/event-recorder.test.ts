@@ -17,10 +17,10 @@ beforeEach(async () => {
   server = await FakeApiServer.start();
   rig = runtimeRig();
   client = rig.client(server);
-  const { surroundings, metrics } = rig;
+  const { dependencies, metrics } = rig;
   recorder = new EventRecorder(
     { reportingController: "example.com/widgets", reportingInstance: "pod-1" },
-    { client, surroundings, metrics },
+    { client, dependencies, metrics },
   );
 });
 

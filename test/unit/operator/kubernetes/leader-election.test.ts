@@ -20,7 +20,7 @@ function candidate(identity: string, uid?: string) {
   const rig = runtimeRig();
   const told: string[] = [];
   const client = rig.client(server);
-  const { surroundings, metrics } = rig;
+  const { dependencies, metrics } = rig;
   const election = new LeaderElection(
     {
       namespace: "default",
@@ -31,7 +31,7 @@ function candidate(identity: string, uid?: string) {
       onLost: (why) => told.push(why),
       onLeaderChanged: (holder) => told.push(`leader ${holder}`),
     },
-    { client, surroundings, metrics },
+    { client, dependencies, metrics },
   );
   const until = (condition: () => boolean): Promise<unknown> =>
     eventually(async () => {
@@ -47,12 +47,12 @@ function spec(): Record<string, unknown> {
 
 describe("a candidate", () => {
   it("refuses a lease duration that the API has no value for", () => {
-    const { client, surroundings, metrics } = candidate("one:1");
+    const { client, dependencies, metrics } = candidate("one:1");
     const none = (): void => {};
     const options = { namespace: "default", name: "lock", identity: "one:1" };
     const times = { leaseDurationMs: 15_500, onElected: none, onLost: none };
     const make = () => {
-      return new LeaderElection({ ...options, ...times }, { client, surroundings, metrics });
+      return new LeaderElection({ ...options, ...times }, { client, dependencies, metrics });
     };
     expect(make).toThrow("give whole seconds");
   });
@@ -162,14 +162,14 @@ describe("a candidate", () => {
   });
 
   it("refuses times that could let two lead", () => {
-    const { client, surroundings, metrics } = candidate("one:1");
+    const { client, dependencies, metrics } = candidate("one:1");
     const options = {
       namespace: "default",
       name: "lock",
       onElected: () => undefined,
       onLost: () => undefined,
     };
-    const components = { client, surroundings, metrics };
+    const components = { client, dependencies, metrics };
     const build =
       (times: object, identity = "one") =>
       () =>

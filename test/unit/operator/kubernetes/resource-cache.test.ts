@@ -34,9 +34,9 @@ afterEach(async () => {
 });
 
 function cacheOf(options: Partial<ResourceCacheOptions<Widget>> = {}) {
-  const { surroundings, metrics } = rig;
+  const { dependencies, metrics } = rig;
   const settings = { resource: widgets, namespace: "default", ...options };
-  const cache = new ResourceCache<Widget>(settings, { client, surroundings, metrics });
+  const cache = new ResourceCache<Widget>(settings, { client, dependencies, metrics });
   caches.push(cache);
   const changes: string[] = [];
   cache.onChange(({ type, object }) => changes.push(`${type} ${object.metadata.name}`));
@@ -113,7 +113,7 @@ describe("a cache", () => {
   });
 
   it("gives up a watch that is silent for too long", async () => {
-    await synced({ silenceMs: 30_000 });
+    await synced({ idleTimeoutMs: 30_000 });
     await eventually(() => server.watchCount === 1);
     await rig.time.elapse(29_000);
     server.bookmark();

@@ -27,11 +27,11 @@ function put(namespace: string, name: string, size = 1): void {
 }
 
 function cacheOf(namespaces: readonly string[]) {
-  const { surroundings, metrics } = rig;
+  const { dependencies, metrics } = rig;
   const indexes = { size: ({ spec }: Widget) => [String(spec?.size)] };
   const cache = new ScopedCache<Widget>(
     { resource: widgets, namespaces, indexes },
-    { client, surroundings, metrics },
+    { client, dependencies, metrics },
   );
   caches.push(cache);
   const changes: string[] = [];

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { RestWatch } from "../../../../operator/kubernetes/small-heap.ts";
+import { IdleDetector } from "../../../../operator/kubernetes/small-heap.ts";
 
 /** What is answered to a process that is busy like this, ms of every two seconds. */
 const looks = (...busyMs: readonly number[]): boolean[] => {
-  const watch = new RestWatch();
-  return busyMs.map((it) => watch.look(it));
+  const watch = new IdleDetector();
+  return busyMs.map((it) => watch.sample(it));
 };
 
 test("rest after work is told once", () => {

@@ -6,7 +6,7 @@ import {
   type ScaleTarget,
   workOfRoute,
 } from "../../../../operator/reconcile/index.ts";
-import type { MulticastSeen } from "../../../../operator/reconcile/observed.ts";
+import type { MulticastReport } from "../../../../operator/reconcile/observed.ts";
 import type { CapabilityStatus } from "../../../../resources/index.ts";
 import type { Json } from "../../../support/manifests.ts";
 import {
@@ -110,7 +110,7 @@ describe("the conditions of a Capability", () => {
   });
 
   test("multicast as the sidecars saw it stands in condition and counts", () => {
-    const seen: MulticastSeen[] = [
+    const seen: MulticastReport[] = [
       { finding: "sameNode", heard: 1, known: 3 },
       { finding: "none", heard: 0, known: 3 },
     ];
@@ -133,10 +133,10 @@ describe("the conditions of a Capability", () => {
   });
 
   test("a paused one is left alone and keeps what scaling remembers", () => {
-    const { memory } = scaled({ work: idle, target: target(1, []) });
-    const shown = observed({ reconcilePaused: true, ...(memory === undefined ? {} : { memory }) });
+    const { state } = scaled({ work: idle, target: target(1, []) });
+    const shown = observed({ reconcilePaused: true, ...(state === undefined ? {} : { state }) });
     const outcome = reconcileCapability(storedCapability(withScale), shown, nowMs);
-    expect([outcome.actions, outcome.memory]).toEqual([[], memory]);
+    expect([outcome.actions, outcome.state]).toEqual([[], state]);
     expect(verdicts(outcome.status)["Progressing"]).toBe("Unknown/Paused");
   });
 
@@ -231,15 +231,15 @@ describe("the scale target of a Capability", () => {
 
   test("is not lowered while a selected pod has not reported, and names it", () => {
     const work = { ...idle, unreported: ["web-1"] };
-    let memory: CapabilityOutcome["memory"];
+    let state: CapabilityOutcome["state"];
     for (const atMs of [nowMs, nowMs + 3_600_000]) {
       const shown = observed({
         scaling: { work, target: target(4, []) },
-        ...(memory === undefined ? {} : { memory }),
+        ...(state === undefined ? {} : { state }),
       });
       const outcome = reconcileCapability(storedCapability(withScale), shown, atMs);
       expect(outcome.actions.filter(({ type }) => type === "scale")).toEqual([]);
-      memory = outcome.memory;
+      state = outcome.state;
       if (atMs > nowMs) {
         expect(verdicts(outcome.status)["Progressing"]).toBe("True/ReportsMissing");
         expect(JSON.stringify(outcome.status.conditions)).toContain("web-1");
@@ -262,8 +262,8 @@ describe("the scale target of a Capability", () => {
     let outcome = reconcileCapability(storedCapability(withScale), shown, nowMs);
     const later = nowMs + 10_000;
     const again = (pods: ObservedCapability["pods"], atMs: number): CapabilityOutcome => {
-      const { memory } = outcome;
-      shown = { ...shown, pods, ...(memory === undefined ? {} : { memory }) };
+      const { state } = outcome;
+      shown = { ...shown, pods, ...(state === undefined ? {} : { state }) };
       return reconcileCapability(storedCapability(withScale), shown, atMs);
     };
     outcome = again([worker], later);
@@ -304,31 +304,31 @@ describe("the scale target of a Capability", () => {
 
   test("that another Capability scales is left alone", () => {
     const work = { ...idle, items: 90 };
-    const outcome = scaled({ work, target: target(1, []), scaledAlreadyBy: "older" });
+    const outcome = scaled({ work, target: target(1, []), rivalScaler: "older" });
     expect(verdicts(outcome.status)["Degraded"]).toBe("True/RouteAlreadyScaled");
     expect(outcome.actions.filter(({ type }) => type === "scale")).toEqual([]);
   });
 
   test("that could not be read now changes nothing and is read again", () => {
-    const { memory } = scaled({ work: idle, target: target(1, []) });
-    const outcome = scaled({ work: idle }, memory === undefined ? {} : { memory });
-    expect(outcome.memory).toBe(memory);
+    const { state } = scaled({ work: idle, target: target(1, []) });
+    const outcome = scaled({ work: idle }, state === undefined ? {} : { state });
+    expect(outcome.state).toBe(state);
     expect(outcome.requeueAfterMs).toBe(15_000);
   });
 
   test("that is taken out of the spec lets its candidates work again", () => {
     const worker = { pod: pod("w", { removedFirst: true }), report: report(pool()) };
-    const candidates = [{ podUid: "uid-w", askedAtMs: nowMs, loweredAtMs: nowMs }];
-    const memory = {
-      wish: { wishes: [], workedAtMs: nowMs },
-      scaleIn: { candidates, restUntilMs: 0 },
+    const candidates = [{ podUid: "uid-w", requestedAtMs: nowMs, loweredAtMs: nowMs }];
+    const state = {
+      stabilization: { recommendations: [], lastWorkAtMs: nowMs },
+      scaleIn: { candidates, cooldownUntilMs: 0 },
     };
-    const shown = observed({ pods: [worker], memory });
+    const shown = observed({ pods: [worker], state });
     const outcome = reconcileCapability(storedCapability(), shown, nowMs);
     expect(outcome.actions.slice(1)).toEqual([
       { type: "quiesce", podUids: [] },
       { type: "markPod", podName: "w", removedFirst: false },
     ]);
-    expect([outcome.memory, outcome.status.scale]).toEqual([undefined, undefined]);
+    expect([outcome.state, outcome.status.scale]).toEqual([undefined, undefined]);
   });
 });

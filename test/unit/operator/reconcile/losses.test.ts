@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  type QueueStart,
+  type QueueIncarnation,
   withItemLosses,
   withSessionLoss,
 } from "../../../../operator/reconcile/losses.ts";
@@ -10,15 +10,16 @@ import { withFacts } from "../../../support/message-facts.ts";
 const startMs = Date.UTC(2026, 0, 1);
 const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfterMs: Infinity };
 
-function queue(over: Partial<QueueStart>): QueueStart {
+function queue(over: Partial<QueueIncarnation>): QueueIncarnation {
   const pod = { start: "a/1", podUid: "a", podName: "web-0", state: "connected" } as const;
   const items = { unsavedItems: 1_400, isOnDisk: false, replicaAt: undefined, takenOver: [] };
   return { ...pod, ...items, sinceMs: startMs, ...over };
 }
 
-const other = (over: Partial<QueueStart> = {}) => queue({ start: "b/1", podUid: "b", ...over });
+const other = (over: Partial<QueueIncarnation> = {}) =>
+  queue({ start: "b/1", podUid: "b", ...over });
 
-function decide(queues: readonly QueueStart[], afterMs: number, previous?: DemandStatus) {
+function decide(queues: readonly QueueIncarnation[], afterMs: number, previous?: DemandStatus) {
   return withItemLosses(quiet, queues, { name: "thumbs", previous, nowMs: startMs + afterMs });
 }
 
@@ -56,8 +57,8 @@ describe("lost items", () => {
   test("of many pods cost the operator the same for each, so other namespaces do not wait", () => {
     const readsPerPod = (pods: number): number => {
       let reads = 0;
-      const counting: ProxyHandler<QueueStart> = {
-        get: (target, name: keyof QueueStart) => ((reads += 1), target[name]),
+      const counting: ProxyHandler<QueueIncarnation> = {
+        get: (target, name: keyof QueueIncarnation) => ((reads += 1), target[name]),
       };
       const queues = Array.from({ length: pods }, (_, n) => {
         const names = { start: `${n}/1`, podUid: `${n}`, takenOver: [`invented-${n}/1`] };

@@ -11,24 +11,26 @@ function pod(uid: string, over: Partial<MissingPod> = {}): MissingPod {
 
 /** One look at some pods. @returns uids that are told of, and the counts. */
 function look(missing: MissingSidecars, pods: readonly MissingPod[], nowMs: number) {
-  missing.begin();
-  const told = pods.filter((it) => missing.see(it, nowMs) !== undefined).map(({ uid }) => uid);
-  return { told, counts: Object.fromEntries(missing.end()) };
+  missing.beginScan();
+  const told = pods.filter((it) => missing.record(it, nowMs) !== undefined).map(({ uid }) => uid);
+  return { told, counts: Object.fromEntries(missing.endScan()) };
 }
 
 describe("a pod without its sidecar", () => {
   test("is told of with what to do", () => {
     const missing = new MissingSidecars(true);
-    missing.begin();
-    expect(missing.see(pod("a"), 0)).toEqual({
+    missing.beginScan();
+    expect(missing.record(pod("a"), 0)).toEqual({
       type: "Warning",
       reason: "SidecarMissing",
       note: expect.stringContaining("kubectl delete pod web-a -n shop"),
     });
-    expect(missing.see(pod("b", { hasController: false }), 0)?.note).toMatch(/Create it again\.$/);
+    expect(missing.record(pod("b", { hasController: false }), 0)?.note).toMatch(
+      /Create it again\.$/,
+    );
     const byHand = new MissingSidecars(false);
-    byHand.begin();
-    expect(byHand.see(pod("a"), 0)?.note).toContain("spillway inject");
+    byHand.beginScan();
+    expect(byHand.record(pod("a"), 0)?.note).toContain("spillway inject");
   });
 
   test("is told of again after an hour, then after twice as long each time", () => {
@@ -59,7 +61,7 @@ describe("a pod without its sidecar", () => {
   test("is not told of again because a look failed", () => {
     const missing = new MissingSidecars(true);
     look(missing, [pod("a")], 0);
-    missing.begin();
+    missing.beginScan();
     expect(look(missing, [pod("a")], 1_000)).toEqual({ told: [], counts: { shop: 1 } });
   });
 });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { multicastCounts, multicastJudgement } from "../../../../operator/reconcile/multicast.ts";
-import type { MulticastSeen } from "../../../../operator/reconcile/observed.ts";
+import { multicastCounts, multicastCondition } from "../../../../operator/reconcile/multicast.ts";
+import type { MulticastReport } from "../../../../operator/reconcile/observed.ts";
 
-type Row = readonly [finding: MulticastSeen["finding"], heard: number, known: number];
+type Row = readonly [finding: MulticastReport["finding"], heard: number, known: number];
 
-const seen = (rows: readonly Row[]): MulticastSeen[] =>
+const seen = (rows: readonly Row[]): MulticastReport[] =>
   rows.map(([finding, heard, known]) => ({ finding, heard, known }));
 
 describe("MulticastReachable", () => {
@@ -56,19 +56,19 @@ describe("MulticastReachable", () => {
       "False/MulticastPartial",
     ],
   ])("when %s", (_, rows, verdict) => {
-    const { status, reason } = multicastJudgement(seen(rows));
+    const { status, reason } = multicastCondition(seen(rows));
     expect(`${status}/${reason}`).toBe(verdict);
   });
 
   test("says how many of how many are heard, and where peers come from otherwise", () => {
-    const { message } = multicastJudgement(
+    const { message } = multicastCondition(
       seen([
         ["sameNode", 1, 3],
         ["none", 0, 3],
       ]),
     );
     expect(message).toMatch(/1 of 6 known sidecars/);
-    expect(multicastJudgement(seen([["all", 2, 2]])).message).toContain("2 of 2 known sidecars");
+    expect(multicastCondition(seen([["all", 2, 2]])).message).toContain("2 of 2 known sidecars");
   });
 });
 

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { type Keeper, nextRing, type Ring } from "../../../../operator/reconcile/index.ts";
+import { type ReliefPod, nextRing, type Ring } from "../../../../operator/reconcile/index.ts";
 import { SeededRandom } from "../../../support/seeded-random.ts";
 
 const bounds = { minReplicas: 3, maxReplicas: 9, nowMs: 1_000.5, grownAtMs: -Infinity };
 
 /** As many pods as there are, all with what they are to have. @param share of their room. */
-function whole({ epoch, pods }: Ring, share = 0.5): Keeper[] {
-  const kept = { entries: 100 * share, capacity: 100, wholeEpoch: epoch };
+function whole({ epoch, pods }: Ring, share = 0.5): ReliefPod[] {
+  const stored = { entries: 100 * share, capacity: 100, wholeEpoch: epoch };
   return Array.from({ length: pods }, (_, index) => {
-    return { pod: `relief-${String(index)}`, isReady: true, kept };
+    return { pod: `relief-${String(index)}`, isReady: true, stored };
   });
 }
 
@@ -17,8 +17,8 @@ function stepsFrom(from: Ring, share: number, limits = bounds): readonly string[
   const steps = [from];
   for (let ring = from; steps.length < 20; steps.push(ring)) {
     // As many sessions as before, on more pods or fewer.
-    const keepers = whole(ring, (share * from.members) / ring.members);
-    const next = nextRing(ring, { ...limits, keepers });
+    const reliefPods = whole(ring, (share * from.members) / ring.members);
+    const next = nextRing(ring, { ...limits, reliefPods });
     if (next === ring) break;
     ring = next;
   }
@@ -35,7 +35,7 @@ function ringOf(members: number, next = members, pods = Math.max(members, next))
 
 describe("pods that keep sessions", () => {
   test("begin with an epoch that no former pod can know", () => {
-    const ring = nextRing(undefined, { ...bounds, keepers: [] });
+    const ring = nextRing(undefined, { ...bounds, reliefPods: [] });
     expect(textOf(ring)).toBe("epoch 1000: 3 → 3 of 3");
   });
 
@@ -80,9 +80,9 @@ describe("pods that keep sessions", () => {
 
   test.each([0, 10_000_000])("stay as many when one alone says it has %i sessions", (entries) => {
     const ring = ringOf(5);
-    const kept = { entries, capacity: 100, wholeEpoch: ring.epoch };
-    const keepers = whole(ring).with(0, { pod: "liar", isReady: true, kept });
-    expect(nextRing(ring, { ...bounds, keepers })).toBe(ring);
+    const stored = { entries, capacity: 100, wholeEpoch: ring.epoch };
+    const reliefPods = whole(ring).with(0, { pod: "liar", isReady: true, stored });
+    expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
   });
 
   test("follow changed bounds", () => {
@@ -91,38 +91,38 @@ describe("pods that keep sessions", () => {
     expect(stepsFrom(ringOf(5), 0.9, four).at(-1)).toBe("epoch 9: 4 → 4 of 4");
   });
 
-  test.each<[what: string, at: number, change: Partial<Keeper>]>([
-    ["lacks something", 1, { kept: { entries: 90, capacity: 100, wholeEpoch: 0 } }],
-    ["has not heard of the epoch", 2, { kept: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
+  test.each<[what: string, at: number, change: Partial<ReliefPod>]>([
+    ["lacks something", 1, { stored: { entries: 90, capacity: 100, wholeEpoch: 0 } }],
+    ["has not heard of the epoch", 2, { stored: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
   ])("stay as they are while one of them %s", (_, at, change) => {
     for (const ring of [ringOf(3), ringOf(3, 4), ringOf(4, 3), ringOf(3, 3, 4)]) {
-      const keepers = whole(ring, 0.9).map((it, index) =>
+      const reliefPods = whole(ring, 0.9).map((it, index) =>
         index === at ? { ...it, ...change } : it,
       );
-      expect(nextRing(ring, { ...bounds, keepers })).toBe(ring);
+      expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
     }
   });
 
   test("are not waited for where the cluster has no room for one, or it ends", () => {
     const without = (ring: Ring) => whole(ring, 0.79).with(-1, { pod: "none", isReady: false });
     const starting = ringOf(3, 3, 4);
-    expect(nextRing(starting, { ...bounds, keepers: without(starting) })).toBe(starting);
+    expect(nextRing(starting, { ...bounds, reliefPods: without(starting) })).toBe(starting);
     const copying = ringOf(3, 4);
-    const next = nextRing(copying, { ...bounds, keepers: without(copying) });
+    const next = nextRing(copying, { ...bounds, reliefPods: without(copying) });
     expect(textOf(next)).toBe("epoch 8: 3 → 3 of 4");
   });
 
   test("take the place of others only once they have everything, whatever is heard", () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = new SeededRandom(seed);
-      let ring = nextRing(undefined, { ...bounds, keepers: [] });
+      let ring = nextRing(undefined, { ...bounds, reliefPods: [] });
       for (let step = 0; step < 100; step += 1) {
-        const keepers = whole(ring, random.next()).map((it) => {
+        const reliefPods = whole(ring, random.next()).map((it) => {
           return random.chance(0.1) ? { pod: it.pod, isReady: random.chance(0.5) } : it;
         });
-        const next = nextRing(ring, { ...bounds, keepers });
-        const asked = keepers.slice(0, Math.max(ring.members, ring.next));
-        const areWhole = asked.every(({ kept }) => kept !== undefined);
+        const next = nextRing(ring, { ...bounds, reliefPods });
+        const asked = reliefPods.slice(0, Math.max(ring.members, ring.next));
+        const areWhole = asked.every(({ stored }) => stored !== undefined);
         if (next.members !== ring.members)
           expect([next.members, areWhole]).toEqual([ring.next, true]);
         const isOther = next.members !== ring.members || next.next !== ring.next;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   type QueuePod,
   routeOf,
-  scaledAlreadyBy,
+  findRivalScaler,
   selectedPods,
   workOfRoute,
 } from "../../../../operator/reconcile/index.ts";
@@ -39,9 +39,9 @@ describe("who scales a route", () => {
     const older = scaling("z", (it) => {
       it.metadata.creationTimestamp = "2025-01-01T00:00:00Z";
     });
-    expect(scaledAlreadyBy(a, [a, b])).toBeUndefined();
-    expect(scaledAlreadyBy(b, [a, b])).toBe("a");
-    expect(scaledAlreadyBy(a, [a, b, older])).toBe("z");
+    expect(findRivalScaler(a, [a, b])).toBeUndefined();
+    expect(findRivalScaler(b, [a, b])).toBe("a");
+    expect(findRivalScaler(a, [a, b, older])).toBe("z");
   });
 
   test("one of another route and target, or without scale, is no rival", () => {
@@ -56,14 +56,14 @@ describe("who scales a route", () => {
     const elsewhere = scaling("a", (it) => {
       it.metadata.namespace = "other";
     });
-    expect(scaledAlreadyBy(own, [otherRoute, unscaled, elsewhere])).toBeUndefined();
+    expect(findRivalScaler(own, [otherRoute, unscaled, elsewhere])).toBeUndefined();
   });
 
   test("one of another route with the same target is a rival", () => {
     const sameTarget = scaling("a", (it) => {
       it.spec.contract.request = "images.v1.Other";
     });
-    expect(scaledAlreadyBy(scaling("b"), [sameTarget])).toBe("a");
+    expect(findRivalScaler(scaling("b"), [sameTarget])).toBe("a");
   });
 });
 
@@ -95,7 +95,7 @@ describe("the work of a route", () => {
   });
 
   test("of a pod that is gone after it reported is nothing", () => {
-    expect(workOfRoute([{ ...busy, goneAtMs: nowMs }], nowMs)).toMatchObject({
+    expect(workOfRoute([{ ...busy, removedAtMs: nowMs }], nowMs)).toMatchObject({
       items: 0,
       unreported: [],
     });
@@ -114,23 +114,23 @@ describe("the work of a route", () => {
     },
     {
       what: "that never reported and is gone for 59 s",
-      it: { pod: pod("b"), goneAtMs: nowMs - 59_999, ...limits },
+      it: { pod: pod("b"), removedAtMs: nowMs - 59_999, ...limits },
       unknown: true,
     },
     {
       what: "that never reported and is gone for 60 s",
-      it: { pod: pod("b"), goneAtMs: nowMs - 60_000, ...limits },
+      it: { pod: pod("b"), removedAtMs: nowMs - 60_000, ...limits },
       unknown: false,
     },
     { what: "that never ran", it: { pod: pod("b", { pending: true }), ...limits }, unknown: false },
-    { what: "that ended", it: { pod: pod("b", { ended: true }), ...limits }, unknown: false },
+    { what: "that ended", it: { pod: pod("b", { terminated: true }), ...limits }, unknown: false },
   ];
   test.each(table)("of a pod $what is unknown: $unknown", ({ it, unknown }) => {
     expect(workOfRoute([it, busy], nowMs).unreported).toEqual(unknown ? ["b"] : []);
   });
 
   test("says when a pod that is gone stops being unknown", () => {
-    const gone = { pod: pod("b"), goneAtMs: nowMs - 20_000, ...limits };
+    const gone = { pod: pod("b"), removedAtMs: nowMs - 20_000, ...limits };
     expect(workOfRoute([gone], nowMs).changesAfterMs).toBe(40_000);
   });
 });

@@ -3,7 +3,7 @@ import type { PoolReport, SelectedPod } from "../../../../operator/reconcile/ind
 import {
   noScaleIn,
   type ScaleInInput,
-  type ScaleInMemory,
+  type ScaleInState,
   type ScaleInStep,
   scaleInStep,
 } from "../../../../operator/reconcile/scale-in.ts";
@@ -30,14 +30,14 @@ interface Shown {
   readonly current: number;
   readonly desired: number;
   readonly kind?: ScaleInInput["targetKind"];
-  readonly memory?: ScaleInMemory;
+  readonly state?: ScaleInState;
   readonly atMs?: number;
 }
 
 function step(shown: Shown): ScaleInStep {
-  const { pods, current, desired, kind = "Deployment", memory = noScaleIn, atMs = nowMs } = shown;
+  const { pods, current, desired, kind = "Deployment", state = noScaleIn, atMs = nowMs } = shown;
   const { existing = pods.length } = shown;
-  return scaleInStep({ targetKind: kind, pods, existing, current, desired }, memory, atMs);
+  return scaleInStep({ targetKind: kind, pods, existing, current, desired }, state, atMs);
 }
 
 function names(pods: readonly Pod[]): string[] {
@@ -55,11 +55,11 @@ describe("scaling in a Deployment", () => {
 
   test("lowers by those who confirmed, and marks exactly them", () => {
     const pods = [worker("a"), worker("b"), worker("c")];
-    const { memory } = step({ pods, current: 3, desired: 1 });
+    const { state } = step({ pods, current: 3, desired: 1 });
     const later = [worker("a"), quiet("b", nowMs + 5), worker("c")];
-    const asked = memory.candidates.map(({ podUid }) => podUid);
+    const asked = state.candidates.map(({ podUid }) => podUid);
     expect(asked).toEqual(["uid-a", "uid-b"]);
-    const next = step({ pods: later, current: 3, desired: 1, memory, atMs: nowMs + 5 });
+    const next = step({ pods: later, current: 3, desired: 1, state, atMs: nowMs + 5 });
     expect(next.lowerBy).toBe(1);
     expect(names(next.marked)).toEqual(["b"]);
     expect(next.quiesced).toEqual(["uid-a", "uid-b"]);
@@ -67,53 +67,53 @@ describe("scaling in a Deployment", () => {
 
   test("a confirmation from before the question counts for nothing", () => {
     const pods = [quiet("a", nowMs - 5)];
-    const { memory } = step({ pods, current: 1, desired: 0 });
-    expect(step({ pods, current: 1, desired: 0, memory, atMs: nowMs + 1 }).lowerBy).toBe(0);
+    const { state } = step({ pods, current: 1, desired: 0 });
+    expect(step({ pods, current: 1, desired: 0, state, atMs: nowMs + 1 }).lowerBy).toBe(0);
   });
 
   test("a confirmation of a sidecar that went away since counts for nothing", () => {
-    const { memory } = step({ pods: [worker("a")], current: 1, desired: 0 });
+    const { state } = step({ pods: [worker("a")], current: 1, desired: 0 });
     const gone = quiet("a", nowMs + 5);
     const pods = [{ ...gone, report: report(pool(), { ...gone.report, connected: false }) }];
-    expect(step({ pods, current: 1, desired: 0, memory, atMs: nowMs + 6 }).lowerBy).toBe(0);
+    expect(step({ pods, current: 1, desired: 0, state, atMs: nowMs + 6 }).lowerBy).toBe(0);
   });
 
   test("work that comes back lets everybody work again who was not lowered", () => {
     const pods = [worker("a"), worker("b")];
-    const { memory } = step({ pods, current: 2, desired: 1 });
-    expect(memory.candidates).toHaveLength(1);
-    const next = step({ pods, current: 2, desired: 2, memory });
+    const { state } = step({ pods, current: 2, desired: 1 });
+    expect(state.candidates).toHaveLength(1);
+    const next = step({ pods, current: 2, desired: 2, state });
     expect([next.quiesced, next.lowerBy]).toEqual([[], 0]);
   });
 
   test("a lowered pod that is still there after 30 s works again, and nobody is asked for 30 s", () => {
     const first = step({ pods: [worker("a")], current: 1, desired: 0 });
     const pods = [quiet("a", nowMs + 1)];
-    const lowered = step({ pods, current: 1, desired: 0, memory: first.memory, atMs: nowMs + 1 });
+    const lowered = step({ pods, current: 1, desired: 0, state: first.state, atMs: nowMs + 1 });
     expect([lowered.lowerBy, lowered.changesAfterMs]).toEqual([1, 30_000]);
-    const memory = lowered.memory;
-    const waiting = step({ pods, current: 0, desired: 0, memory, atMs: nowMs + 30_000 });
+    const state = lowered.state;
+    const waiting = step({ pods, current: 0, desired: 0, state, atMs: nowMs + 30_000 });
     expect([names(waiting.marked), waiting.quiesced]).toEqual([["a"], ["uid-a"]]);
-    const overdue = step({ pods, current: 0, desired: 0, memory, atMs: nowMs + 30_001 });
+    const overdue = step({ pods, current: 0, desired: 0, state, atMs: nowMs + 30_001 });
     expect([names(overdue.undone), overdue.quiesced, overdue.marked]).toEqual([["a"], [], []]);
-    const resting = { pods, current: 1, desired: 0, memory: overdue.memory };
+    const resting = { pods, current: 1, desired: 0, state: overdue.state };
     expect(step({ ...resting, atMs: nowMs + 60_000 }).quiesced).toEqual([]);
     expect(step({ ...resting, atMs: nowMs + 60_001 }).quiesced).toEqual(["uid-a"]);
   });
 
   /** One of two pods was asked, confirmed and lowered. */
-  function lowered(): ScaleInMemory {
+  function lowered(): ScaleInState {
     const first = step({ pods: [worker("a"), worker("b")], current: 2, desired: 1 });
     const pods = [quiet("a", nowMs + 1), worker("b")];
-    const next = step({ pods, current: 2, desired: 1, memory: first.memory, atMs: nowMs + 1 });
+    const next = step({ pods, current: 2, desired: 1, state: first.state, atMs: nowMs + 1 });
     expect([next.lowerBy, names(next.marked)]).toEqual([1, ["a"]]);
-    return next.memory;
+    return next.state;
   }
 
   test("a lowered pod works again as soon as the target took another one", () => {
     const gone = { ...worker("b"), pod: pod("b", { deleted: true }) };
     const pods = [quiet("a", nowMs + 2), gone];
-    const shown = { pods, current: 1, desired: 1, memory: lowered(), atMs: nowMs + 2 };
+    const shown = { pods, current: 1, desired: 1, state: lowered(), atMs: nowMs + 2 };
     // The target may still count the one that is going.
     for (const existing of [1, 2]) {
       const next = step({ ...shown, existing });
@@ -123,23 +123,23 @@ describe("scaling in a Deployment", () => {
 
   test("a lowered pod works again when the target asks for as many as before", () => {
     const pods = [quiet("a", nowMs + 2), worker("b")];
-    const shown = { pods, desired: 2, memory: lowered(), atMs: nowMs + 2 };
+    const shown = { pods, desired: 2, state: lowered(), atMs: nowMs + 2 };
     expect(step({ ...shown, current: 2 }).quiesced).toEqual([]);
     expect(step({ ...shown, current: 1 }).quiesced).toEqual(["uid-a"]);
   });
 
   test("a lowered pod stays quiet while the target has a pod too many without a sidecar", () => {
     const pods = [quiet("a", nowMs + 2), worker("b")];
-    const shown = { pods, existing: 3, current: 2, desired: 2, memory: lowered() };
+    const shown = { pods, existing: 3, current: 2, desired: 2, state: lowered() };
     expect(step({ ...shown, atMs: nowMs + 2 }).quiesced).toEqual(["uid-a"]);
   });
 
   test("a pod whose deletion began stays quiet until it is gone", () => {
-    const { memory } = step({ pods: [worker("a"), worker("b")], current: 2, desired: 1 });
+    const { state } = step({ pods: [worker("a"), worker("b")], current: 2, desired: 1 });
     const leaving = { ...quiet("a", nowMs + 1), pod: pod("a", { deleted: true }) };
-    const next = step({ pods: [leaving, worker("b")], current: 1, desired: 1, memory });
+    const next = step({ pods: [leaving, worker("b")], current: 1, desired: 1, state });
     expect([next.quiesced, next.marked, next.lowerBy]).toEqual([["uid-a"], [], 0]);
-    const gone = step({ pods: [worker("b")], current: 1, desired: 1, memory: next.memory });
+    const gone = step({ pods: [worker("b")], current: 1, desired: 1, state: next.state });
     expect(gone.quiesced).toEqual([]);
   });
 
@@ -169,10 +169,10 @@ describe("scaling in a Deployment", () => {
   });
 
   test("a candidate whose sidecar went away makes room for another", () => {
-    const { memory } = step({ pods: [worker("a"), worker("b", 1)], current: 2, desired: 1 });
+    const { state } = step({ pods: [worker("a"), worker("b", 1)], current: 2, desired: 1 });
     const away = report(pool(), { connected: false, receivedAtMs: nowMs });
     const pods = [{ pod: pod("a"), report: away }, worker("b", 1)];
-    const next = step({ pods, current: 2, desired: 1, memory, atMs: nowMs + 10_000 });
+    const next = step({ pods, current: 2, desired: 1, state, atMs: nowMs + 10_000 });
     expect(next.quiesced).toEqual(["uid-b"]);
   });
 });
@@ -193,21 +193,21 @@ describe("scaling in a StatefulSet", () => {
   test("the confirmation of one pod does not remove a silent one above it", () => {
     const shown = { kind, current: 3, desired: 1 } as const;
     const silent = { pod: pod("w-2") };
-    const { memory } = step({ ...shown, pods: [worker("w-0"), worker("w-1"), silent] });
+    const { state } = step({ ...shown, pods: [worker("w-0"), worker("w-1"), silent] });
     const atMs = nowMs + 5;
     const pods = [worker("w-0"), quiet("w-1", atMs), silent];
-    expect(step({ ...shown, pods, memory, atMs }).lowerBy).toBe(0);
+    expect(step({ ...shown, pods, state, atMs }).lowerBy).toBe(0);
   });
 
   test("lowers only from the highest on without a gap, and marks nobody", () => {
     const pods = [worker("w-0"), worker("w-1"), worker("w-2")];
-    const { memory } = step({ kind, pods, current: 3, desired: 1 });
+    const { state } = step({ kind, pods, current: 3, desired: 1 });
     const atMs = nowMs + 5;
     const lower = [worker("w-0"), quiet("w-1", atMs), worker("w-2", 1)];
-    const held = step({ kind, pods: lower, current: 3, desired: 1, memory, atMs });
+    const held = step({ kind, pods: lower, current: 3, desired: 1, state, atMs });
     expect([held.lowerBy, held.marked]).toEqual([0, []]);
     const upper = [worker("w-0"), worker("w-1"), quiet("w-2", atMs)];
-    const one = step({ kind, pods: upper, current: 3, desired: 1, memory, atMs });
+    const one = step({ kind, pods: upper, current: 3, desired: 1, state, atMs });
     expect([one.lowerBy, one.marked]).toEqual([1, []]);
   });
 

@@ -7,7 +7,7 @@ import {
   type QueuePod,
   type QueueReport,
   reconcileCapability,
-  type ScaleMemory,
+  type ScalingState,
   type SelectedPod,
   type SidecarReport,
   type PoolReport,
@@ -53,7 +53,7 @@ class SmallCluster {
   producers: Producer[] = [{ name: "p0", waiting: 0, reported: undefined }];
   leaderSinceMs = startMs;
   awayUntilMs = 0;
-  memory: ScaleMemory | undefined;
+  state: ScalingState | undefined;
   status: CapabilityStatus | undefined;
   next = 0;
   /** Pods that the target's controller removed while they worked. */
@@ -143,7 +143,7 @@ class SmallCluster {
   #replaceOperator(): void {
     this.awayUntilMs = this.nowMs + this.random.next() * 60_000;
     this.leaderSinceMs = this.awayUntilMs;
-    this.memory = undefined;
+    this.state = undefined;
     for (const it of [...this.producers, ...this.workers]) it.reported = undefined;
     // Without an operator QUIESCE does not last.
     for (const worker of this.workers) worker.quiesced = false;
@@ -198,11 +198,11 @@ class SmallCluster {
             podUids,
           },
         },
-        ...(this.memory === undefined ? {} : { memory: this.memory }),
+        ...(this.state === undefined ? {} : { state: this.state }),
       },
       this.nowMs,
     );
-    this.memory = outcome.memory;
+    this.state = outcome.state;
     if (JSON.stringify(this.status) !== JSON.stringify(outcome.status)) this.writes += 1;
     this.status = outcome.status;
     for (const action of outcome.actions) {

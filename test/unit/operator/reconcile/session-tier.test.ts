@@ -67,17 +67,17 @@ describe("a tier whose pods share their sessions", () => {
   const by = (...missing: readonly string[]) => keeping({ entries: 7, capacity: 10 }, missing);
 
   const keeping = (
-    kept: { readonly entries: number; readonly capacity: number },
+    stored: { readonly entries: number; readonly capacity: number },
     missing: readonly string[] = [],
-    isElsewhere = false,
+    usesValkey = false,
   ) => {
-    const keepers = ["r-0", "r-1", "r-2"].map((name) => ({
-      ...{ pod: name, kept: { ...kept, wholeEpoch: 1 } },
+    const reliefPods = ["r-0", "r-1", "r-2"].map((name) => ({
+      ...{ pod: name, stored: { ...stored, wholeEpoch: 1 } },
       isReady: !missing.includes(name),
     }));
     const pods = [reporting("a", table), reporting("b", table)];
     const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
-    return reconcileTier(storedTier(), { ...observed, keepers, isElsewhere }, nowMs).status;
+    return reconcileTier(storedTier(), { ...observed, reliefPods, usesValkey }, nowMs).status;
   };
 
   test("serves, and several pods are nothing to be told", () => {
@@ -114,12 +114,12 @@ describe("a tier whose pods share their sessions", () => {
   });
 
   test("is not full because one pod says so", () => {
-    const keepers = [10, 1, 1].map((entries, at) => {
-      return { pod: `r-${at}`, isReady: true, kept: { entries, capacity: 10, wholeEpoch: 1 } };
+    const reliefPods = [10, 1, 1].map((entries, at) => {
+      return { pod: `r-${at}`, isReady: true, stored: { entries, capacity: 10, wholeEpoch: 1 } };
     });
     const pods = [reporting("a", table)];
     const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
-    const { status } = reconcileTier(storedTier(), { ...observed, keepers }, nowMs);
+    const { status } = reconcileTier(storedTier(), { ...observed, reliefPods }, nowMs);
     expect(verdicts(status)).toMatchObject({ Degraded: "False/AsExpected" });
   });
 
@@ -136,10 +136,18 @@ describe("a tier whose pods share their sessions", () => {
 
   test("is redundant only while no two relief pods share a node", () => {
     const on = (...machines: string[]) => {
-      const keepers = machines.map((machine, at) => ({ pod: `r-${at}`, isReady: true, machine }));
+      const reliefPods = machines.map((nodeName, at) => ({
+        pod: `r-${at}`,
+        isReady: true,
+        nodeName,
+      }));
       const pods = [reporting("a", table)];
       const observed = { pods, contract: undefined, leaderSinceMs: startMs };
-      return reconcileTier(storedTier(), { ...observed, reconcilePaused: false, keepers }, nowMs);
+      return reconcileTier(
+        storedTier(),
+        { ...observed, reconcilePaused: false, reliefPods },
+        nowMs,
+      );
     };
     expect(verdicts(on("x", "y", "z").status)).toMatchObject({ Redundant: "True/AsExpected" });
     expect(verdicts(on("x", "y", "y").status)).toMatchObject({
@@ -165,16 +173,16 @@ describe("a tier whose pods share their sessions", () => {
   });
 
   test("warns when it loses its primaries, although pods have their sessions or seem ready", () => {
-    const kept = { entries: 7, capacity: 10, wholeEpoch: 1 };
-    const keepers = [
-      { pod: "r-0", isReady: true, kept, deletion: { uid: "0", graceEndsAtMs: nowMs } },
-      { pod: "r-1", isReady: false, kept, start: "1" },
-      { pod: "r-2", isReady: true, kept, start: "1" },
+    const stored = { entries: 7, capacity: 10, wholeEpoch: 1 };
+    const reliefPods = [
+      { pod: "r-0", isReady: true, stored, deletion: { uid: "0", graceEndsAtMs: nowMs } },
+      { pod: "r-1", isReady: false, stored, start: "1" },
+      { pod: "r-2", isReady: true, stored, start: "1" },
     ];
     const pods = [reporting("a", table)];
     const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
     const tier = storedTier((it) => (it.status = by()));
-    const { status, events } = reconcileTier(tier, { ...observed, keepers }, nowMs);
+    const { status, events } = reconcileTier(tier, { ...observed, reliefPods }, nowMs);
     expect(status).toMatchObject({ reliefPodsInSync: 3, entries: 7 });
     expect(events).toMatchObject([{ type: "Warning", reason: "NoPrimary" }]);
   });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   differenceOf,
-  sameValue,
+  deepEqual,
   type WritableStatus,
 } from "../../../../operator/reconcile/status-difference.ts";
 
@@ -28,7 +28,7 @@ test.each<[string, Told | undefined, string]>([
 });
 
 test("an absent field is as good as an undefined one, an order of items is not", () => {
-  expect(sameValue({ a: 1, b: undefined }, { a: 1 })).toBe(true);
-  expect(sameValue([1, 2], [2, 1])).toBe(false);
-  expect(sameValue({ a: {} }, { a: null })).toBe(false);
+  expect(deepEqual({ a: 1, b: undefined }, { a: 1 })).toBe(true);
+  expect(deepEqual([1, 2], [2, 1])).toBe(false);
+  expect(deepEqual({ a: {} }, { a: null })).toBe(false);
 });

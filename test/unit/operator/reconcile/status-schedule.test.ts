@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
-  sameValue,
+  deepEqual,
   StatusSchedule,
   type WritableStatus,
 } from "../../../../operator/reconcile/index.ts";
@@ -35,7 +35,7 @@ function expectNone(due: readonly unknown[]): void {
 /** A schedule in which `a` stands with 5 ready items, written at the start. */
 function written(): StatusSchedule<Counted> {
   const schedule = new StatusSchedule<Counted>();
-  schedule.want("a", status(5), { nowMs: startMs });
+  schedule.setDesired("a", status(5), { nowMs: startMs });
   expect(keys(schedule.takeDue(startMs, 10))).toEqual(["a"]);
   schedule.done("a", status(5), startMs);
   return schedule;
@@ -44,7 +44,7 @@ function written(): StatusSchedule<Counted> {
 describe("a status is written", () => {
   test("not at all when it stands already", () => {
     const schedule = new StatusSchedule<Counted>();
-    schedule.want("a", status(5), { stored: status(5), nowMs: startMs });
+    schedule.setDesired("a", status(5), { stored: status(5), nowMs: startMs });
     expect(schedule.takeDue(startMs, 10)).toEqual([]);
     expect(schedule.nextDueMs(startMs)).toBe(Number.POSITIVE_INFINITY);
   });
@@ -55,7 +55,7 @@ describe("a status is written", () => {
   ];
   test.each(urgent)("at once when %s", (_, wanted) => {
     const schedule = written();
-    schedule.want("a", wanted, { nowMs: startMs + 600 });
+    schedule.setDesired("a", wanted, { nowMs: startMs + 600 });
     expect(schedule.nextDueMs(startMs + 600)).toBeLessThanOrEqual(startMs + 600);
     expect(schedule.takeDue(startMs + 600, 10)).toEqual([{ key: "a", status: wanted }]);
   });
@@ -64,7 +64,7 @@ describe("a status is written", () => {
     const schedule = new StatusSchedule<Counted>();
     let writes = 0;
     for (let nowMs = startMs; nowMs < startMs + 10_000; nowMs += 10) {
-      schedule.want("a", status((nowMs / 10) % 2), { nowMs });
+      schedule.setDesired("a", status((nowMs / 10) % 2), { nowMs });
       for (const { key, status: it } of schedule.takeDue(nowMs, 10)) {
         writes += 1;
         schedule.done(key, it, nowMs);
@@ -76,8 +76,8 @@ describe("a status is written", () => {
 
   test("30 s after the last one when only counts changed, with the latest of them", () => {
     const schedule = written();
-    schedule.want("a", status(6), { nowMs: startMs + 1_000 });
-    schedule.want("a", status(7), { nowMs: startMs + 2_000 });
+    schedule.setDesired("a", status(6), { nowMs: startMs + 1_000 });
+    schedule.setDesired("a", status(7), { nowMs: startMs + 2_000 });
     expect(schedule.takeDue(startMs + 29_999, 10)).toEqual([]);
     expect(schedule.nextDueMs(startMs + 2_000)).toBe(startMs + 30_000);
     expect(schedule.takeDue(startMs + 30_000, 10)).toEqual([{ key: "a", status: status(7) }]);
@@ -85,7 +85,7 @@ describe("a status is written", () => {
 
   test("again after a failure, later each time, at most a minute", () => {
     const schedule = new StatusSchedule<Counted>();
-    schedule.want("a", status(5), { nowMs: startMs });
+    schedule.setDesired("a", status(5), { nowMs: startMs });
     let nowMs = startMs;
     const pauses: number[] = [];
     for (let attempt = 0; attempt < 9; attempt += 1) {
@@ -105,7 +105,7 @@ describe("over many objects", () => {
     const all = Array.from({ length: 50 }, (_, index) => `k${index}`);
     for (const [index, key] of all.entries()) {
       const stored = status(5);
-      schedule.want(key, status(6), { stored, nowMs: startMs + index });
+      schedule.setDesired(key, status(6), { stored, nowMs: startMs + index });
     }
     const take = (atMs: number): string[] => {
       const due = schedule.takeDue(startMs + atMs, 100);
@@ -122,18 +122,18 @@ describe("over many objects", () => {
     const schedule = new StatusSchedule<Counted>();
     const wanted = status(5, "False");
     const at = { stored: status(5), nowMs: startMs };
-    for (let index = 0; index < 5_000; index += 1) schedule.want(`evil/${index}`, wanted, at);
+    for (let index = 0; index < 5_000; index += 1) schedule.setDesired(`evil/${index}`, wanted, at);
     expect(schedule.takeDue(startMs, 4)).toHaveLength(4);
-    schedule.want("shop/a", wanted, at);
+    schedule.setDesired("shop/a", wanted, at);
     expect(keys(schedule.takeDue(startMs, 2))).toContain("shop/a");
   });
 
   test("conditions go before counts and are not held by their rate", () => {
     const schedule = new StatusSchedule<Counted>();
     for (let index = 0; index < 30; index += 1) {
-      schedule.want(`count${index}`, status(6), { stored: status(5), nowMs: startMs });
+      schedule.setDesired(`count${index}`, status(6), { stored: status(5), nowMs: startMs });
       const wanted = status(5, "False");
-      schedule.want(`urgent${index}`, wanted, { stored: status(5), nowMs: startMs + 1 });
+      schedule.setDesired(`urgent${index}`, wanted, { stored: status(5), nowMs: startMs + 1 });
     }
     const due = keys(schedule.takeDue(startMs + 1, 100));
     expect(due.slice(0, 30).every((key) => key.startsWith("urgent"))).toBe(true);
@@ -162,7 +162,7 @@ describe("over many objects", () => {
           nowMs += passMs;
           const [first] = running;
           if (kind === "want") {
-            schedule.want(chosen, it, { nowMs });
+            schedule.setDesired(chosen, it, { nowMs });
             plain.want(chosen, it);
           } else if (kind === "observe") {
             schedule.observe(chosen, it, nowMs);
@@ -196,14 +196,14 @@ describe("over many objects", () => {
     const schedule = new StatusSchedule<Counted>();
     const before = process.cpuUsage();
     for (let index = 0; index < count; index += 1) {
-      schedule.want(`k${index}`, status(1), { nowMs: startMs });
+      schedule.setDesired(`k${index}`, status(1), { nowMs: startMs });
       expectNone(schedule.takeDue(startMs, 0));
       schedule.nextDueMs(startMs);
     }
     for (let index = 0; index < count; index += 1) {
       const nowMs = startMs + index;
       for (const { key, status: it } of schedule.takeDue(nowMs, 1)) schedule.done(key, it, nowMs);
-      schedule.want(`k${index}`, status(2), { nowMs });
+      schedule.setDesired(`k${index}`, status(2), { nowMs });
       schedule.nextDueMs(nowMs);
     }
     const { user, system } = process.cpuUsage(before);
@@ -228,7 +228,7 @@ describe("over many objects", () => {
         let nowMs = startMs;
         const write = (fails: boolean): void => {
           for (const { key, status: it } of schedule.takeDue(nowMs, 2)) {
-            expect(sameValue(stands.get(key), it)).toBe(false);
+            expect(deepEqual(stands.get(key), it)).toBe(false);
             if (fails) {
               schedule.failed(key, nowMs);
               continue;
@@ -241,7 +241,7 @@ describe("over many objects", () => {
           nowMs += passMs;
           const wanted = status(ready, ok ? "True" : "False");
           wants.set(key, wanted);
-          schedule.want(key, wanted, { nowMs });
+          schedule.setDesired(key, wanted, { nowMs });
           write(fails);
         }
         for (let turn = 0; turn < 1_000 && schedule.dirtyCount > 0; turn += 1) {
@@ -259,36 +259,36 @@ describe("an object whose status stands", () => {
   test("is forgotten, and goes on where it was when something is wanted again", () => {
     const schedule = written();
     const writtenAtMs = schedule.settle("a");
-    expect([writtenAtMs, schedule.wanted("a"), schedule.settle("a")]).toEqual([
+    expect([writtenAtMs, schedule.desired("a"), schedule.settle("a")]).toEqual([
       startMs,
       undefined,
       undefined,
     ]);
-    schedule.want("a", status(6), { stored: status(5), nowMs: startMs + 1, writtenAtMs });
+    schedule.setDesired("a", status(6), { stored: status(5), nowMs: startMs + 1, writtenAtMs });
     expectNone(schedule.takeDue(startMs + 29_999, 10));
     expect(keys(schedule.takeDue(startMs + 30_000, 10))).toEqual(["a"]);
   });
 
   test("is not forgotten while a write of it waits or is under way", () => {
     const schedule = written();
-    schedule.want("a", status(6), { nowMs: startMs });
+    schedule.setDesired("a", status(6), { nowMs: startMs });
     expect(schedule.settle("a")).toBeUndefined();
     schedule.takeDue(startMs + 30_000, 10);
     expect(schedule.settle("a")).toBeUndefined();
-    expect(schedule.wanted("a")).toEqual(status(6));
+    expect(schedule.desired("a")).toEqual(status(6));
   });
 });
 
 test("what was refused is not due again, whatever is wanted, until it is forgotten", () => {
   const schedule = new StatusSchedule<ReturnType<typeof status>>();
-  schedule.want("a", status(1), { nowMs: startMs });
+  schedule.setDesired("a", status(1), { nowMs: startMs });
   schedule.takeDue(startMs, 10);
   schedule.refused("a", startMs);
-  schedule.want("a", status(0), { nowMs: startMs + 1 });
+  schedule.setDesired("a", status(0), { nowMs: startMs + 1 });
   schedule.observe("a", status(7), startMs + 2);
   expect(schedule.nextDueMs(startMs + 3)).toBe(Number.POSITIVE_INFINITY);
   expectNone(schedule.takeDue(startMs + 3_600_000, 10));
   schedule.forget("a");
-  schedule.want("a", status(0), { nowMs: startMs + 3_600_000 });
+  schedule.setDesired("a", status(0), { nowMs: startMs + 3_600_000 });
   expect(keys(schedule.takeDue(startMs + 3_600_000, 10))).toEqual(["a"]);
 });

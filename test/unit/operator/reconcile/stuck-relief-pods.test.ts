@@ -1,28 +1,35 @@
 import { expect, test } from "vitest";
-import { type Keeper, stuckReliefPods } from "../../../../operator/reconcile/index.ts";
+import { type ReliefPod, stuckReliefPods } from "../../../../operator/reconcile/index.ts";
 
 const epoch = 7;
 const nowMs = 1_000_000;
-const kept = { entries: 1, capacity: 10, wholeEpoch: epoch };
+const stored = { entries: 1, capacity: 10, wholeEpoch: epoch };
 
-const deletedAgo = (agoMs: number): Partial<Keeper> => ({
+const deletedAgo = (agoMs: number): Partial<ReliefPod> => ({
   deletion: { uid: "old", graceEndsAtMs: nowMs - agoMs },
 });
 const dead = { ...deletedAgo(60_000), isReady: false, start: undefined };
 
 /** @param changes how each pod differs from one that is in sync and reports. */
-function decide(changes: readonly Partial<Keeper>[], { hasClaims = false, next = 3 } = {}) {
-  const keepers = changes.map((change, at) => {
-    return { pod: `r-${at}`, machine: `node-${at}`, isReady: true, start: "1", kept, ...change };
+function decide(changes: readonly Partial<ReliefPod>[], { hasClaims = false, next = 3 } = {}) {
+  const reliefPods = changes.map((change, at) => {
+    return {
+      pod: `r-${at}`,
+      nodeName: `node-${at}`,
+      isReady: true,
+      start: "1",
+      stored,
+      ...change,
+    };
   });
-  const ring = { epoch, members: 3, next, pods: keepers.length };
-  return stuckReliefPods({ namespace: "shop", keepers, ring, hasClaims }, nowMs);
+  const ring = { epoch, members: 3, next, pods: reliefPods.length };
+  return stuckReliefPods({ namespace: "shop", reliefPods, ring, hasClaims }, nowMs);
 }
 
 test("a pod is replaced a minute after its grace period, and not before", () => {
   expect(decide([{}, { ...dead, ...deletedAgo(59_999) }, {}])).toEqual({ changesAfterMs: 1 });
   expect(decide([{}, dead, {}])).toEqual({
-    replace: { pod: "r-1", uid: "old", machine: "node-1" },
+    replace: { pod: "r-1", uid: "old", nodeName: "node-1" },
     changesAfterMs: Infinity,
   });
 });
@@ -31,11 +38,11 @@ test("a pod that nobody has deleted is never replaced", () => {
   expect(decide([{}, { ...dead, deletion: undefined }, {}])).toEqual({ changesAfterMs: Infinity });
 });
 
-test.each<[string, Partial<Keeper>]>([
-  ["is still copying", { kept: { ...kept, wholeEpoch: 0 } }],
-  ["is in sync in an older epoch", { kept: { ...kept, wholeEpoch: epoch - 1 } }],
+test.each<[string, Partial<ReliefPod>]>([
+  ["is still copying", { stored: { ...stored, wholeEpoch: 0 } }],
+  ["is in sync in an older epoch", { stored: { ...stored, wholeEpoch: epoch - 1 } }],
   ["is still called ready, but does not report", { start: undefined }],
-  ["does not exist", { isReady: false, start: undefined, kept: undefined }],
+  ["does not exist", { isReady: false, start: undefined, stored: undefined }],
   ["is in sync, but was just deleted", deletedAgo(-30_000)],
 ])("no pod is replaced while another one %s", (_, other) => {
   const { replace, degraded } = decide([other, dead, {}]);
@@ -44,7 +51,7 @@ test.each<[string, Partial<Keeper>]>([
 });
 
 test("a pod that is joining counts as another one, and a spare one does not", () => {
-  const starting = { isReady: false, kept: undefined };
+  const starting = { isReady: false, stored: undefined };
   expect(decide([{}, dead, {}, starting], { next: 4 }).replace).toBeUndefined();
   expect(decide([{}, dead, {}, starting]).replace?.pod).toBe("r-1");
 });

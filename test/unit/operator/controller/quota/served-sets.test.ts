@@ -15,20 +15,20 @@ const most = maxServedBytes / (256 * 1_024);
 test("a namespace has room for so many descriptor sets, and others are not concerned", () => {
   const sets = new ServedSets({ charge: () => {} });
   for (let at = 0; at < most; at++) {
-    expect(sets.hasRoomFor("evil", sizeOf(`${at}`))).toBe(true);
+    expect(sets.hasCapacityFor("evil", sizeOf(`${at}`))).toBe(true);
     sets.add("evil", setOf(`${at}`));
   }
-  expect(sets.hasRoomFor("evil", sizeOf("more"))).toBe(false);
-  expect(sets.hasRoomFor("shop", sizeOf("more"))).toBe(true);
+  expect(sets.hasCapacityFor("evil", sizeOf("more"))).toBe(false);
+  expect(sets.hasCapacityFor("shop", sizeOf("more"))).toBe(true);
   sets.remove("evil", setOf("0"));
-  expect(sets.hasRoomFor("evil", sizeOf("more"))).toBe(true);
+  expect(sets.hasCapacityFor("evil", sizeOf("more"))).toBe(true);
 });
 
 test("resources of one contract share one copy of it, until the last is gone", () => {
   const sets = new ServedSets({ charge: () => {} });
   const first = sets.add("shop", setOf("a"));
   for (let at = 0; at < 2 * most; at++) expect(sets.add("shop", setOf("a"))).toBe(first);
-  expect(sets.hasRoomFor("shop", sizeOf("b"))).toBe(true);
+  expect(sets.hasCapacityFor("shop", sizeOf("b"))).toBe(true);
   for (let at = 0; at < 2 * most; at++) sets.remove("shop", first);
   expect(sets.add("shop", setOf("a"))).toBe(first);
 });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import {
   LeaseElector,
-  type LeaseNote,
+  type LeaseRecord,
 } from "../../../../../operator/kubernetes/core/lease-elector.ts";
 
-function note(holder: string, version: number, durationMs = 15_000): LeaseNote {
+function note(holder: string, version: number, durationMs = 15_000): LeaseRecord {
   return { holder, durationMs, resourceVersion: `${version}` };
 }
 
@@ -17,8 +17,8 @@ function elector() {
 /** Leads since 0 with version 1. */
 function leader() {
   const me = elector();
-  me.handle({ type: "seen", note: undefined }, 0);
-  me.handle({ type: "written", note: note("me", 1) }, 0);
+  me.handle({ type: "seen", record: undefined }, 0);
+  me.handle({ type: "written", record: note("me", 1) }, 0);
   expect(me.isLeader(0)).toBe(true);
   return me;
 }
@@ -29,10 +29,10 @@ const conflict = { type: "failed", conflict: true } as const;
 describe("a follower", () => {
   it("takes a lease that nobody has, was given back, or bears its own name", () => {
     const write = { type: "write", purpose: "take" };
-    expect(elector().handle({ type: "seen", note: undefined }, 0).at(-1)).toMatchObject(write);
+    expect(elector().handle({ type: "seen", record: undefined }, 0).at(-1)).toMatchObject(write);
     expect(
       elector()
-        .handle({ type: "seen", note: note("", 4) }, 0)
+        .handle({ type: "seen", record: note("", 4) }, 0)
         .at(-1),
     ).toMatchObject({
       ...write,
@@ -40,14 +40,14 @@ describe("a follower", () => {
     });
     expect(
       elector()
-        .handle({ type: "seen", note: note("me", 4) }, 0)
+        .handle({ type: "seen", record: note("me", 4) }, 0)
         .at(-1),
     ).toMatchObject(write);
   });
 
   it("takes a lease whose holder may not write any more", () => {
     const orphaned = { ...note("other", 4), isOrphaned: true };
-    expect(elector().handle({ type: "seen", note: orphaned }, 0).at(-1)).toMatchObject({
+    expect(elector().handle({ type: "seen", record: orphaned }, 0).at(-1)).toMatchObject({
       type: "write",
       purpose: "take",
     });
@@ -55,40 +55,40 @@ describe("a follower", () => {
 
   it("waits from when it saw the note change, not from the times that stand on it", () => {
     const me = elector();
-    me.handle({ type: "seen", note: note("other", 1) }, 0);
+    me.handle({ type: "seen", record: note("other", 1) }, 0);
     for (let atMs = 2_000; atMs <= 12_000; atMs += 2_000) {
-      expect(me.advance(atMs)).toEqual([{ type: "look" }]);
-      me.handle({ type: "seen", note: note("other", atMs < 6_000 ? 1 : 2) }, atMs);
+      expect(me.advance(atMs)).toEqual([{ type: "read" }]);
+      me.handle({ type: "seen", record: note("other", atMs < 6_000 ? 1 : 2) }, atMs);
     }
     // Changed at 6 s: free at 21 s, and not before.
     me.advance(20_000);
-    expect(me.handle({ type: "seen", note: note("other", 2) }, 20_000)).toEqual([]);
+    expect(me.handle({ type: "seen", record: note("other", 2) }, 20_000)).toEqual([]);
     expect(me.nextDeadlineMs()).toBe(21_000);
     me.advance(21_000);
-    expect(me.handle({ type: "seen", note: note("other", 2) }, 21_000)).toEqual([
+    expect(me.handle({ type: "seen", record: note("other", 2) }, 21_000)).toEqual([
       { type: "write", purpose: "take", resourceVersion: "2" },
     ]);
   });
 
   it("does not take what changed while it could not look", () => {
     const me = elector();
-    me.handle({ type: "seen", note: note("other", 1) }, 0);
+    me.handle({ type: "seen", record: note("other", 1) }, 0);
     me.advance(60_000);
-    expect(me.handle({ type: "seen", note: note("other", 30) }, 60_000)).toEqual([]);
+    expect(me.handle({ type: "seen", record: note("other", 30) }, 60_000)).toEqual([]);
   });
 
   it("looks again when somebody was quicker, or a look failed", () => {
     const me = elector();
-    me.handle({ type: "seen", note: undefined }, 0);
-    expect(me.handle(conflict, 1)).toEqual([{ type: "look" }]);
+    me.handle({ type: "seen", record: undefined }, 0);
+    expect(me.handle(conflict, 1)).toEqual([{ type: "read" }]);
     me.handle(failed, 2);
     expect(me.nextDeadlineMs()).toBe(2_002);
   });
 
   it("does not lead by an answer that came after its time", () => {
     const me = elector();
-    me.handle({ type: "seen", note: undefined }, 0);
-    expect(me.handle({ type: "written", note: note("me", 1) }, 10_000)).not.toContainEqual({
+    me.handle({ type: "seen", record: undefined }, 0);
+    expect(me.handle({ type: "written", record: note("me", 1) }, 10_000)).not.toContainEqual({
       type: "elected",
     });
     expect(me.isLeader(10_000)).toBe(false);
@@ -100,7 +100,7 @@ describe("a leader", () => {
     const me = leader();
     expect(me.nextDeadlineMs()).toBe(2_000);
     expect(me.advance(2_000)).toEqual([{ type: "write", purpose: "renew", resourceVersion: "1" }]);
-    me.handle({ type: "written", note: note("me", 2) }, 5_000);
+    me.handle({ type: "written", record: note("me", 2) }, 5_000);
     expect(me.isLeader(11_999)).toBe(true);
     expect(me.isLeader(12_000)).toBe(false);
   });
@@ -108,7 +108,7 @@ describe("a leader", () => {
   it("leaves when it could not renew in time, even with an answer on its way", () => {
     const me = leader();
     me.advance(2_000);
-    expect(me.handle({ type: "written", note: note("me", 2) }, 10_000)).toEqual([
+    expect(me.handle({ type: "written", record: note("me", 2) }, 10_000)).toEqual([
       { type: "lost", why: "notRenewed" },
       { type: "ended" },
     ]);
@@ -119,14 +119,14 @@ describe("a leader", () => {
   it("after a conflict looks whose name is there", () => {
     const mine = leader();
     mine.advance(2_000);
-    expect(mine.handle(conflict, 2_100)).toEqual([{ type: "look" }]);
-    expect(mine.handle({ type: "seen", note: note("me", 7) }, 2_200)).toEqual([
+    expect(mine.handle(conflict, 2_100)).toEqual([{ type: "read" }]);
+    expect(mine.handle({ type: "seen", record: note("me", 7) }, 2_200)).toEqual([
       { type: "write", purpose: "renew", resourceVersion: "7" },
     ]);
     const taken = leader();
     taken.advance(2_000);
     taken.handle(conflict, 2_100);
-    const effects = taken.handle({ type: "seen", note: note("other", 7) }, 2_200);
+    const effects = taken.handle({ type: "seen", record: note("other", 7) }, 2_200);
     expect(effects).toContainEqual({ type: "lost", why: "taken" });
     expect(taken.isLeader(2_200)).toBe(false);
   });
@@ -145,10 +145,10 @@ describe("a leader", () => {
     me.advance(2_000);
     expect(me.handle({ type: "release" }, 2_100)).toEqual([{ type: "lost", why: "released" }]);
     expect(me.isLeader(2_100)).toBe(false);
-    expect(me.handle({ type: "written", note: note("me", 2) }, 2_200)).toEqual([
+    expect(me.handle({ type: "written", record: note("me", 2) }, 2_200)).toEqual([
       { type: "write", purpose: "release", resourceVersion: "2" },
     ]);
-    const effects = me.handle({ type: "written", note: note("", 3) }, 2_300);
+    const effects = me.handle({ type: "written", record: note("", 3) }, 2_300);
     expect(effects.at(-1)).toEqual({ type: "ended" });
   });
 
@@ -167,7 +167,7 @@ describe("a candidate that never led", () => {
 
   it("takes an answer to nothing for nothing", () => {
     const me = elector();
-    expect(me.handle({ type: "written", note: note("me", 1) }, 0)).toEqual([]);
+    expect(me.handle({ type: "written", record: note("me", 1) }, 0)).toEqual([]);
     expect(me.isLeader(0)).toBe(false);
   });
 });

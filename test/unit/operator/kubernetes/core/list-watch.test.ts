@@ -59,7 +59,7 @@ describe("a streamed list", () => {
     const { engine } = started({ pageSize: 2 });
     const failure = { code: "INVALID" } as const;
     const effects = engine.handle({ type: "failed", attempt: 1, failure }, 0);
-    expect(types(effects)).toEqual(["trouble", "beginReplace", "list"]);
+    expect(types(effects)).toEqual(["problem", "beginReplace", "list"]);
     expect(effects.at(-1)).toMatchObject({ limit: 2, continueToken: undefined });
   });
 
@@ -112,7 +112,7 @@ describe("a list in pages", () => {
     engine.handle({ ...page, items: [], continueToken: "next" }, 0);
     const gone = { type: "failed", attempt: 1, failure: { code: "GONE" } } as const;
     const effects = engine.handle(gone, 0);
-    expect(types(effects)).toEqual(["trouble", "beginReplace", "list"]);
+    expect(types(effects)).toEqual(["problem", "beginReplace", "list"]);
     expect(effects.at(-1)).toMatchObject({ limit: undefined, attempt: 2 });
   });
 });
@@ -157,23 +157,23 @@ describe("a watch", () => {
   it("whose version is too old becomes a list", () => {
     const engine = watching();
     const gone = { type: "failed", attempt: 1, failure: { code: "GONE" } } as const;
-    expect(types(engine.handle(gone, 2_000))).toEqual(["trouble", "beginReplace", "watch"]);
+    expect(types(engine.handle(gone, 2_000))).toEqual(["problem", "beginReplace", "watch"]);
   });
 
   it("goes on after an object that is too long to be read", () => {
     const engine = watching();
     const tooLong = { type: "event", attempt: 1, event: { type: "tooLong" } } as const;
-    expect(types(engine.handle(tooLong, 1))).toEqual(["trouble"]);
+    expect(types(engine.handle(tooLong, 1))).toEqual(["problem"]);
     const event = { type: "upserted", object: object("a", 12) } as const;
     expect(types(engine.handle({ type: "event", attempt: 1, event }, 1))).toEqual(["upsert"]);
   });
 
   it("is given up when it is silent; any sign puts that off", () => {
-    const engine = watching({ silenceMs: 1_000 });
+    const engine = watching({ idleTimeoutMs: 1_000 });
     const event = { type: "bookmark", resourceVersion: "11", initialEventsEnd: false } as const;
     engine.handle({ type: "event", attempt: 1, event }, 900);
     expect(engine.advance(1_500)).toEqual([]);
-    expect(types(engine.advance(1_900))).toEqual(["abort", "trouble"]);
+    expect(types(engine.advance(1_900))).toEqual(["abort", "problem"]);
     expect(engine.advance(2_000).at(-1)).toMatchObject({ type: "watch", resourceVersion: "11" });
   });
 
@@ -208,6 +208,6 @@ describe("the end", () => {
 
   it("bounds that are none are refused", () => {
     expect(() => started({ pageSize: 0 })).toThrow(RangeError);
-    expect(() => started({ silenceMs: 0 })).toThrow(RangeError);
+    expect(() => started({ idleTimeoutMs: 0 })).toThrow(RangeError);
   });
 });

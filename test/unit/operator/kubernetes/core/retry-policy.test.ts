@@ -7,7 +7,7 @@ import {
 } from "../../../../../operator/kubernetes/core/retry-policy.ts";
 
 function failed(error: ApiError, changes: Partial<FailedAttempt> = {}): FailedAttempt {
-  const base = { attempts: 1, elapsedMs: 0, timeoutMs: 30_000, chance: 0, idempotent: false };
+  const base = { attempts: 1, elapsedMs: 0, timeoutMs: 30_000, random: 0, idempotent: false };
   return { error, ...base, ...changes };
 }
 
@@ -20,12 +20,12 @@ describe("a request is sent again", () => {
     const busy = error("TOO_MANY_REQUESTS", { status: 429, retryAfterMs: 1_000 });
     expect(retryDelayMs(failed(busy))).toBe(1_050);
     const down = error("SERVER_ERROR", { status: 503, retryAfterMs: 2_000 });
-    expect(retryDelayMs(failed(down, { chance: 0.5 }))).toBe(2_075);
+    expect(retryDelayMs(failed(down, { random: 0.5 }))).toBe(2_075);
   });
 
   it("sooner than the server says, when its caller can't wait that long", () => {
     const busy = error("TOO_MANY_REQUESTS", { status: 429, retryAfterMs: 6_000 });
-    expect(retryDelayMs(failed(busy, { longestAskedMs: 500, timeoutMs: 4_000 }))).toBe(550);
+    expect(retryDelayMs(failed(busy, { maxRetryAfterMs: 500, timeoutMs: 4_000 }))).toBe(550);
     expect(retryDelayMs(failed(busy, { timeoutMs: 4_000 }))).toBeUndefined();
   });
 

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { type GonePod, GonePods } from "../../../../operator/controller/gone-pods.ts";
-import { goneAfterMs } from "../../../../operator/reconcile/index.ts";
+import { type RemovedPod, RemovedPods } from "../../../../operator/controller/removed-pods.ts";
+import { removedPodGraceMs } from "../../../../operator/reconcile/index.ts";
 
-function gone(namespace: string, uid: string, goneAtMs = 0): GonePod {
-  return { cached: { metadata: { namespace, name: uid, uid } }, state: undefined, goneAtMs };
+function gone(namespace: string, uid: string, removedAtMs = 0): RemovedPod {
+  return { cached: { metadata: { namespace, name: uid, uid } }, state: undefined, removedAtMs };
 }
 
 test("a namespace that removes pods without end pushes out only its own", () => {
-  const pods = new GonePods();
+  const pods = new RemovedPods();
   pods.add(gone("shop", "web-0"));
   const count = 20_000;
   for (let at = 0; at < count; at += 1) pods.add(gone("flood", `flood-${at}`));
@@ -18,10 +18,10 @@ test("a namespace that removes pods without end pushes out only its own", () => 
 });
 
 test("pods are forgotten after their time, in every namespace", () => {
-  const pods = new GonePods();
+  const pods = new RemovedPods();
   pods.add(gone("shop", "old"));
   pods.add(gone("shop", "young", 1));
-  pods.add(gone("other", "new", goneAfterMs));
+  pods.add(gone("other", "new", removedPodGraceMs));
   expect(pods.get("old")).toBeUndefined();
   expect([...pods.in("shop")]).toEqual([gone("shop", "young", 1)]);
 });

@@ -2,16 +2,16 @@ import { reliefPodNames, reliefSetName } from "../injection/index.ts";
 import {
   type FrontReport,
   isOlder,
-  type Keeper,
+  type ReliefPod,
   type PoolReport,
   type QueuePod,
   type QueueReport,
-  type QueueStart,
+  type QueueIncarnation,
   type Ring,
   routeOf,
   type SelectedPod,
   type Supply,
-  unmadeRing,
+  initialRing,
 } from "../reconcile/index.ts";
 import { type ApiObject, type ScopedCache, splitKey } from "../kubernetes/index.ts";
 import type { StoredCapability } from "../../resources/index.ts";
@@ -21,38 +21,38 @@ import {
   type CachedDemand,
   type CachedMetadata,
   type CachedTier,
-  readOf,
+  readCached,
   scaleTargetOf,
 } from "./cached-resource.ts";
 import { Caches, type CachesComponents } from "./caches.ts";
-import { type CachedPod, isReady, tierKeptBy } from "./cluster-objects.ts";
-import { authoritiesIn } from "./given-trust.ts";
-import { GonePods } from "./gone-pods.ts";
+import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
+import { caFingerprints } from "./injected-trust.ts";
+import { RemovedPods } from "./removed-pods.ts";
 import { doesSelect, observedPod } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
-import { queueStartsOf } from "./queue-starts.ts";
-import { byUid, type Hosting, reportedOf } from "./reported.ts";
-import type { TargetPlace } from "./scale-client.ts";
+import { queueIncarnationsOf } from "./queue-starts.ts";
+import { byUid, type PodState, reportedOf } from "./reported.ts";
+import type { TargetRef } from "./scale-client.ts";
 import {
   frontReport,
   poolReport,
   queueReport,
-  type ReportOf,
-  wasHeard,
+  type ReportContext,
+  hasReported,
   whyNotTaking,
 } from "./sidecar-reports.ts";
 
-export interface WorldComponents extends CachesComponents {
+export interface ClusterCacheComponents extends CachesComponents {
   readonly sidecars: Sidecars;
   /** Returns the current CA certificates as PEM, or "" while there are none. */
   readonly bundlePem: () => string;
 }
 
 /** The fields of a SessionTier that determine the names of its relief pods. */
-type TierPlace = Pick<CachedMetadata, "namespace" | "name" | "uid">;
+type TierRef = Pick<CachedMetadata, "namespace" | "name" | "uid">;
 
 /** One of the relief pods that a tier should have. */
-export interface KeeperPod {
+export interface ReliefPodSlot {
   readonly pod: string;
   /** Empty if the pod does not exist. */
   readonly uid: string;
@@ -60,72 +60,77 @@ export interface KeeperPod {
 }
 
 /** A memoized list of relief pods, with the tier's uid and the ring that it was computed for. */
-interface KeeperPods {
+interface ReliefPodSlots {
   readonly uid: string;
   readonly ring: Ring | undefined;
-  readonly pods: readonly KeeperPod[];
+  readonly pods: readonly ReliefPodSlot[];
 }
 
 /** The operator's view of the cluster: the informer caches, and the loops' queries on them. */
-export class World extends Caches {
-  readonly #components: WorldComponents;
-  readonly #gone = new GonePods();
+export class ClusterCache extends Caches {
+  readonly #components: ClusterCacheComponents;
+  readonly #removed = new RemovedPods();
   /** Memoized by route until an input changes, because all Demands of a route need it. */
   readonly #supplies = new Map<string, Supply>();
   /**
    * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
    */
-  readonly #keeperPods = new Map<string, KeeperPods>();
+  readonly #reliefSlots = new Map<string, ReliefPodSlots>();
   /** Memoizes recent selections, because all relief pods of a tier need the same one. */
   readonly #selected = new Map<CachedAny, CachedPod[]>();
   /** The last result of `bundlePem`, and the fingerprints of its CAs. */
-  #present: { readonly bundlePem: string; readonly authorities: readonly string[] } = {
+  #currentTrust: { readonly bundlePem: string; readonly cas: readonly string[] } = {
     bundlePem: "",
-    authorities: [],
+    cas: [],
   };
   readonly #originMs: number;
 
-  constructor(components: WorldComponents) {
+  constructor(components: ClusterCacheComponents) {
     super(components);
     this.#components = components;
-    const { wallClock, clock } = components.surroundings;
+    const { wallClock, clock } = components.dependencies;
     this.#originMs = wallClock.nowEpochMs() - clock.nowMs();
     this.#listen();
   }
 
   /** Unix time on a clock that never goes back. Reconciles use this time. */
   nowMs(): number {
-    return this.#components.surroundings.clock.nowMs() + this.#originMs;
+    return this.#components.dependencies.clock.nowMs() + this.#originMs;
   }
 
   /** Remembers a removed pod for a while, because its work may still count as unknown or lost. */
-  remember(pod: CachedPod): void {
-    const hosting = this.#hosting(pod);
-    const { pending, ended } = observedPod(pod);
+  rememberRemoved(pod: CachedPod): void {
+    const podState = this.#podState(pod);
+    const { pending, terminated } = observedPod(pod);
     // Such a pod cannot have any work.
-    if ((pending || ended) && (hosting.state === undefined || !wasHeard(hosting.state))) return;
-    this.#gone.add({ ...hosting, goneAtMs: this.nowMs() });
+    if ((pending || terminated) && (podState.state === undefined || !hasReported(podState.state)))
+      return;
+    this.#removed.add({ ...podState, removedAtMs: this.nowMs() });
   }
 
   /** A recently removed pod. */
-  gonePod(uid: string): { readonly cached: CachedPod; readonly goneAtMs: number } | undefined {
-    return this.#gone.get(uid);
+  removedPod(
+    uid: string,
+  ): { readonly cached: CachedPod; readonly removedAtMs: number } | undefined {
+    return this.#removed.get(uid);
   }
 
   /** The pods that a Demand selects, with their sidecars' reports about its queue. */
   queuesOf(demand: CachedDemand): SelectedPod<QueueReport>[] {
     return this.podsSelectedBy(demand).map((cached) => {
-      const hosting = this.#hosting(cached);
-      const starts = queueStartsOf(hosting, demand.metadata.uid, this.#originMs);
-      return { ...this.#queuePod(demand, hosting), ...(starts.length > 0 && { starts }) };
+      const podState = this.#podState(cached);
+      const starts = queueIncarnationsOf(podState, demand.metadata.uid, this.#originMs);
+      return { ...this.#queuePod(demand, podState), ...(starts.length > 0 && { starts }) };
     });
   }
 
   /** The queues of a Demand in recently removed pods. */
-  removedQueuesOf(demand: CachedDemand): QueueStart[] {
+  removedQueuesOf(demand: CachedDemand): QueueIncarnation[] {
     const { uid, namespace } = demand.metadata;
-    const gone = [...this.#gone.in(namespace)].filter(({ cached }) => doesSelect(demand, cached));
-    return gone.flatMap((it) => queueStartsOf(it, uid, this.#originMs));
+    const removed = [...this.#removed.in(namespace)].filter(({ cached }) =>
+      doesSelect(demand, cached),
+    );
+    return removed.flatMap((it) => queueIncarnationsOf(it, uid, this.#originMs));
   }
 
   /**
@@ -135,9 +140,9 @@ export class World extends Caches {
   *queuesIn(route: string): Generator<readonly QueuePod[]> {
     const demands = byUid(this.demandsOf(route));
     const { namespace = "" } = splitKey(route);
-    for (const it of this.#hostingIn(namespace)) yield this.#queuesOfPod(it, demands);
-    for (const { goneAtMs, ...it } of this.#gone.in(namespace)) {
-      yield this.#queuesOfPod(it, demands).map((queue) => ({ ...queue, goneAtMs }));
+    for (const it of this.#podStatesIn(namespace)) yield this.#queuesOfPod(it, demands);
+    for (const { removedAtMs, ...it } of this.#removed.in(namespace)) {
+      yield this.#queuesOfPod(it, demands).map((queue) => ({ ...queue, removedAtMs }));
     }
   }
 
@@ -145,58 +150,58 @@ export class World extends Caches {
   poolsOf(capability: CachedCapability): SelectedPod<PoolReport>[] {
     const { uid } = capability.metadata;
     return this.podsSelectedBy(capability).map((cached): SelectedPod<PoolReport> => {
-      const { state } = this.#hosting(cached);
-      if (state === undefined || !wasHeard(state)) return this.#unheard(cached);
+      const { state } = this.#podState(cached);
+      if (state === undefined || !hasReported(state)) return this.#unreported(cached);
       const pod = observedPod(cached);
       const capabilityUids = state.quiesced.size === 0 ? [] : this.capabilityUidsOf(cached);
-      return { pod, report: poolReport(state, this.#reportOf(uid, capabilityUids)) };
+      return { pod, report: poolReport(state, this.#reportContext(uid, capabilityUids)) };
     });
   }
 
   /** The fronts of a SessionTier, with their sidecars' reports about its table. */
   frontsOf(tier: CachedTier): SelectedPod<FrontReport>[] {
-    const fronts = this.podsSelectedBy(tier).filter((pod) => tierKeptBy(pod) === undefined);
+    const fronts = this.podsSelectedBy(tier).filter((pod) => reliefTierOf(pod) === undefined);
     return fronts.map((cached): SelectedPod<FrontReport> => {
-      const { state } = this.#hosting(cached);
-      if (state === undefined || !wasHeard(state)) return this.#unheard(cached);
+      const { state } = this.#podState(cached);
+      if (state === undefined || !hasReported(state)) return this.#unreported(cached);
       const pod = observedPod(cached);
-      return { pod, report: frontReport(state, this.#reportOf(tier.metadata.uid, [])) };
+      return { pod, report: frontReport(state, this.#reportContext(tier.metadata.uid, [])) };
     });
   }
 
   /** The ring of a tier. Undefined until its StatefulSet exists. */
-  ringOf(tier: TierPlace): Ring | undefined {
+  ringOf(tier: TierRef): Ring | undefined {
     return this.reliefSets.get(`${tier.namespace}/${reliefSetName(tier)}`)?.ring;
   }
 
   /** The relief pods that a tier should have. It returns the same array until one changes. */
-  keeperPodsOf(tier: TierPlace): readonly KeeperPod[] {
+  reliefSlotsOf(tier: TierRef): readonly ReliefPodSlot[] {
     const { namespace, name, uid } = tier;
     const ring = this.ringOf(tier);
-    const known = this.#keeperPods.get(`${namespace}/${name}`);
+    const known = this.#reliefSlots.get(`${namespace}/${name}`);
     if (known?.uid === uid && known.ring === ring) return known.pods;
-    const pods = reliefPodNames(tier, (ring ?? unmadeRing).pods).map((pod): KeeperPod => {
+    const pods = reliefPodNames(tier, (ring ?? initialRing).pods).map((pod): ReliefPodSlot => {
       const cached = this.pods.get(`${namespace}/${pod}`);
       // An unrelated pod may have the name.
-      if (cached === undefined || tierKeptBy(cached) !== name) return { pod, uid: "" };
+      if (cached === undefined || reliefTierOf(cached) !== name) return { pod, uid: "" };
       return { pod, uid: cached.metadata.uid ?? "", cached };
     });
-    this.#keeperPods.set(`${namespace}/${name}`, { uid, ring, pods });
+    this.#reliefSlots.set(`${namespace}/${name}`, { uid, ring, pods });
     return pods;
   }
 
   /** The same pods, with their sidecars' reports. */
-  keepersOf(tier: TierPlace): Keeper[] {
-    return this.keeperPodsOf(tier).map(({ pod, cached }) => {
+  reliefPodsOf(tier: TierRef): ReliefPod[] {
+    return this.reliefSlotsOf(tier).map(({ pod, cached }) => {
       if (cached === undefined) return { pod, isReady: false };
-      const { state } = this.#hosting(cached);
-      const { part: kept } = state ? frontReport(state, this.#reportOf(tier.uid, [])) : {};
+      const { state } = this.#podState(cached);
+      const { part: stored } = state ? frontReport(state, this.#reportContext(tier.uid, [])) : {};
       const start = state?.attached === true ? state.incarnation?.toString() : undefined;
       // The API server sets `deletionTimestamp` to the end of the grace period.
       const { uid = "", deletionTimestamp: end } = cached.metadata;
       const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
-      const machine = cached.spec?.nodeName;
-      return { pod, isReady: isReady(cached), deletion, kept, start, machine };
+      const nodeName = cached.spec?.nodeName;
+      return { pod, isReady: isReady(cached), deletion, stored, start, nodeName };
     });
   }
 
@@ -219,14 +224,15 @@ export class World extends Caches {
 
   #findSupply(route: string): Supply {
     const offers = byUid(this.capabilities.byIndex("route", route));
-    const stalled = this.#hostingIn(splitKey(route).namespace ?? "").flatMap(({ cached, state }) =>
-      reportedOf(offers, state?.report?.capabilities, cached).flatMap(({ metadata }) => {
-        const why = state && whyNotTaking(state, metadata.uid);
-        return why === undefined ? [] : [{ pod: observedPod(cached), why }];
-      }),
+    const stalled = this.#podStatesIn(splitKey(route).namespace ?? "").flatMap(
+      ({ cached, state }) =>
+        reportedOf(offers, state?.report?.capabilities, cached).flatMap(({ metadata }) => {
+          const why = state && whyNotTaking(state, metadata.uid);
+          return why === undefined ? [] : [{ pod: observedPod(cached), why }];
+        }),
     );
-    const scaling = this.scalingBy(route).map(({ metadata: { name }, shown }) => {
-      const conditions = shown?.read().conditions ?? [];
+    const scaling = this.scalingBy(route).map(({ metadata: { name }, cachedStatus }) => {
+      const conditions = cachedStatus?.read().conditions ?? [];
       return { name, atZero: conditions.some(({ reason }) => reason === "ScaledToZero") };
     });
     const scaledBy = scaling.find(({ atZero }) => atZero) ?? scaling[0];
@@ -238,13 +244,13 @@ export class World extends Caches {
    * target. Either may be the given one. Only these two are deserialized, because there may be
    * hundreds and each makes this query.
    */
-  scalingLike(capability: StoredCapability, target: TargetPlace): StoredCapability[] {
+  oldestRivals(capability: StoredCapability, target: TargetRef): StoredCapability[] {
     const oldest = [
       this.scalingBy(routeOf(capability)),
       this.capabilities.byIndex("scaleTarget", scaleTargetOf(target)),
     ].flatMap((all) => (all.length === 0 ? [] : [all.reduce(older)]));
     return oldest.flatMap((it) => {
-      const read = readOf(it);
+      const read = readCached(it);
       return read.ok ? [read.resource] : [];
     });
   }
@@ -280,11 +286,11 @@ export class World extends Caches {
   }
 
   /** The invalid resources of a namespace. It is unknown which pods they select. */
-  unreadIn(namespace: string) {
+  invalidIn(namespace: string) {
     return {
-      demands: this.demands.byIndex("unread", namespace),
-      capabilities: this.capabilities.byIndex("unread", namespace),
-      tiers: this.tiers.byIndex("unread", namespace),
+      demands: this.demands.byIndex("invalid", namespace),
+      capabilities: this.capabilities.byIndex("invalid", namespace),
+      tiers: this.tiers.byIndex("invalid", namespace),
     };
   }
 
@@ -300,35 +306,36 @@ export class World extends Caches {
       this.#selected.clear();
       const before = change.type === "removed" ? undefined : change.previous;
       for (const pod of [before, change.object]) {
-        const tier = pod && tierKeptBy(pod);
-        if (tier !== undefined) this.#keeperPods.delete(`${pod?.metadata.namespace ?? ""}/${tier}`);
+        const tier = pod && reliefTierOf(pod);
+        if (tier !== undefined)
+          this.#reliefSlots.delete(`${pod?.metadata.namespace ?? ""}/${tier}`);
       }
     });
     this.tiers.onChange(({ type, object: { metadata } }) => {
-      if (type === "removed") this.#keeperPods.delete(`${metadata.namespace}/${metadata.name}`);
+      if (type === "removed") this.#reliefSlots.delete(`${metadata.namespace}/${metadata.name}`);
     });
     this.pods.onChange(forgetSupplies);
     this.capabilities.onChange(forgetSupplies);
     this.#components.sidecars.onChange(forgetSupplies);
   }
 
-  #hostingIn(namespace: string): Hosting[] {
-    return this.pods.byIndex("namespace", namespace).map((cached) => this.#hosting(cached));
+  #podStatesIn(namespace: string): PodState[] {
+    return this.pods.byIndex("namespace", namespace).map((cached) => this.#podState(cached));
   }
 
-  #hosting(cached: CachedPod): Hosting {
+  #podState(cached: CachedPod): PodState {
     return { cached, state: this.#components.sidecars.stateOf(cached.metadata.uid ?? "") };
   }
 
-  #queuesOfPod(of: Hosting, demands: ReadonlyMap<string, CachedDemand>): QueuePod[] {
+  #queuesOfPod(of: PodState, demands: ReadonlyMap<string, CachedDemand>): QueuePod[] {
     const { cached, state } = of;
     const known = new Set(reportedOf(demands, state?.report?.demands, cached));
     const queues = [...known].map((it) => {
-      const { maxItems = 0, maxProviders = 0 } = it.kept?.facts ?? {};
+      const { maxItems = 0, maxProviders = 0 } = it.cachedSpec?.summary ?? {};
       return { ...this.#queuePod(it, of), maxItems, maxProviders };
     });
-    const { pending, ended } = observedPod(cached);
-    if (pending || ended) return queues;
+    const { pending, terminated } = observedPod(cached);
+    if (pending || terminated) return queues;
     // One unreported queue is enough to make the pod's work unknown.
     for (const demand of demands.values()) {
       if (known.has(demand) || !doesSelect(demand, cached)) continue;
@@ -337,33 +344,36 @@ export class World extends Caches {
     return queues;
   }
 
-  #queuePod(demand: CachedDemand, { cached, state }: Hosting): SelectedPod<QueueReport> {
-    if (state === undefined || !wasHeard(state)) return this.#unheard(cached);
+  #queuePod(demand: CachedDemand, { cached, state }: PodState): SelectedPod<QueueReport> {
+    if (state === undefined || !hasReported(state)) return this.#unreported(cached);
     const pod = observedPod(cached);
-    const of = this.#reportOf(demand.metadata.uid, []);
-    return { pod, report: queueReport(state, of, demand.kept?.facts?.desiredProviders ?? 0) };
+    const of = this.#reportContext(demand.metadata.uid, []);
+    return {
+      pod,
+      report: queueReport(state, of, demand.cachedSpec?.summary?.desiredProviders ?? 0),
+    };
   }
 
-  #unheard(cached: CachedPod): Omit<SelectedPod<never>, "report"> {
+  #unreported(cached: CachedPod): Omit<SelectedPod<never>, "report"> {
     const pod = observedPod(cached);
     const { trust } = cached;
-    const present = this.#presentAuthorities();
-    if (trust === undefined || present.length === 0) return { pod };
-    const isKnown = trust.authorities.some((it) => present.includes(it));
+    const currentCas = this.#currentCas();
+    if (trust === undefined || currentCas.length === 0) return { pod };
+    const isKnown = trust.cas.some((it) => currentCas.includes(it));
     return isKnown ? { pod } : { pod, restart: trust.restart };
   }
 
   /** Memoized for each bundle, because a new leader needs it for every pod. */
-  #presentAuthorities(): readonly string[] {
+  #currentCas(): readonly string[] {
     const bundlePem = this.#components.bundlePem();
-    if (bundlePem !== this.#present.bundlePem) {
-      this.#present = { bundlePem, authorities: authoritiesIn(bundlePem) };
+    if (bundlePem !== this.#currentTrust.bundlePem) {
+      this.#currentTrust = { bundlePem, cas: caFingerprints(bundlePem) };
     }
-    return this.#present.authorities;
+    return this.#currentTrust.cas;
   }
 
-  #reportOf(uid: string, capabilityUids: readonly string[]): ReportOf {
-    const nowMs = this.#components.surroundings.clock.nowMs();
+  #reportContext(uid: string, capabilityUids: readonly string[]): ReportContext {
+    const nowMs = this.#components.dependencies.clock.nowMs();
     return { uid, originMs: this.#originMs, capabilityUids, nowMs };
   }
 }

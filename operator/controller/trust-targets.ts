@@ -8,11 +8,11 @@ import {
   resourceType,
 } from "../kubernetes/index.ts";
 import { type InjectionMap, injectionMaps } from "./injection-settings.ts";
-import type { TrustPlace } from "./trust-bundle.ts";
+import type { TrustTarget } from "./trust-bundle.ts";
 
-const mark = { fieldManager: fieldManagers.trust };
+const applyOptions = { fieldManager: fieldManagers.trust };
 
-export interface InjectionPlaceOptions {
+export interface InjectionTargetOptions {
   /** The operator's own namespace. */
   readonly namespace: string;
   /** This program's version, which is written beside the bundle. */
@@ -25,19 +25,19 @@ export interface InjectionPlaceOptions {
  * without the bundle cannot attach.
  * @param client a guarded client, so that only the leader writes.
  */
-export function injectionPlace(
+export function injectionTarget(
   client: ApiClient,
-  { namespace, operatorVersion }: InjectionPlaceOptions,
-): TrustPlace {
-  const place = { namespace, name: ownObjects.injection };
+  { namespace, operatorVersion }: InjectionTargetOptions,
+): TrustTarget {
+  const locator = { namespace, name: ownObjects.injection };
   return {
-    name: `ConfigMap ${place.name}`,
-    async keep(bundlePem) {
-      const stored = (await found(client, place))?.data;
+    name: `ConfigMap ${locator.name}`,
+    async publish(bundlePem) {
+      const stored = (await getConfigMap(client, locator))?.data;
       const isSame = stored?.["trustBundle"] === bundlePem;
       if (isSame && stored["operatorVersion"] === operatorVersion) return;
       const data = { trustBundle: bundlePem, operatorVersion };
-      await client.apply(injectionMaps, { metadata: place, ...{ data } }, mark);
+      await client.apply(injectionMaps, { metadata: locator, ...{ data } }, applyOptions);
     },
   };
 }
@@ -47,15 +47,15 @@ export function injectionPlace(
  * @param client a guarded client, so that only the leader writes.
  * @param namespace the agents' namespace.
  */
-export function discoveryAgentPlace(client: ApiClient, namespace: string): TrustPlace {
-  const place = { namespace, name: ownObjects.discoveryTrust };
+export function discoveryAgentTarget(client: ApiClient, namespace: string): TrustTarget {
+  const locator = { namespace, name: ownObjects.discoveryTrust };
   return {
-    name: `ConfigMap ${namespace}/${place.name}`,
-    async keep(bundlePem) {
-      const stored = (await found(client, place))?.data;
+    name: `ConfigMap ${namespace}/${locator.name}`,
+    async publish(bundlePem) {
+      const stored = (await getConfigMap(client, locator))?.data;
       if (stored?.["trustBundle"] === bundlePem) return;
       const data = { trustBundle: bundlePem };
-      await client.apply(injectionMaps, { metadata: place, ...{ data } }, mark);
+      await client.apply(injectionMaps, { metadata: locator, ...{ data } }, applyOptions);
     },
   };
 }
@@ -81,17 +81,17 @@ const webhookConfigurations: ResourceType<WebhookConfiguration> =
  * The `caBundle` of each webhook in the configuration. The chart owns the other fields.
  * @param client a guarded client, so that only the leader writes.
  */
-export function webhookPlace(client: ApiClient): TrustPlace {
+export function webhookTarget(client: ApiClient): TrustTarget {
   const name = ownObjects.webhookConfiguration;
   return {
     name: `MutatingWebhookConfiguration ${name}`,
-    async keep(bundlePem) {
+    async publish(bundlePem) {
       const { webhooks = [] } = await client.get(webhookConfigurations, { name });
       const caBundle = Buffer.from(bundlePem).toString("base64");
       if (webhooks.every(({ clientConfig }) => clientConfig?.caBundle === caBundle)) return;
-      const wished = webhooks.map((it) => ({ name: it.name, clientConfig: { caBundle } }));
-      const object = { metadata: { name }, ...{ webhooks: wished } };
-      await client.apply(webhookConfigurations, object, mark);
+      const desired = webhooks.map((it) => ({ name: it.name, clientConfig: { caBundle } }));
+      const object = { metadata: { name }, ...{ webhooks: desired } };
+      await client.apply(webhookConfigurations, object, applyOptions);
     },
   };
 }
@@ -102,17 +102,17 @@ export function webhookPlace(client: ApiClient): TrustPlace {
  * replica is ready.
  * @param namespace the operator's own namespace.
  */
-export async function isTrustPlaced(client: ApiClient, namespace: string): Promise<boolean> {
-  const map = await found(client, { namespace, name: ownObjects.injection });
+export async function isTrustPublished(client: ApiClient, namespace: string): Promise<boolean> {
+  const map = await getConfigMap(client, { namespace, name: ownObjects.injection });
   return (map?.data?.["trustBundle"] ?? "") !== "";
 }
 
-async function found(
+async function getConfigMap(
   client: ApiClient,
-  place: { readonly namespace: string; readonly name: string },
+  locator: { readonly namespace: string; readonly name: string },
 ): Promise<InjectionMap | undefined> {
   try {
-    return await client.get(injectionMaps, place);
+    return await client.get(injectionMaps, locator);
   } catch (error) {
     if (error instanceof ApiError && error.code === "NOT_FOUND") return undefined;
     throw error;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { notApplied, sidecarsMissing } from "../../../../operator/reconcile/sidecar-judgement.ts";
+import { notApplied, sidecarsMissing } from "../../../../operator/reconcile/sidecar-conditions.ts";
 import { survey } from "../../../../operator/reconcile/survey.ts";
 import { pod, startMs } from "../../../support/reconcile-rig.ts";
 

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../../../operator/injection/index.ts";
 import {
-  discoveryAgentPlace,
-  injectionPlace,
-  isTrustPlaced,
-  webhookPlace,
+  discoveryAgentTarget,
+  injectionTarget,
+  isTrustPublished,
+  webhookTarget,
 } from "../../../../operator/controller/index.ts";
 import type { ApiClient, ApiObject } from "../../../../operator/kubernetes/index.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
@@ -30,10 +30,10 @@ describe("the settings of injection", () => {
   const collection = `/api/v1/namespaces/${namespace}/configmaps`;
   const path = `${collection}/spillway-injection`;
   const metadata = { name: "spillway-injection" };
-  const place = () => injectionPlace(client, { namespace, operatorVersion: "1.2.3" });
+  const place = () => injectionTarget(client, { namespace, operatorVersion: "1.2.3" });
 
   test("have the bundle and the version, where there was nothing", async () => {
-    await place().keep("PEM");
+    await place().publish("PEM");
     expect(server.get(path)).toMatchObject({
       data: { trustBundle: "PEM", operatorVersion: "1.2.3" },
     });
@@ -42,7 +42,7 @@ describe("the settings of injection", () => {
   test("are not written when both stand there", async () => {
     const data = { trustBundle: "PEM", operatorVersion: "1.2.3", image: "ours" };
     server.put(collection, { metadata, ...{ data } });
-    await place().keep("PEM");
+    await place().publish("PEM");
     expect(writes()).toBe(0);
   });
 
@@ -51,7 +51,7 @@ describe("the settings of injection", () => {
     ["version", { trustBundle: "PEM", operatorVersion: "1.0.0" }],
   ])("get this leader's %s in the place of another's", async (_, data) => {
     server.put(collection, { metadata, ...{ data } });
-    await place().keep("PEM");
+    await place().publish("PEM");
     expect(server.get(path)).toMatchObject({
       data: { trustBundle: "PEM", operatorVersion: "1.2.3" },
     });
@@ -59,26 +59,26 @@ describe("the settings of injection", () => {
 
   test("that cannot be read are a failure", async () => {
     server.fail({ answer: 403, reason: "Forbidden", times: 1 });
-    await expect(place().keep("PEM")).rejects.toMatchObject({ code: "FORBIDDEN" });
+    await expect(place().publish("PEM")).rejects.toMatchObject({ code: "FORBIDDEN" });
   });
 });
 
 describe("what discovery agents are given", () => {
   const collection = "/api/v1/namespaces/spillway-discovery/configmaps";
   const path = `${collection}/spillway-trust-bundle`;
-  const place = () => discoveryAgentPlace(client, "spillway-discovery");
+  const place = () => discoveryAgentTarget(client, "spillway-discovery");
 
   test("is the bundle in a ConfigMap of their namespace, put right when it differs", async () => {
-    await place().keep("PEM");
+    await place().publish("PEM");
     expect(server.get(path)).toMatchObject({ data: { trustBundle: "PEM" } });
-    await place().keep("PEM of later");
+    await place().publish("PEM of later");
     expect(server.get(path)).toMatchObject({ data: { trustBundle: "PEM of later" } });
   });
 
   test("is not written when it stands there", async () => {
     const metadata = { name: "spillway-trust-bundle" };
     server.put(collection, { metadata, ...{ data: { trustBundle: "PEM" } } });
-    await place().keep("PEM");
+    await place().publish("PEM");
     expect(writes()).toBe(0);
   });
 });
@@ -106,19 +106,19 @@ describe("the webhook's configuration", () => {
 
   test("gets the bundle in each of its webhooks, and nothing else of ours", async () => {
     put([caBundle, undefined]);
-    await webhookPlace(client).keep("PEM");
+    await webhookTarget(client).publish("PEM");
     const names = (manifest["webhooks"] as { readonly name: string }[]).map(({ name }) => name);
     expect(bundles()).toEqual(names.map((name) => ({ name, clientConfig: { caBundle } })));
   });
 
   test("is not written when each has it", async () => {
     put([caBundle, caBundle]);
-    await webhookPlace(client).keep("PEM");
+    await webhookTarget(client).publish("PEM");
     expect(writes()).toBe(0);
   });
 
   test("is not made where there is none", async () => {
-    await expect(webhookPlace(client).keep("PEM")).rejects.toMatchObject({ code: "NOT_FOUND" });
+    await expect(webhookTarget(client).publish("PEM")).rejects.toMatchObject({ code: "NOT_FOUND" });
     expect(writes()).toBe(0);
   });
 });
@@ -129,9 +129,9 @@ test("injection has a bundle to give once any leader has written one", async () 
     const metadata = { name: "spillway-injection" };
     server.put(`/api/v1/namespaces/${namespace}/configmaps`, { metadata, ...{ data } });
   };
-  expect(await isTrustPlaced(client, namespace), "no settings").toBe(false);
+  expect(await isTrustPublished(client, namespace), "no settings").toBe(false);
   put({ image: "ours" });
-  expect(await isTrustPlaced(client, namespace), "the chart's settings alone").toBe(false);
+  expect(await isTrustPublished(client, namespace), "the chart's settings alone").toBe(false);
   put({ image: "ours", trustBundle: "PEM", operatorVersion: "0.0.1" });
-  expect(await isTrustPlaced(client, namespace)).toBe(true);
+  expect(await isTrustPublished(client, namespace)).toBe(true);
 });

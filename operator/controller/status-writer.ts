@@ -1,30 +1,30 @@
 /** Writes the statuses of one kind. `StatusSchedule` decides when, and explains the pacing. */
-import { sameValue, StatusSchedule, statusRates, type WritableStatus } from "../reconcile/index.ts";
+import { deepEqual, StatusSchedule, statusRates, type WritableStatus } from "../reconcile/index.ts";
 import {
   type ApiClient,
   ApiError,
   type ApiObject,
   type ResourceType,
-  type Surroundings,
+  type RuntimeDependencies,
 } from "../kubernetes/index.ts";
 import { definedKinds, type StoredMetadata } from "../../resources/index.ts";
 import type { Serialized } from "./serialized.ts";
-import type { RefusalLog } from "./refusal-log.ts";
-import { isTerminal } from "./refused-slowly.ts";
+import type { ErrorLog } from "./error-log.ts";
+import { isTerminal } from "./rejections.ts";
 
-export interface StatusWritesOptions {
+export interface StatusWriterOptions {
   /** The kind whose statuses are written. */
   readonly resource: ResourceType<ApiObject>;
   /** The owner of the written fields, at most 128 characters. */
   readonly fieldManager: string;
 }
 
-export interface StatusWritesComponents {
+export interface StatusWriterComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: RuntimeDependencies;
   /** Where failed writes are logged. */
-  readonly refusals: RefusalLog;
+  readonly errorLog: ErrorLog;
 }
 
 /**
@@ -39,41 +39,41 @@ const subresource = "status";
 const rates = { countsPerSecond: statusRates.countsPerSecond / definedKinds.length };
 
 /** An object whose status is waiting, is being written, or has not reached the cache yet. */
-interface Target<Status> {
+interface Pending<Status> {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
   /** The generation that the desired status is about. */
   generation: number;
   /** A status of this generation was rejected permanently. Writes resume with the next one. */
-  refusedGeneration: number | undefined;
+  rejectedGeneration: number | undefined;
   /** The `resourceVersion` after our last write. */
   ownVersion: string | undefined;
   /** The last version that the cache has reported. */
-  shown: { readonly version: string; readonly status: Serialized<Status> | undefined } | undefined;
+  cached: { readonly version: string; readonly status: Serialized<Status> | undefined } | undefined;
 }
 
 /** An object whose cached status equals the desired one. */
-interface Rest<Status> {
+interface Settled<Status> {
   /** Shared with the cache, so that it is not stored twice. */
   readonly status: Serialized<Status>;
   readonly writtenAtMs: number | undefined;
 }
 
 /** Writes statuses in the background, between `start` and `stop`. */
-export class StatusWrites<Status extends WritableStatus> {
-  readonly #options: StatusWritesOptions;
-  readonly #components: StatusWritesComponents;
+export class StatusWriter<Status extends WritableStatus> {
+  readonly #options: StatusWriterOptions;
+  readonly #components: StatusWriterComponents;
   readonly #schedule = new StatusSchedule<Status>(rates);
-  readonly #targets = new Map<string, Target<Status>>();
+  readonly #pending = new Map<string, Pending<Status>>();
   /** By uid. */
-  readonly #resting = new Map<string, Rest<Status>>();
+  readonly #settled = new Map<string, Settled<Status>>();
   #running = 0;
   #cancel: (() => void) | undefined;
   #open = false;
   #idle = Promise.withResolvers<undefined>();
 
-  constructor(options: StatusWritesOptions, components: StatusWritesComponents) {
+  constructor(options: StatusWriterOptions, components: StatusWriterComponents) {
     this.#options = options;
     this.#components = components;
   }
@@ -96,116 +96,120 @@ export class StatusWrites<Status extends WritableStatus> {
   }
 
   /** Sets the desired status of an object. `cached` is its status in the informer cache. */
-  want(metadata: StoredMetadata, wanted: Status, shown: Serialized<Status> | undefined): void {
+  setDesired(
+    metadata: StoredMetadata,
+    desired: Status,
+    cached: Serialized<Status> | undefined,
+  ): void {
     const { uid, generation } = metadata;
     const key = keyOf(metadata);
-    this.#forgetRefusal(metadata);
-    const target = this.#targetOf(metadata);
-    if (target !== undefined) {
-      target.generation = generation;
-      this.#schedule.want(key, wanted, { nowMs: this.#nowMs() });
-      this.#restIfDone(key, target);
+    this.#forgetRejection(metadata);
+    const pending = this.#pendingOf(metadata);
+    if (pending !== undefined) {
+      pending.generation = generation;
+      this.#schedule.setDesired(key, desired, { nowMs: this.#nowMs() });
+      this.#settleIfDone(key, pending);
       this.#pump();
       return;
     }
-    const rest = this.#resting.get(uid);
-    const stands = rest?.status ?? shown;
-    const stored = stands?.read();
-    if (stands !== undefined && sameValue(stored, wanted)) {
-      this.#resting.set(uid, rest ?? { status: stands, writtenAtMs: undefined });
+    const settled = this.#settled.get(uid);
+    const current = settled?.status ?? cached;
+    const stored = current?.read();
+    if (current !== undefined && deepEqual(stored, desired)) {
+      this.#settled.set(uid, settled ?? { status: current, writtenAtMs: undefined });
       return;
     }
-    this.#wake(metadata, wanted, stored);
+    this.#markPending(metadata, desired, stored);
     this.#pump();
   }
 
   /** The last desired status of an object, if there is one. */
-  wanted(metadata: StoredMetadata): Status | undefined {
-    return this.#targetOf(metadata) === undefined
-      ? this.#resting.get(metadata.uid)?.status.read()
-      : this.#schedule.wanted(keyOf(metadata));
+  desired(metadata: StoredMetadata): Status | undefined {
+    return this.#pendingOf(metadata) === undefined
+      ? this.#settled.get(metadata.uid)?.status.read()
+      : this.#schedule.desired(keyOf(metadata));
   }
 
   /** Records a status from the cache. If another client overwrote ours, it is written again. */
-  observe(metadata: StoredMetadata, shown: Serialized<Status> | undefined): void {
+  observe(metadata: StoredMetadata, cached: Serialized<Status> | undefined): void {
     const { uid, resourceVersion: version } = metadata;
-    const target = this.#targetOf(metadata);
-    if (target !== undefined) {
-      target.shown = { version, status: shown };
-      this.#observe(keyOf(metadata), target);
+    const pending = this.#pendingOf(metadata);
+    if (pending !== undefined) {
+      pending.cached = { version, status: cached };
+      this.#observe(keyOf(metadata), pending);
     } else {
-      const rest = this.#resting.get(uid);
-      if (rest === undefined || rest.status === shown) return;
-      this.#wake(metadata, rest.status.read(), shown?.read());
+      const settled = this.#settled.get(uid);
+      if (settled === undefined || settled.status === cached) return;
+      this.#markPending(metadata, settled.status.read(), cached?.read());
     }
     this.#pump();
   }
 
   /** Forgets a deleted object. */
   forget(metadata: Pick<StoredMetadata, "namespace" | "name" | "uid">): void {
-    this.#resting.delete(metadata.uid);
-    if (this.#targetOf(metadata) === undefined) return;
+    this.#settled.delete(metadata.uid);
+    if (this.#pendingOf(metadata) === undefined) return;
     const key = keyOf(metadata);
-    this.#targets.delete(key);
+    this.#pending.delete(key);
     this.#schedule.forget(key);
   }
 
   /** The rejection of one generation does not apply to the next. */
-  #forgetRefusal(metadata: StoredMetadata): void {
-    const refused = this.#targetOf(metadata)?.refusedGeneration;
-    if (refused !== undefined && refused !== metadata.generation) this.forget(metadata);
+  #forgetRejection(metadata: StoredMetadata): void {
+    const rejected = this.#pendingOf(metadata)?.rejectedGeneration;
+    if (rejected !== undefined && rejected !== metadata.generation) this.forget(metadata);
   }
 
   /** A new object with the name of an old one does not inherit its entry. */
-  #targetOf(metadata: Pick<StoredMetadata, "namespace" | "name" | "uid">) {
-    const target = this.#targets.get(keyOf(metadata));
-    return target?.uid === metadata.uid ? target : undefined;
+  #pendingOf(metadata: Pick<StoredMetadata, "namespace" | "name" | "uid">) {
+    const pending = this.#pending.get(keyOf(metadata));
+    return pending?.uid === metadata.uid ? pending : undefined;
   }
 
   /** Schedules an object whose desired status differs from the stored one. */
-  #wake(
+  #markPending(
     { namespace, name, uid, generation }: StoredMetadata,
-    wanted: Status,
+    desired: Status,
     stored: Status | undefined,
   ): void {
     const key = keyOf({ namespace, name });
     // Any earlier object with this name has been deleted.
     this.#schedule.forget(key);
-    const writtenAtMs = this.#resting.get(uid)?.writtenAtMs;
-    this.#resting.delete(uid);
-    this.#targets.set(key, {
+    const writtenAtMs = this.#settled.get(uid)?.writtenAtMs;
+    this.#settled.delete(uid);
+    this.#pending.set(key, {
       namespace,
       name,
       uid,
       generation,
-      refusedGeneration: undefined,
+      rejectedGeneration: undefined,
       ownVersion: undefined,
-      shown: undefined,
+      cached: undefined,
     });
-    this.#schedule.want(key, wanted, { stored, writtenAtMs, nowMs: this.#nowMs() });
+    this.#schedule.setDesired(key, desired, { stored, writtenAtMs, nowMs: this.#nowMs() });
   }
 
   /**
    * A version that is cached during a write counts only once the response shows that it is newer.
    */
-  #observe(key: string, target: Target<Status>): void {
-    const { shown, ownVersion } = target;
-    if (shown === undefined) return;
-    if (isNewer(shown.version, ownVersion)) {
-      this.#schedule.observe(key, shown.status?.read(), this.#nowMs());
+  #observe(key: string, pending: Pending<Status>): void {
+    const { cached, ownVersion } = pending;
+    if (cached === undefined) return;
+    if (isNewer(cached.version, ownVersion)) {
+      this.#schedule.observe(key, cached.status?.read(), this.#nowMs());
     }
-    this.#restIfDone(key, target);
+    this.#settleIfDone(key, pending);
   }
 
   /** Once the cache has the desired status, nothing else has to be retained. */
-  #restIfDone(key: string, { uid, shown, ownVersion }: Target<Status>): void {
-    if (shown?.status === undefined) return;
-    if (ownVersion !== undefined && isNewer(ownVersion, shown.version)) return;
+  #settleIfDone(key: string, { uid, cached, ownVersion }: Pending<Status>): void {
+    if (cached?.status === undefined) return;
+    if (ownVersion !== undefined && isNewer(ownVersion, cached.version)) return;
     if (!this.#schedule.isSettled(key)) return;
-    if (!sameValue(shown.status.read(), this.#schedule.wanted(key))) return;
+    if (!deepEqual(cached.status.read(), this.#schedule.desired(key))) return;
     const writtenAtMs = this.#schedule.settle(key);
-    this.#targets.delete(key);
-    this.#resting.set(uid, { status: shown.status, writtenAtMs });
+    this.#pending.delete(key);
+    this.#settled.set(uid, { status: cached.status, writtenAtMs });
   }
 
   #pump(): void {
@@ -214,31 +218,31 @@ export class StatusWrites<Status extends WritableStatus> {
     this.#cancel = undefined;
     const nowMs = this.#nowMs();
     for (const { key, status } of this.#schedule.takeDue(nowMs, concurrency - this.#running)) {
-      const target = this.#targets.get(key);
-      if (target === undefined) continue;
+      const pending = this.#pending.get(key);
+      if (pending === undefined) continue;
       if (this.#running === 0) this.#idle = Promise.withResolvers<undefined>();
       this.#running += 1;
-      void this.#write(key, target, status);
+      void this.#write(key, pending, status);
     }
     if (this.#running >= concurrency) return;
     const delayMs = this.#schedule.nextDueMs(nowMs) - nowMs;
     if (!Number.isFinite(delayMs)) return;
-    const { timers } = this.#components.surroundings;
+    const { timers } = this.#components.dependencies;
     this.#cancel = timers.after(Math.max(delayMs, 1), () => {
       this.#pump();
     });
   }
 
   /** Never rejects. */
-  async #write(key: string, target: Target<Status>, status: Status): Promise<void> {
-    const { generation } = target;
+  async #write(key: string, pending: Pending<Status>, status: Status): Promise<void> {
+    const { generation } = pending;
     try {
-      target.ownVersion = await this.#apply(target, status);
-      if (this.#isCurrent(key, target)) this.#schedule.done(key, status, this.#nowMs());
+      pending.ownVersion = await this.#apply(pending, status);
+      if (this.#isCurrent(key, pending)) this.#schedule.done(key, status, this.#nowMs());
     } catch (error) {
-      if (this.#isCurrent(key, target)) this.#failed(target, { generation, error });
+      if (this.#isCurrent(key, pending)) this.#failed(pending, { generation, error });
     } finally {
-      if (this.#isCurrent(key, target)) this.#observe(key, target);
+      if (this.#isCurrent(key, pending)) this.#observe(key, pending);
       this.#running -= 1;
       if (this.#running === 0) this.#idle.resolve(undefined);
       this.#pump();
@@ -246,11 +250,11 @@ export class StatusWrites<Status extends WritableStatus> {
   }
 
   /** The object may have been deleted and recreated under the same name meanwhile. */
-  #isCurrent(key: string, target: Target<Status>): boolean {
-    return this.#targets.get(key) === target;
+  #isCurrent(key: string, pending: Pending<Status>): boolean {
+    return this.#pending.get(key) === pending;
   }
 
-  #apply({ namespace, name, uid }: Target<Status>, status: Status): Promise<string> {
+  #apply({ namespace, name, uid }: Pending<Status>, status: Status): Promise<string> {
     const { resource, fieldManager } = this.#options;
     // With the uid, the write fails if the object was recreated under the same name.
     const object = { metadata: { namespace, name, uid }, status };
@@ -260,35 +264,35 @@ export class StatusWrites<Status extends WritableStatus> {
 
   /** @param failure.generation the generation of the status that was written. */
   #failed(
-    target: Target<Status>,
+    pending: Pending<Status>,
     { generation, error }: { readonly generation: number; readonly error: unknown },
   ): void {
     const code = error instanceof ApiError ? error.code : "UNKNOWN";
     if (code === "NOT_FOUND") {
-      this.forget(target);
+      this.forget(pending);
       return;
     }
-    const isForGood = isTerminal(error) && generation === target.generation;
-    if (isForGood) {
-      target.refusedGeneration = generation;
-      this.#schedule.refused(keyOf(target), this.#nowMs());
+    const isPermanent = isTerminal(error) && generation === pending.generation;
+    if (isPermanent) {
+      pending.rejectedGeneration = generation;
+      this.#schedule.refused(keyOf(pending), this.#nowMs());
     } else {
-      this.#schedule.failed(keyOf(target), this.#nowMs());
+      this.#schedule.failed(keyOf(pending), this.#nowMs());
     }
-    const { namespace, name } = target;
-    this.#components.refusals.note({
+    const { namespace, name } = pending;
+    this.#components.errorLog.report({
       level: "warn",
       kind: this.#options.resource.kind,
       code,
       fields: { namespace, name, error },
-      sentence: isForGood
+      message: isPermanent
         ? "the API server refuses a status. Not trying again until the spec changes"
         : "cannot write a status. Trying again",
     });
   }
 
   #nowMs(): number {
-    return this.#components.surroundings.clock.nowMs();
+    return this.#components.dependencies.clock.nowMs();
   }
 }
 
@@ -309,11 +313,16 @@ export function differsBesidesStatus(
   after: StoredMetadata,
 ): boolean {
   if (before === undefined) return true;
-  const seen = ({ uid, generation, annotations, deletionTimestamp }: StoredMetadata): object => ({
+  const relevant = ({
+    uid,
+    generation,
+    annotations,
+    deletionTimestamp,
+  }: StoredMetadata): object => ({
     uid,
     generation,
     annotations,
     deletionTimestamp,
   });
-  return !sameValue(seen(before), seen(after));
+  return !deepEqual(relevant(before), relevant(after));
 }

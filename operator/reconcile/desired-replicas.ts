@@ -5,23 +5,23 @@ import { type Capability, durationMs } from "../../resources/index.ts";
 export type ScaleSpec = NonNullable<Capability["spec"]["scale"]>;
 
 /** The replicas that the work justified at some time within the stabilization window. */
-interface Wish {
+interface Recommendation {
   readonly atMs: number;
   readonly replicas: number;
 }
 
 /** The state between two reconciles. A new leader starts without it. */
-export interface WishMemory {
+export interface StabilizationState {
   /**
    * Sorted by rising `atMs` and falling `replicas`. A recommendation is dropped when a later one is
    * at least as high, so `maxReplicas` bounds the length.
    */
-  readonly wishes: readonly Wish[];
+  readonly recommendations: readonly Recommendation[];
   /** The last time at which there was work, or might have been. */
-  readonly workedAtMs: number;
+  readonly lastWorkAtMs: number;
 }
 
-export interface WishInput {
+export interface DesiredReplicasInput {
   /** The known number of ready and leased items. */
   readonly items: number;
   /** Replicas that can get some of these items. */
@@ -32,8 +32,8 @@ export interface WishInput {
   readonly current: number;
 }
 
-export interface ReplicaWish {
-  readonly memory: WishMemory;
+export interface DesiredReplicas {
+  readonly state: StabilizationState;
   /** What the target's `spec.replicas` should become. */
   readonly desired: number;
   /** Fewer replicas would do for the known work, but some queues have not reported. */
@@ -49,47 +49,57 @@ export interface ReplicaWish {
  * recommended just now, so a change of leader never shortens the stabilization window.
  * @param idleSinceMs since when there has been no work, if an earlier leader recorded it.
  */
-export function firstMemory(current: number, idleSinceMs: number | undefined, nowMs: number) {
-  const memory: WishMemory = {
-    wishes: [{ atMs: nowMs, replicas: current }],
-    workedAtMs: Math.min(idleSinceMs ?? nowMs, nowMs),
+export function initialState(current: number, idleSinceMs: number | undefined, nowMs: number) {
+  const state: StabilizationState = {
+    recommendations: [{ atMs: nowMs, replicas: current }],
+    lastWorkAtMs: Math.min(idleSinceMs ?? nowMs, nowMs),
   };
-  return memory;
+  return state;
 }
 
-export function nextWish(
+export function desiredReplicas(
   scale: ScaleSpec,
-  input: WishInput,
-  { memory, nowMs }: { readonly memory: WishMemory; readonly nowMs: number },
-): ReplicaWish {
+  input: DesiredReplicasInput,
+  { state, nowMs }: { readonly state: StabilizationState; readonly nowMs: number },
+): DesiredReplicas {
   const { items, usable, unknown, current } = input;
   const windowMs = durationMs(scale.stabilization);
-  const workedAtMs = items > 0 || unknown ? nowMs : memory.workedAtMs;
-  const idleAtMs = workedAtMs + durationMs(scale.idleAfter);
+  const lastWorkAtMs = items > 0 || unknown ? nowMs : state.lastWorkAtMs;
+  const idleAtMs = lastWorkAtMs + durationMs(scale.idleAfter);
   const idle = nowMs >= idleAtMs;
   const atLeast = idle ? scale.minReplicas : Math.max(scale.minReplicas, 1);
-  const asked = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
+  const needed = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
   // Scale up from 0 only for work that a replica can get, or for `minReplicas`.
   const floor = current === 0 && usable === 0 ? scale.minReplicas : atLeast;
-  const replicas = Math.min(Math.max(Math.min(asked, usable), floor), scale.maxReplicas);
-  const wished = unknown ? Math.max(replicas, Math.min(current, scale.maxReplicas)) : replicas;
-  const wishes = withWish(memory.wishes, { atMs: nowMs, replicas: wished }, nowMs - windowMs);
-  const highest = wishes[0]?.replicas ?? replicas;
-  const followed = Math.min(highest, scale.maxReplicas);
-  const down = Math.min(current, Math.max(replicas, followed));
+  const replicas = Math.min(Math.max(Math.min(needed, usable), floor), scale.maxReplicas);
+  const recommended = unknown ? Math.max(replicas, Math.min(current, scale.maxReplicas)) : replicas;
+  const recommendations = withRecommendation(
+    state.recommendations,
+    { atMs: nowMs, replicas: recommended },
+    nowMs - windowMs,
+  );
+  const highest = recommendations[0]?.replicas ?? replicas;
+  const stabilized = Math.min(highest, scale.maxReplicas);
+  const down = Math.min(current, Math.max(replicas, stabilized));
   const desired = replicas > current ? replicas : unknown ? current : down;
-  const expiries = wishes.slice(0, -1).map(({ atMs }) => atMs + windowMs - nowMs);
+  const expiries = recommendations.slice(0, -1).map(({ atMs }) => atMs + windowMs - nowMs);
   if (!idle && !unknown && items === 0 && current > 0) expiries.push(idleAtMs - nowMs);
   return {
-    memory: { wishes, workedAtMs },
+    state: { recommendations, lastWorkAtMs },
     desired,
     heldByUnknown: unknown && replicas < current,
-    isLimited: replicas < asked,
+    isLimited: replicas < needed,
     changesAfterMs: Math.min(...expiries),
   };
 }
 
-function withWish(wishes: readonly Wish[], wish: Wish, sinceMs: number): Wish[] {
-  const kept = wishes.filter(({ atMs, replicas }) => atMs > sinceMs && replicas > wish.replicas);
-  return [...kept, wish];
+function withRecommendation(
+  recommendations: readonly Recommendation[],
+  next: Recommendation,
+  sinceMs: number,
+): Recommendation[] {
+  const higher = recommendations.filter(
+    ({ atMs, replicas }) => atMs > sinceMs && replicas > next.replicas,
+  );
+  return [...higher, next];
 }

@@ -19,7 +19,7 @@ export interface Log {
 }
 
 /** Clocks, randomness and the log. They are injected, so that tests can control time. */
-export interface Surroundings {
+export interface RuntimeDependencies {
   readonly clock: Clock;
   readonly wallClock: WallClock;
   readonly random: Random;
@@ -35,7 +35,7 @@ const silent: LogLine = () => undefined;
 export const silentLog: Log = { info: silent, warn: silent, error: silent };
 
 /** The real clocks, random numbers and timers. By default, nothing is logged. */
-export function realSurroundings(log: Log = silentLog): Surroundings {
+export function realDependencies(log: Log = silentLog): RuntimeDependencies {
   return {
     clock: realClock,
     wallClock: realWallClock,

@@ -3,30 +3,30 @@ import {
   ApiError,
   type ApiErrorCode,
   type Reconcile,
-  type ReconcileAnswer,
+  type ReconcileResult,
 } from "../kubernetes/index.ts";
-import type { RefusalLog } from "./refusal-log.ts";
+import type { ErrorLog } from "./error-log.ts";
 import { LaterError } from "./later-error.ts";
 
 /** The same request would fail again, whatever permissions are granted. */
-const terminal: ReadonlySet<ApiErrorCode> = new Set(["BAD_REQUEST", "INVALID"]);
+const terminalCodes: ReadonlySet<ApiErrorCode> = new Set(["BAD_REQUEST", "INVALID"]);
 
 /** The same request would fail again until a permission, a policy or a spec changes. */
-const lasting: ReadonlySet<ApiErrorCode> = new Set([...terminal, "FORBIDDEN", "REFUSED"]);
+const lastingCodes: ReadonlySet<ApiErrorCode> = new Set([...terminalCodes, "FORBIDDEN", "REFUSED"]);
 
 /** The requeue delay after a rejection. A change of the object still enqueues it at once. */
-export const refusedRetryMs = 60_000;
+export const rejectedRetryMs = 60_000;
 
 /** Whether retrying a request is useless until the spec that caused it changes. */
 export function isTerminal(error: unknown): boolean {
-  return error instanceof ApiError && terminal.has(error.code);
+  return error instanceof ApiError && terminalCodes.has(error.code);
 }
 
-export interface RefusedSlowlyOptions {
+export interface SlowRetryOptions {
   /** The kind in the log, such as the controller's name. */
   readonly kind: string;
   /** Where the rejections are logged. */
-  readonly refusals: RefusalLog;
+  readonly errorLog: ErrorLog;
 }
 
 /**
@@ -34,25 +34,25 @@ export interface RefusedSlowlyOptions {
  * `rejectedRetryMs` instead of with backoff. Other errors are rethrown. The key is requeued even
  * after a terminal rejection, for the rest of its work, so a reconcile must remember that itself.
  */
-export function refusedSlowly(
+export function withSlowRetry(
   reconcile: Reconcile,
-  { kind, refusals }: RefusedSlowlyOptions,
+  { kind, errorLog }: SlowRetryOptions,
 ): Reconcile {
-  return async (key, context): Promise<ReconcileAnswer> => {
+  return async (key, context): Promise<ReconcileResult> => {
     try {
       return await reconcile(key, context);
     } catch (error) {
       if (error instanceof LaterError) return { requeueAfterMs: error.afterMs };
-      if (!(error instanceof ApiError) || !lasting.has(error.code)) throw error;
-      refusals.note({
+      if (!(error instanceof ApiError) || !lastingCodes.has(error.code)) throw error;
+      errorLog.report({
         level: "error",
         kind,
         code: error.code,
         fields: { key, error },
-        sentence:
+        message:
           "the API server refuses this request. Correct the object, or give the operator the permission",
       });
-      return { requeueAfterMs: refusedRetryMs };
+      return { requeueAfterMs: rejectedRetryMs };
     }
   };
 }

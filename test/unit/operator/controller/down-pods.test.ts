@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { EndedPods } from "../../../../operator/controller/ended-pods.ts";
+import { DownPods } from "../../../../operator/controller/down-pods.ts";
 import type { CachedPod } from "../../../../operator/controller/cluster-objects.ts";
 import type { SidecarState } from "../../../../operator/controller/ports.ts";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -14,11 +14,11 @@ function rig(
   { attached = false, namespace = "shop", isFull = false } = {},
 ) {
   const clock = new FakeClock();
-  const goneAtMs = clock.nowMs();
+  const removedAtMs = clock.nowMs();
   const state: SidecarState = {
     ...{
       attached,
-      sinceMs: goneAtMs,
+      sinceMs: removedAtMs,
       reportedAtMs: 0,
       acknowledged: undefined,
       quiesced: new Map(),
@@ -35,14 +35,14 @@ function rig(
   const demand = { metadata: { ...metadata, resourceVersion: "1", labels: {}, annotations: {} } };
   const told: string[] = [];
   const notes: string[] = [];
-  const ended = new EndedPods({
+  const ended = new DownPods({
     quota: { isFull: () => isFull },
-    world: {
+    cluster: {
       podOf: (uid) => pods.get(uid),
-      gonePod: (uid) =>
+      removedPod: (uid) =>
         lost || uid !== "web-1"
           ? undefined
-          : { cached: { metadata: { namespace, name: "web-1" } }, goneAtMs },
+          : { cached: { metadata: { namespace, name: "web-1" } }, removedAtMs },
       selecting: () => ({ demands: [{ kind: "Demand", ...demand }], capabilities: [], tiers: [] }),
       nowMs: () => clock.nowMs(),
     },
@@ -57,7 +57,7 @@ function rig(
   });
   const after = (ms: number): readonly string[] => {
     clock.advance(ms);
-    ended.answer("web-0");
+    ended.respond("web-0");
     return told.splice(0);
   };
   return { after, notes, report };

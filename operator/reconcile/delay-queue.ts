@@ -1,29 +1,29 @@
 import { IndexedHeap } from "../../runtime/pure/indexed-heap.ts";
 
 /** A member of a `DelayQueue`. Its fields may be changed only while it is not queued. */
-export interface LineMember {
+export interface DelayQueueMember {
   /** The Unix time before which it is not returned. */
   readyAtMs: number;
   /** Of the ready members, the one with the lowest rank is returned first. */
-  turn: number;
+  rank: number;
   /** Maintained by the queue. -1 if the member is not queued. */
-  place: number;
+  heapIndex: number;
 }
 
 /**
  * A priority queue whose members become ready at a given time. A member may be in only one queue.
  * Every change takes O(log n).
  */
-export class DueLine<T extends LineMember> {
+export class DelayQueue<T extends DelayQueueMember> {
   readonly #ready = new IndexedHeap<T>({
-    before: (left, right) => left.turn < right.turn,
-    indexOf: ({ place }) => place,
-    setIndex: setPlace,
+    before: (left, right) => left.rank < right.rank,
+    indexOf: ({ heapIndex }) => heapIndex,
+    setIndex: setHeapIndex,
   });
   readonly #waiting = new IndexedHeap<T>({
     before: (left, right) => left.readyAtMs < right.readyAtMs,
-    indexOf: ({ place }) => place,
-    setIndex: setPlace,
+    indexOf: ({ heapIndex }) => heapIndex,
+    setIndex: setHeapIndex,
   });
   /** All members that are ready at this time are in `#ready`. */
   #readyUpToMs = Number.NEGATIVE_INFINITY;
@@ -67,6 +67,6 @@ export class DueLine<T extends LineMember> {
   }
 }
 
-function setPlace(member: LineMember, place: number): void {
-  member.place = place;
+function setHeapIndex(member: DelayQueueMember, index: number): void {
+  member.heapIndex = index;
 }

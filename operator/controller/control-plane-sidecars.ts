@@ -7,7 +7,7 @@ export type SidecarPlane = Pick<
 >;
 
 /** Forwards calls to the control plane, which opens only after the loops have been created. */
-export class SidecarsOfPlane implements Sidecars {
+export class ControlPlaneSidecars implements Sidecars {
   #plane: SidecarPlane | undefined;
   readonly #handlers: ((podUid: string) => void)[] = [];
 

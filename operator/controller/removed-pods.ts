@@ -1,18 +1,18 @@
-import { goneAfterMs } from "../reconcile/index.ts";
+import { removedPodGraceMs } from "../reconcile/index.ts";
 import { estimatedBytes } from "./quota/estimated-bytes.ts";
-import type { Hosting } from "./reported.ts";
+import type { PodState } from "./reported.ts";
 
 /** About 7,000 usual pods. */
-const maxGoneBytes = 32 * 1024 * 1024;
+const maxRemovedBytes = 32 * 1024 * 1024;
 
 /** A removed pod, and the last state of its sidecar. */
-export interface GonePod extends Hosting {
-  readonly goneAtMs: number;
+export interface RemovedPod extends PodState {
+  readonly removedAtMs: number;
 }
 
-interface OfNamespace {
+interface NamespacePods {
   /** By uid, the oldest first. */
-  readonly pods: Map<string, GonePod>;
+  readonly pods: Map<string, RemovedPod>;
   bytes: number;
 }
 
@@ -21,37 +21,40 @@ interface OfNamespace {
  * oldest. So no namespace can evict the pods of another, which would then count as down while they
  * may still be working.
  */
-export class GonePods {
+export class RemovedPods {
   /** By uid, the oldest first. */
-  readonly #all = new Map<string, GonePod>();
-  readonly #namespaces = new Map<string, OfNamespace>();
+  readonly #all = new Map<string, RemovedPod>();
+  readonly #namespaces = new Map<string, NamespacePods>();
   #bytes = 0;
 
-  get(uid: string): GonePod | undefined {
+  get(uid: string): RemovedPod | undefined {
     return this.#all.get(uid);
   }
 
   /** The removed pods of one namespace. */
-  in(namespace: string): Iterable<GonePod> {
+  in(namespace: string): Iterable<RemovedPod> {
     return this.#namespaces.get(namespace)?.pods.values() ?? [];
   }
 
   /** Also forgets the pods that were removed `removedPodGraceMs` or more before this one. */
-  add(gone: GonePod): void {
-    const { uid = "", namespace = "" } = gone.cached.metadata;
+  add(removed: RemovedPod): void {
+    const { uid = "", namespace = "" } = removed.cached.metadata;
     this.#forget(uid);
-    for (const [each, { goneAtMs }] of this.#all) {
-      if (goneAtMs + goneAfterMs > gone.goneAtMs) break;
+    for (const [each, { removedAtMs }] of this.#all) {
+      if (removedAtMs + removedPodGraceMs > removed.removedAtMs) break;
       this.#forget(each);
     }
-    const own = this.#namespaces.get(namespace) ?? { pods: new Map<string, GonePod>(), bytes: 0 };
+    const own = this.#namespaces.get(namespace) ?? {
+      pods: new Map<string, RemovedPod>(),
+      bytes: 0,
+    };
     this.#namespaces.set(namespace, own);
-    this.#all.set(uid, gone);
-    own.pods.set(uid, gone);
-    const bytes = estimatedBytes(gone.cached);
+    this.#all.set(uid, removed);
+    own.pods.set(uid, removed);
+    const bytes = estimatedBytes(removed.cached);
     own.bytes += bytes;
     this.#bytes += bytes;
-    while (this.#bytes > maxGoneBytes) {
+    while (this.#bytes > maxRemovedBytes) {
       const largest = [...this.#namespaces.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
       const [oldest = ""] = largest.pods.keys();
       this.#forget(oldest);

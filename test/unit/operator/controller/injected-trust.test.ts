@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { injectedPod } from "../../../../operator/injection/index.ts";
 import {
-  authoritiesIn,
-  givenTrust,
+  caFingerprints,
+  injectedTrust,
   type InjectedPod,
-} from "../../../../operator/controller/given-trust.ts";
+} from "../../../../operator/controller/injected-trust.ts";
 import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
 
 const certificate = (body: string): string =>
@@ -14,9 +14,9 @@ const [first, second] = [certificate("Zmlyc3Q="), certificate("c2Vjb25k")];
 test("what injection gave to a pod is found in it, authority by authority", () => {
   const settings = { ...injectionSettings, trustBundle: first + second };
   const pod = injectedPod(plainPod(), settings) as unknown as InjectedPod;
-  expect(givenTrust(pod)?.authorities).toEqual([...authoritiesIn(first), ...authoritiesIn(second)]);
+  expect(injectedTrust(pod)?.cas).toEqual([...caFingerprints(first), ...caFingerprints(second)]);
 });
 
 test("a pod without a sidecar was given none", () => {
-  expect(givenTrust(plainPod() as unknown as InjectedPod)).toBeUndefined();
+  expect(injectedTrust(plainPod() as unknown as InjectedPod)).toBeUndefined();
 });

@@ -2,7 +2,7 @@ import { setImmediate as turnOver } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { World } from "../../../../operator/controller/world.ts";
+import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
 import { Controller } from "../../../../operator/kubernetes/index.ts";
 import {
   type ControllerRig,
@@ -123,7 +123,7 @@ test("what Capabilities offer is found anew when a sidecar says something else",
 });
 
 test("a Capability that scales reads the oldest one of its route, not all", async () => {
-  const looks = vi.spyOn(World.prototype, "scalingLike");
+  const looks = vi.spyOn(ClusterCache.prototype, "oldestRivals");
   onTestFinished(() => {
     looks.mockRestore();
   });
@@ -141,7 +141,9 @@ test("a Capability that scales reads the oldest one of its route, not all", asyn
   await rig.until(() => asked().size === names.length, "a look by each");
   for (const [index, { value }] of looks.mock.results.entries()) {
     const own = looks.mock.calls[index]?.[0].metadata.name;
-    const read = (value as ReturnType<World["scalingLike"]>).map(({ metadata }) => metadata.name);
+    const read = (value as ReturnType<ClusterCache["oldestRivals"]>).map(
+      ({ metadata }) => metadata.name,
+    );
     expect(read).toEqual(["capability-7", own]);
   }
 });

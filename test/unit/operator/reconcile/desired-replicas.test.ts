@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
-  firstMemory,
-  nextWish,
-  type ReplicaWish,
+  initialState,
+  desiredReplicas,
+  type DesiredReplicas,
   type ScaleSpec,
-  type WishInput,
-} from "../../../../operator/reconcile/replica-wish.ts";
+  type DesiredReplicasInput,
+} from "../../../../operator/reconcile/desired-replicas.ts";
 
 const scale: ScaleSpec = {
   targetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "worker" },
@@ -18,13 +18,17 @@ const scale: ScaleSpec = {
 };
 
 /** Every item can have a replica of its own. */
-type Step = Omit<WishInput, "usable"> & { readonly atMs: number };
+type Step = Omit<DesiredReplicasInput, "usable"> & { readonly atMs: number };
 
-function wishes(steps: readonly Step[], spec = scale): ReplicaWish[] {
-  let memory = firstMemory(steps[0]?.current ?? 0, undefined, 0);
+function wishes(steps: readonly Step[], spec = scale): DesiredReplicas[] {
+  let state = initialState(steps[0]?.current ?? 0, undefined, 0);
   return steps.map((step) => {
-    const wish = nextWish(spec, { ...step, usable: step.items }, { memory, nowMs: step.atMs });
-    memory = wish.memory;
+    const wish = desiredReplicas(
+      spec,
+      { ...step, usable: step.items },
+      { state, nowMs: step.atMs },
+    );
+    state = wish.state;
     return wish;
   });
 }
@@ -130,11 +134,11 @@ describe("the wish for replicas", () => {
   });
 
   test("a new leader goes on from the idle time that an earlier one noted", () => {
-    const memory = firstMemory(1, 0, 290_000);
-    const wish = nextWish(
+    const state = initialState(1, 0, 290_000);
+    const wish = desiredReplicas(
       scale,
       { current: 1, items: 0, usable: 0, unknown: false },
-      { memory, nowMs: 350_000 },
+      { state, nowMs: 350_000 },
     );
     expect(wish.desired).toBe(0);
   });
@@ -146,7 +150,7 @@ describe("the wish for replicas", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => {
-        let memory = firstMemory(3, undefined, 0);
+        let state = initialState(3, undefined, 0);
         let current = 3;
         let nowMs = 0;
         const history = [{ atMs: 0, replicas: 3 }];
@@ -162,10 +166,10 @@ describe("the wish for replicas", () => {
           const highest = Math.max(...recent.map((it) => it.replicas));
           const expected = replicas > current ? replicas : Math.min(current, highest);
           const input = { items, usable: items, unknown: false, current };
-          const wish = nextWish(scale, input, { memory, nowMs });
+          const wish = desiredReplicas(scale, input, { state, nowMs });
           expect(wish.desired).toBe(expected);
-          expect(wish.memory.wishes.length).toBeLessThanOrEqual(scale.maxReplicas + 1);
-          memory = wish.memory;
+          expect(wish.state.recommendations.length).toBeLessThanOrEqual(scale.maxReplicas + 1);
+          state = wish.state;
           current = wish.desired;
         }
       }),

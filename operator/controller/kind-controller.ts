@@ -9,28 +9,28 @@ import {
 import type { StoredMetadata } from "../../resources/index.ts";
 import type { CachedAny, CachedMetadata } from "./cached-resource.ts";
 import type { Serialized } from "./serialized.ts";
-import { differsBesidesStatus, type StatusWrites } from "./status-writes.ts";
+import { differsBesidesStatus, type StatusWriter } from "./status-writer.ts";
 
 /** A cached object of one of our kinds. */
-export interface Followed<Status> extends ApiObject, CachedAny {
+export interface ControlledObject<Status> extends ApiObject, CachedAny {
   readonly metadata: CachedMetadata;
-  readonly shown?: Serialized<Status> | undefined;
+  readonly cachedStatus?: Serialized<Status> | undefined;
 }
 
-export interface FollowedKindComponents<
-  Cached extends Followed<Status>,
+export interface KindControllerComponents<
+  Cached extends ControlledObject<Status>,
   Status extends WritableStatus,
 > {
   readonly cache: ScopedCache<Cached>;
   readonly reconcile: Reconcile;
   /** Creates the controller that runs the reconciles. */
   readonly controller: (reconcile: Reconcile) => Controller;
-  readonly statuses: StatusWrites<Status>;
+  readonly statuses: StatusWriter<Status>;
   readonly assignments: { readonly forget: (uid: string) => void };
   /** Enqueues the pods that an object selects, or may have selected, for a new assignment. */
-  readonly tellSelected: (object: CachedAny) => void;
+  readonly enqueueSelectedPods: (object: CachedAny) => void;
   /** Enqueues what depends on an object that has changed. @default nothing does */
-  readonly touch?: (object: Cached) => void;
+  readonly enqueueDependents?: (object: Cached) => void;
   /**
    * Called when an object is deleted. Its key is then reconciled once more, for cleanup.
    * @default no cleanup
@@ -39,25 +39,28 @@ export interface FollowedKindComponents<
 }
 
 /** Connects the informer cache of one kind to its work queue, its status writer and its pods. */
-export class FollowedKind<Cached extends Followed<Status>, Status extends WritableStatus> {
-  readonly #components: FollowedKindComponents<Cached, Status>;
+export class KindController<
+  Cached extends ControlledObject<Status>,
+  Status extends WritableStatus,
+> {
+  readonly #components: KindControllerComponents<Cached, Status>;
   readonly #queue: Controller;
   /** Keys that are being reconciled, with the objects that were deleted meanwhile. */
   readonly #running = new Map<string, StoredMetadata[]>();
   /** Keys are not collected before the start, or those of deleted objects would pile up. */
   #isStarted = false;
 
-  constructor(components: FollowedKindComponents<Cached, Status>) {
+  constructor(components: KindControllerComponents<Cached, Status>) {
     this.#components = components;
     this.#queue = components.controller(async (key, context) => {
-      const gone: StoredMetadata[] = [];
-      this.#running.set(key, gone);
+      const deleted: StoredMetadata[] = [];
+      this.#running.set(key, deleted);
       try {
         return await components.reconcile(key, context);
       } finally {
         this.#running.delete(key);
         // The reconcile may have stored state for them again.
-        for (const metadata of gone) this.#forget(metadata);
+        for (const metadata of deleted) this.#forget(metadata);
       }
     });
   }
@@ -66,7 +69,7 @@ export class FollowedKind<Cached extends Followed<Status>, Status extends Writab
   listen(): void {
     this.#components.cache.onChange((change) => {
       if (!this.#isStarted) return;
-      if (change.type === "removed") this.#gone(change.object);
+      if (change.type === "removed") this.#deleted(change.object);
       else this.#changed(change.object, change.previous);
     });
   }
@@ -93,26 +96,26 @@ export class FollowedKind<Cached extends Followed<Status>, Status extends Writab
   }
 
   #changed(object: Cached, previous: Cached | undefined): void {
-    const { statuses, tellSelected, touch } = this.#components;
-    const { metadata, shown } = object;
+    const { statuses, enqueueSelectedPods, enqueueDependents } = this.#components;
+    const { metadata, cachedStatus } = object;
     const before = previous?.metadata;
     if (!differsBesidesStatus(before, metadata)) {
-      statuses.observe(metadata, shown);
+      statuses.observe(metadata, cachedStatus);
       return;
     }
-    if (previous !== undefined && before?.uid !== metadata.uid) this.#gone(previous);
+    if (previous !== undefined && before?.uid !== metadata.uid) this.#deleted(previous);
     this.#queue.enqueue(keyOf(object));
-    if (previous !== undefined) tellSelected(previous);
-    touch?.(object);
+    if (previous !== undefined) enqueueSelectedPods(previous);
+    enqueueDependents?.(object);
   }
 
-  #gone(object: Cached): void {
-    const { tellSelected, touch, forget } = this.#components;
+  #deleted(object: Cached): void {
+    const { enqueueSelectedPods, enqueueDependents, forget } = this.#components;
     this.#forget(object.metadata);
     this.#running.get(keyOf(object))?.push(object.metadata);
     if (forget !== undefined) this.#queue.enqueue(keyOf(object));
-    tellSelected(object);
-    touch?.(object);
+    enqueueSelectedPods(object);
+    enqueueDependents?.(object);
   }
 
   #forget(metadata: StoredMetadata): void {

@@ -1,34 +1,34 @@
 /** Turns a survey of the selected sidecars into conditions and their messages. */
 import type { Condition, Selector } from "../../resources/index.ts";
-import type { Judgement } from "./conditions.ts";
-import { selectorText } from "./label-selector.ts";
+import type { ConditionValue } from "./conditions.ts";
+import { formatSelector } from "./label-selector.ts";
 import type { Acknowledged, SelectedPod } from "./observed.ts";
 import type { Survey } from "./survey.ts";
 
 /** `Degraded: False`. */
-export const asExpected: Judgement = {
+export const asExpected: ConditionValue = {
   status: "False",
   reason: "AsExpected",
   message: "Nothing is missing.",
 };
 
 /** Why no selected sidecar has applied this generation. Undefined if one has. */
-export function notApplied(it: Survey<unknown>, selector: Selector): Judgement | undefined {
+export function notApplied(it: Survey<unknown>, selector: Selector): ConditionValue | undefined {
   if (it.applied.length > 0) return undefined;
-  const no = (reason: Judgement["reason"], message: string): Judgement => ({
+  const no = (reason: ConditionValue["reason"], message: string): ConditionValue => ({
     status: "False",
     reason,
     message,
   });
-  if (it.living.length === 0) {
+  if (it.active.length === 0) {
     const message =
-      `No pod that has a sidecar matches the selector ${selectorText(selector)}. Compare it with ` +
+      `No pod that has a sidecar matches the selector ${formatSelector(selector)}. Compare it with ` +
       "the labels of the pods (kubectl get pods --show-labels). If the pods have no sidecar, label " +
       'them or their namespace spillway.dev/inject: "true", and create them again.';
     return no("NoPods", message);
   }
   if (it.behind.length > 0 || it.lost.length === 0) {
-    const obstacle = obstacleOf(it);
+    const obstacle = blockerOf(it);
     if (obstacle !== undefined) return no(obstacle.reason, obstacle.message);
     const message = refusalOf(it) ?? "No selected sidecar uses this generation of the spec yet.";
     return no("ConfigNotApplied", message);
@@ -40,53 +40,54 @@ export function notApplied(it: Survey<unknown>, selector: Selector): Judgement |
 const maxCommands = 3;
 
 /** Why sidecars are lost. Those that can never reconnect by themselves take precedence. */
-function lossOf({ lost }: Survey<unknown>): Pick<Judgement, "reason" | "message"> {
-  const cutOff = lost.filter(({ restart }) => restart !== undefined);
-  if (cutOff.length === 0) {
+function lossOf({ lost }: Survey<unknown>): Pick<ConditionValue, "reason" | "message"> {
+  const withOldCa = lost.filter(({ restart }) => restart !== undefined);
+  if (withOldCa.length === 0) {
     return {
       reason: "ReportsStale",
-      message: `Stopped reporting: ${namesOf(lost)}. Look at the pods, and whether they can reach the operator.`,
+      message: `Stopped reporting: ${formatPodNames(lost)}. Look at the pods, and whether they can reach the operator.`,
     };
   }
-  const commands = [...new Set(cutOff.map(({ restart }) => restart))].sort();
+  const commands = [...new Set(withOldCa.map(({ restart }) => restart))].sort();
   const more = commands.length > maxCommands ? "; and more" : "";
   const message =
     "The certificate authority was replaced, but these sidecars still trust the old one: " +
-    `${namesOf(cutOff)}. Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} ` +
+    `${formatPodNames(withOldCa)}. Replace the pods: ${commands.slice(0, maxCommands).join("; ")}${more} ` +
     "(docs/upgrade.md).";
   return { reason: "AuthorityReplaced", message };
 }
 
 /** How long sidecars have to acknowledge a new generation before the object is not ready. */
-export const rolloutMs = 5_000;
+export const rolloutGraceMs = 5_000;
 
 /**
  * How much longer `Ready: True` is retained while a new generation rolls out, or 0. An edit is not
  * an outage, because the sidecars continue with the previous generation.
  */
-export function readyStandsForMs(
+export function readyGraceMs(
   it: Survey<unknown>,
   previous: readonly Condition[],
   nowMs: number,
 ): number {
   const ready = previous.find(({ type }) => type === "Ready");
-  const underWay = it.applied.length === 0 && it.behind.length > 0 && refusalOf(it) === undefined;
-  if (ready?.status !== "True" || !underWay) return 0;
+  const isRollingOut =
+    it.applied.length === 0 && it.behind.length > 0 && refusalOf(it) === undefined;
+  if (ready?.status !== "True" || !isRollingOut) return 0;
   // A new leader has no reports yet. The condition holds until the sidecars had time to reconnect.
   if (it.settling) return it.changesAfterMs;
   const progressing = previous.find(({ type }) => type === "Progressing");
   const begun = progressing?.status === "True" && progressing.reason === "ConfigNotApplied";
   const sinceMs = begun ? Date.parse(progressing.lastTransitionTime) : nowMs;
-  return Math.max(0, Math.min(rolloutMs, sinceMs + rolloutMs - nowMs));
+  return Math.max(0, Math.min(rolloutGraceMs, sinceMs + rolloutGraceMs - nowMs));
 }
 
 /** The condition `Progressing`: whether selected sidecars still use an older generation. */
-export function rollingOut(it: Survey<unknown>): Judgement {
+export function rollingOut(it: Survey<unknown>): ConditionValue {
   if (it.behind.length === 0) {
     return { status: "False", reason: "Settled", message: "No change is under way." };
   }
   const message =
-    refusalOf(it) ?? `This generation of the spec is not used yet by ${namesOf(it.behind)}.`;
+    refusalOf(it) ?? `This generation of the spec is not used yet by ${formatPodNames(it.behind)}.`;
   return { status: "True", reason: "ConfigNotApplied", message };
 }
 
@@ -103,7 +104,7 @@ function byName(left: SelectedPod<unknown>, right: SelectedPod<unknown>): number
 }
 
 /** Problems that keep a sidecar from applying a generation until a user acts. */
-const obstacles: readonly {
+const blockers: readonly {
   readonly reason: NonNullable<Acknowledged["obstacle"]>;
   readonly problem: string;
   readonly remedy: string;
@@ -121,31 +122,31 @@ const obstacles: readonly {
 ];
 
 /** The condition for the first of these problems that a sidecar reports, if any. */
-function obstacleOf(it: Survey<unknown>): Judgement | undefined {
-  for (const { reason, problem, remedy } of obstacles) {
+function blockerOf(it: Survey<unknown>): ConditionValue | undefined {
+  for (const { reason, problem, remedy } of blockers) {
     const pods = it.behind.filter(({ report }) => report?.acknowledged?.obstacle === reason);
-    const said = pods.toSorted(byName)[0]?.report?.acknowledged?.refusal;
-    if (said === undefined) continue;
-    const message = `${problem} ${namesOf(pods)}: ${said}. ${remedy}`;
+    const refusal = pods.toSorted(byName)[0]?.report?.acknowledged?.refusal;
+    if (refusal === undefined) continue;
+    const message = `${problem} ${formatPodNames(pods)}: ${refusal}. ${remedy}`;
     return { status: "True", reason, message };
   }
   return undefined;
 }
 
 /** `Degraded: True` if selected sidecars are blocked or lost, otherwise undefined. */
-export function sidecarsMissing(it: Survey<unknown>): Judgement | undefined {
-  const obstacle = obstacleOf(it);
+export function sidecarsMissing(it: Survey<unknown>): ConditionValue | undefined {
+  const obstacle = blockerOf(it);
   if (obstacle !== undefined) return obstacle;
   return it.lost.length === 0 ? undefined : { status: "True", ...lossOf(it) };
 }
 
 /** The maximum number of pods that one message names. */
-const namedPods = 3;
+const maxNamedPods = 3;
 
 /** `pod a`, `pods a, b` or `pods a, b, c and more`. A count would change too often. */
-export function namesOf(pods: readonly SelectedPod<unknown>[]): string {
+export function formatPodNames(pods: readonly SelectedPod<unknown>[]): string {
   const names = pods.map(({ pod }) => pod.name).sort();
-  const shown = names.slice(0, namedPods).join(", ");
-  const rest = names.length > namedPods ? " and more" : "";
+  const shown = names.slice(0, maxNamedPods).join(", ");
+  const rest = names.length > maxNamedPods ? " and more" : "";
   return `${names.length === 1 ? "pod" : "pods"} ${shown}${rest}`;
 }

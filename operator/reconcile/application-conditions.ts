@@ -1,36 +1,36 @@
 /** Conditions for applications that accept no items although their sidecars are connected. */
-import type { Judgement } from "./conditions.ts";
+import type { ConditionValue } from "./conditions.ts";
 import type { StalledProvider } from "./observed.ts";
-import { namesOf } from "./sidecar-judgement.ts";
+import { formatPodNames } from "./sidecar-conditions.ts";
 
 /**
  * How long the application of a new pod may take to start before that counts as a fault. This needs
  * no requeue, because reports arrive every 10 s.
  */
-const startingMs = 60_000;
+const startupGraceMs = 60_000;
 
 /** `Ready: False`, for an object whose providers are all stalled. */
-export function notReadyBy(stalled: readonly StalledProvider[]): Judgement | undefined {
-  return judgement("False", stalled);
+export function notReadyBy(stalled: readonly StalledProvider[]): ConditionValue | undefined {
+  return stalledCondition("False", stalled);
 }
 
 /** `Degraded: True` if a provider is still stalled after its startup time, otherwise undefined. */
 export function degradedBy(
   stalled: readonly StalledProvider[],
   nowMs: number,
-): Judgement | undefined {
-  const overdue = stalled.filter(({ pod }) => nowMs - pod.createdAtMs >= startingMs);
-  return judgement("True", overdue);
+): ConditionValue | undefined {
+  const overdue = stalled.filter(({ pod }) => nowMs - pod.createdAtMs >= startupGraceMs);
+  return stalledCondition("True", overdue);
 }
 
-function judgement(
-  status: Judgement["status"],
+function stalledCondition(
+  status: ConditionValue["status"],
   stalled: readonly StalledProvider[],
-): Judgement | undefined {
+): ConditionValue | undefined {
   const [first, ...others] = stalled.toSorted((a, b) => (a.pod.name < b.pod.name ? -1 : 1));
   if (first === undefined) return undefined;
   const why = first.why.replace(/\.$/, "");
-  const rest = others.length === 0 ? "" : ` Also affected: ${namesOf(others)}.`;
+  const rest = others.length === 0 ? "" : ` Also affected: ${formatPodNames(others)}.`;
   const message = `The application of pod ${first.pod.name} takes no items: ${why}.${rest}`;
   return { status, reason: "ApplicationNotAccepting", message };
 }

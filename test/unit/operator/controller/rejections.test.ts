@@ -1,28 +1,28 @@
 import { expect, test } from "vitest";
-import { RefusalLog } from "../../../../operator/controller/refusal-log.ts";
+import { ErrorLog } from "../../../../operator/controller/error-log.ts";
 import {
   isTerminal,
-  refusedRetryMs,
-  refusedSlowly,
-} from "../../../../operator/controller/refused-slowly.ts";
+  rejectedRetryMs,
+  withSlowRetry,
+} from "../../../../operator/controller/rejections.ts";
 import { ApiError, type ApiErrorCode } from "../../../../operator/kubernetes/index.ts";
 import { runtimeRig } from "../../../support/runtime-rig.ts";
 
 const context = { signal: new AbortController().signal };
 
 function rig(code: ApiErrorCode) {
-  const { surroundings, lines } = runtimeRig();
+  const { dependencies, lines } = runtimeRig();
   const fail = () => Promise.reject(new ApiError(code, "no"));
-  const refusals = new RefusalLog(surroundings);
-  return { reconcile: refusedSlowly(fail, { kind: "demand", refusals }), lines };
+  const errorLog = new ErrorLog(dependencies);
+  return { reconcile: withSlowRetry(fail, { kind: "demand", errorLog }), lines };
 }
 
 test.each(["FORBIDDEN", "INVALID", "BAD_REQUEST", "REFUSED"] as const)(
   "after %s a key comes again after a minute, and it is said once for all keys",
   async (code) => {
     const { reconcile, lines } = rig(code);
-    expect(await reconcile("shop/a", context)).toEqual({ requeueAfterMs: refusedRetryMs });
-    expect(await reconcile("shop/b", context)).toEqual({ requeueAfterMs: refusedRetryMs });
+    expect(await reconcile("shop/a", context)).toEqual({ requeueAfterMs: rejectedRetryMs });
+    expect(await reconcile("shop/b", context)).toEqual({ requeueAfterMs: rejectedRetryMs });
     expect(lines).toHaveLength(1);
   },
 );

@@ -3,17 +3,17 @@ import type { EventRecorder } from "../kubernetes/index.ts";
 import { type CachedPod, isReady } from "./cluster-objects.ts";
 import type { Sidecars } from "./ports.ts";
 import { observedPod } from "./pod-view.ts";
-import { record } from "./resource-loop.ts";
+import { recordEvents } from "./resource-loop.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
-import type { World } from "./world.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
 
 /** How long a pod may continue to work on an unreachable node, or after a forced deletion. */
-const silentMs = 30_000;
+const downAfterMs = 30_000;
 /** The limit of remembered takeovers for which an event was recorded. */
-const remembered = 10_000;
+const maxReported = 10_000;
 
-export interface EndedPodsComponents {
-  readonly world: Pick<World, "podOf" | "gonePod" | "selecting" | "nowMs">;
+export interface DownPodsComponents {
+  readonly cluster: Pick<ClusterCache, "podOf" | "removedPod" | "selecting" | "nowMs">;
   readonly quota: Pick<NamespaceQuota, "isFull">;
   readonly sidecars: Pick<Sidecars, "stateOf" | "tellEnded">;
   readonly recorder: Pick<EventRecorder, "record">;
@@ -30,69 +30,71 @@ export interface EndedPodsComponents {
  * forced deletion it may still run there, but nothing would ever confirm its end, so the deletion
  * is trusted.
  */
-export class EndedPods {
-  readonly #components: EndedPodsComponents;
-  readonly #told = new Set<string>();
+export class DownPods {
+  readonly #components: DownPodsComponents;
+  readonly #reported = new Set<string>();
 
-  constructor(components: EndedPodsComponents) {
+  constructor(components: DownPodsComponents) {
     this.#components = components;
   }
 
   /** Responds to a sidecar whose report lists pods that it cannot reach. */
-  answer(podUid: string): void {
+  respond(podUid: string): void {
     const { sidecars } = this.#components;
     const { lostNodes = [], missingNodes = [] } = sidecars.stateOf(podUid)?.report ?? {};
-    const namespace = this.#known(podUid)?.metadata.namespace;
+    const namespace = this.#findPod(podUid)?.metadata.namespace;
     if (this.#components.quota.isFull(namespace ?? "")) return;
     // Reveal nothing about pods in other namespaces, not even their names.
-    const isHere = (uid: string): boolean =>
-      (this.#known(uid)?.metadata.namespace ?? namespace) === namespace;
-    const ended = lostNodes.filter((uid) => isHere(uid) && this.#hasEnded(uid));
-    const terminated = missingNodes.filter((uid) => isHere(uid) && this.#hasTerminated(uid));
-    if (ended.length + terminated.length === 0) return;
-    sidecars.tellEnded(podUid, ended, terminated);
-    for (const uid of ended) this.#note(podUid, uid);
+    const isSameNamespace = (uid: string): boolean =>
+      (this.#findPod(uid)?.metadata.namespace ?? namespace) === namespace;
+    const down = lostNodes.filter((uid) => isSameNamespace(uid) && this.#isDown(uid));
+    const terminated = missingNodes.filter(
+      (uid) => isSameNamespace(uid) && this.#hasTerminated(uid),
+    );
+    if (down.length + terminated.length === 0) return;
+    sidecars.tellEnded(podUid, down, terminated);
+    for (const uid of down) this.#recordTakeover(podUid, uid);
   }
 
-  #known(podUid: string): CachedPod | undefined {
-    const { world } = this.#components;
-    return world.podOf(podUid) ?? world.gonePod(podUid)?.cached;
+  #findPod(podUid: string): CachedPod | undefined {
+    const { cluster } = this.#components;
+    return cluster.podOf(podUid) ?? cluster.removedPod(podUid)?.cached;
   }
 
   #hasTerminated(podUid: string): boolean {
-    const last = this.#known(podUid);
-    if (last !== undefined && observedPod(last).ended) return true;
-    return this.#components.world.podOf(podUid) === undefined && this.#hasEnded(podUid);
+    const last = this.#findPod(podUid);
+    if (last !== undefined && observedPod(last).terminated) return true;
+    return this.#components.cluster.podOf(podUid) === undefined && this.#isDown(podUid);
   }
 
-  #hasEnded(podUid: string): boolean {
-    const { world, sidecars, clock, leaderSinceMs } = this.#components;
-    const pod = world.podOf(podUid);
+  #isDown(podUid: string): boolean {
+    const { cluster, sidecars, clock, leaderSinceMs } = this.#components;
+    const pod = cluster.podOf(podUid);
     if (pod === undefined) {
-      const goneAtMs = world.gonePod(podUid)?.goneAtMs ?? leaderSinceMs();
-      return world.nowMs() - goneAtMs >= silentMs;
+      const removedAtMs = cluster.removedPod(podUid)?.removedAtMs ?? leaderSinceMs();
+      return cluster.nowMs() - removedAtMs >= downAfterMs;
     }
-    if (observedPod(pod).ended) return true;
+    if (observedPod(pod).terminated) return true;
     const { attached = false, sinceMs = Infinity } = sidecars.stateOf(podUid) ?? {};
-    return !isReady(pod) && !attached && clock.nowMs() - sinceMs >= silentMs;
+    return !isReady(pod) && !attached && clock.nowMs() - sinceMs >= downAfterMs;
   }
 
   /** Records one event for each Demand whose queue is taken over. */
-  #note(podUid: string, lostUid: string): void {
-    const { world, recorder } = this.#components;
-    const lost = this.#known(lostUid);
+  #recordTakeover(podUid: string, lostUid: string): void {
+    const { cluster, recorder } = this.#components;
+    const lost = this.#findPod(lostUid);
     // Unknown pods count as one, because a sidecar can invent 64 of them in each report.
     const key = lost === undefined ? podUid : `${podUid} ${lostUid}`;
-    const pod = world.podOf(podUid);
-    if (pod === undefined || this.#told.has(key)) return;
-    if (this.#told.size >= remembered) this.#told.clear();
-    this.#told.add(key);
+    const pod = cluster.podOf(podUid);
+    if (pod === undefined || this.#reported.has(key)) return;
+    if (this.#reported.size >= maxReported) this.#reported.clear();
+    this.#reported.add(key);
     const name = lost === undefined ? "A pod" : `Pod ${lost.metadata.name}`;
     const note =
       `${name} was lost. Pod ${pod.metadata.name} continues its queue from a copy. Work that ` +
       "was in progress is done again.";
-    for (const { metadata } of world.selecting(pod).demands) {
-      record(recorder, { kind: "Demand", metadata }, [
+    for (const { metadata } of cluster.selecting(pod).demands) {
+      recordEvents(recorder, { kind: "Demand", metadata }, [
         { type: "Warning", reason: "PodLost", note },
       ]);
     }
