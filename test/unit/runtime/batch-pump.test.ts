@@ -65,7 +65,7 @@ function rig(perform: (effect: string) => void = () => undefined) {
   return { clock, engine, timers, turns, seen, failures, waiting, pump, endTurn };
 }
 
-describe("TurnPump", () => {
+describe("BatchPump", () => {
   it("gives the engine all inputs of a turn at once", () => {
     const { pump, seen, turns, endTurn } = rig();
     pump.later("a");

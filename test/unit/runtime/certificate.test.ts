@@ -7,7 +7,7 @@ const nowMs = Date.UTC(2026, 10, 21);
 const validity = { nowMs, validForMs: 3_600_000 };
 const name = { clusterId: "c.example", namespace: "shop", nodeId: "Node-1.a" };
 
-describe("createAuthority", () => {
+describe("createCa", () => {
   it("makes a certificate that may sign leaves and nothing else", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     const certificate = new X509Certificate(authority.certificatePem);

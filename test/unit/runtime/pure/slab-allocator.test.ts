@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SlabAllocator } from "../../../../runtime/pure/slab-allocator.ts";
 
-describe("PayloadRoom", () => {
+describe("SlabAllocator", () => {
   test("copies stay as they were, whatever happens to the source and to each other", () => {
     const sizes = fc.array(fc.oneof(fc.nat(200), fc.constantFrom(1_023, 1_024, 1_025, 9_000)));
     fc.assert(
