@@ -1,7 +1,7 @@
 /** Idle sidecars use less CPU and memory than a pod requests for them by default. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { chartValues } from "../../resources/chart-values.ts";
+import { chartValues } from "../../tools/chart/chart-values.ts";
 import { millicores, quantityBytes } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { copyExample, startFolder } from "../support/running-folder.ts";

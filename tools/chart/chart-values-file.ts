@@ -1,7 +1,7 @@
 /** values.yaml and values.schema.json of the chart, made from resources. */
 import { stringify } from "yaml";
 import { z } from "zod";
-import { chartValues } from "../../resources/chart-values.ts";
+import { chartValues } from "./chart-values.ts";
 import type { Json } from "../../test/support/manifests.ts";
 
 /** The schema of the values as JSON Schema; draft 7 is what Helm 3 and 4 both read. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { settingFormats } from "../../../operator/injection/index.ts";
-import { chartValues } from "../../../resources/chart-values.ts";
-import type { Json } from "../../support/manifests.ts";
+import { settingFormats } from "../../../../operator/injection/index.ts";
+import { chartValues } from "../../../../tools/chart/chart-values.ts";
+import type { Json } from "../../../support/manifests.ts";
 
 const document: Json = z.toJSONSchema(chartValues, { target: "draft-7", io: "input" });
 

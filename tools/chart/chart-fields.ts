@@ -3,7 +3,7 @@
  * rules, unlike the fields of a resource.
  */
 import { z } from "zod";
-import { quantityFormat } from "./quantity.ts";
+import { quantityFormat } from "../../resources/index.ts";
 
 interface FieldOptions<T> {
   /** Becomes the comment in values.yaml and the row in the chart's README. */

@@ -3,11 +3,8 @@
  * the table in the README of helm/spillway from it.
  */
 import { z } from "zod";
+import { namespaceQuotaPercent, cpuFormat, resourceNamePattern } from "../../resources/index.ts";
 import { bytes, flag, group, image, interval, port, text, choice } from "./chart-fields.ts";
-import { namespaceQuotaPercent } from "./namespace-quota.ts";
-import { kubernetesList, kubernetesRecord, stringMap } from "./chart-kubernetes-fields.ts";
-import { cpuFormat } from "./quantity.ts";
-import { resourceNamePattern } from "./resource.ts";
 
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 
@@ -241,3 +238,28 @@ export const chartValues = z
     }),
   })
   .meta({ description: "Values of the chart spillway." });
+
+/** Labels or annotations that users add to ours. */
+function stringMap(description: string) {
+  return z.record(z.string(), z.string()).default({}).meta({ description });
+}
+
+/** An object that is passed to Kubernetes as it is. */
+function kubernetesRecord(description: string, value: Readonly<Record<string, unknown>> = {}) {
+  return z
+    .looseObject({})
+    .default({ ...value })
+    .meta({ description });
+}
+
+/** A list of objects that are passed to Kubernetes as they are. */
+function kubernetesList(
+  description: string,
+  value: readonly Readonly<Record<string, unknown>>[] = [],
+) {
+  return z
+    .array(z.looseObject({}))
+    .max(64)
+    .default([...value])
+    .meta({ description });
+}
