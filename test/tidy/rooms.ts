@@ -212,7 +212,11 @@ export const rooms: readonly Room[] = [
   room("runtime", ["runtime/pure"], ["pino", "prom-client", "@peculiar/x509", "reflect-metadata"]),
   // For programs that should not load zod.
   pureRoom("resources/settings", ["runtime/pure"]),
-  pureRoom("resources", ["runtime/pure", "proto/gen"], ["zod", "@bufbuild/protobuf"]),
+  pureRoom(
+    "resources",
+    ["runtime/pure", "proto/gen"],
+    ["zod", "@bufbuild/protobuf", "fastest-levenshtein"],
+  ),
   ...engines,
   ...sidecarRooms,
   ...operatorRooms,
