@@ -1,6 +1,12 @@
-import type { SidecarEndpoint } from "../inspect/index.ts";
+import {
+  type SidecarEndpoint,
+  type OpenConnection,
+  type OpsRequest,
+  type OpsResult,
+  sendOpsRequest,
+} from "../inspect/index.ts";
 import type { Credentials } from "../../operator/kubernetes/index.ts";
-import { callPod } from "./pod-call.ts";
+import { ClusterError } from "./cluster-error.ts";
 import { openForward } from "./port-forward.ts";
 import type { Pod } from "./resources.ts";
 
@@ -25,4 +31,13 @@ export function podEndpoint(credentials: Credentials, pod: Pod): SidecarEndpoint
 export function opsPortOf({ spec }: Pod): number {
   const ports = (spec?.initContainers ?? []).flatMap((container) => container.ports ?? []);
   return ports.find(({ name }) => name === opsPortName)?.containerPort ?? defaultOpsPort;
+}
+
+/** @throws {ClusterError} If the error applies to all pods. Other failures are returned. */
+export function callPod(open: OpenConnection, call: OpsRequest): Promise<OpsResult> {
+  return sendOpsRequest(open, call, (error) => {
+    if (!(error instanceof ClusterError)) return undefined;
+    if (error.appliesToAllPods) throw error;
+    return { ok: false, reason: error.text, remedy: error.remedy };
+  });
 }

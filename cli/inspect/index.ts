@@ -12,12 +12,11 @@ export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
 export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
 export {
   type OpsResult,
-  parseBody,
   type OpsRequest,
-  maxResponseBytes,
   type SidecarEndpoint,
   withNames,
 } from "./sidecar-endpoint.ts";
+export { type OpenConnection, sendOpsRequest } from "./ops-client.ts";
 export {
   type Problem,
   problem,

@@ -24,8 +24,6 @@ export interface OpsRequest {
   readonly timeoutMs: number;
 }
 
-export const maxResponseBytes = 64 * 1024 * 1024;
-
 export interface SidecarEndpoint {
   /** The name of the program or pod, such as `web-0`. */
   readonly name: string;
@@ -33,16 +31,6 @@ export interface SidecarEndpoint {
   readonly nodeId: string;
   /** Rejects only if the error applies to all sidecars, such as a missing permission. */
   request(call: OpsRequest): Promise<OpsResult>;
-}
-
-/** Parses a body as JSON, or returns it as a string if it is not JSON. */
-export function parseBody(text: string): unknown {
-  if (text === "") return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
 }
 
 /** Replaces node ids with the names that users know. */

@@ -1,16 +1,15 @@
 /** Requests to local sidecars, over their operations socket or their admin port. */
+import { once } from "node:events";
+import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { Agent, request } from "undici";
 import { z } from "zod";
 import {
   type OpsResult,
-  parseBody,
   type OpsRequest,
-  maxResponseBytes,
+  sendOpsRequest,
   type SidecarEndpoint,
 } from "../inspect/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
-import { errorMessage } from "../../runtime/error-message.ts";
 
 const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
@@ -70,30 +69,10 @@ export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<read
   }
 }
 
-async function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
-  const dispatcher = new Agent({ connect: { socketPath } });
-  try {
-    const { statusCode, body } = await request(`http://localhost${call.path}`, {
-      dispatcher,
-      method: call.method,
-      headers: {
-        ...(call.body === undefined ? {} : { "content-type": "application/json" }),
-        ...call.headers,
-      },
-      body: call.body ?? null,
-      signal: AbortSignal.timeout(call.timeoutMs),
-      headersTimeout: call.timeoutMs,
-      bodyTimeout: call.timeoutMs,
-    });
-    let text = "";
-    for await (const chunk of body.setEncoding("utf8")) {
-      text += String(chunk);
-      if (text.length > maxResponseBytes) throw new Error("its answer is too long");
-    }
-    return { ok: true, status: statusCode, body: parseBody(text) };
-  } catch (error) {
-    return { ok: false, reason: errorMessage(error) };
-  } finally {
-    await dispatcher.destroy();
-  }
+function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
+  return sendOpsRequest(async () => {
+    const socket = connect(socketPath);
+    await once(socket, "connect");
+    return socket;
+  }, call);
 }

@@ -233,7 +233,7 @@ export const rooms: readonly Room[] = [
       // To find queues on disks that no sidecar reads.
       "sidecar/store/write-ahead-log.ts",
     ],
-    ["@bufbuild/buf", "@bufbuild/protobuf", "commander", "undici", "ws", "yaml", "zod"],
+    ["@bufbuild/buf", "@bufbuild/protobuf", "commander", "ws", "yaml", "zod"],
   ),
 ];
 

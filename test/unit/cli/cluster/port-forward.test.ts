@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { callPod } from "../../../../cli/cluster/pod-call.ts";
+import { callPod } from "../../../../cli/cluster/pod-endpoint.ts";
 import { openForward } from "../../../../cli/cluster/port-forward.ts";
 import type { OpsResult, OpsRequest } from "../../../../cli/inspect/index.ts";
 import type { Credentials } from "../../../../operator/kubernetes/index.ts";

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ClusterError } from "../../../../cli/cluster/cluster-error.ts";
 import { openForward } from "../../../../cli/cluster/port-forward.ts";
 import { openTunnel } from "../../../../cli/cluster/proxy-tunnel.ts";
-import { callPod } from "../../../../cli/cluster/pod-call.ts";
+import { callPod } from "../../../../cli/cluster/pod-endpoint.ts";
 import type { OpsResult } from "../../../../cli/inspect/index.ts";
 import type { Credentials, TlsOptions } from "../../../../operator/kubernetes/index.ts";
 import { ConnectProxy, type ConnectProxyOptions } from "../../../support/connect-proxy.ts";
