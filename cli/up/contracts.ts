@@ -4,6 +4,15 @@
  */
 import { createHash } from "node:crypto";
 import {
+  createFileRegistry,
+  type DescFile,
+  type DescMessage,
+  fromBinary,
+  type Message,
+} from "@bufbuild/protobuf";
+import { nestedTypes } from "@bufbuild/protobuf/reflect";
+import { AnySchema, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import {
   type Capability,
   type Demand,
   type FieldPath,
@@ -11,7 +20,6 @@ import {
   nearestName,
   type ProtobufContract,
 } from "../../resources/index.ts";
-import { typesForAny } from "./any-types.ts";
 import type { Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import type { Located } from "./manifests.ts";
@@ -207,4 +215,71 @@ function configMapsOf(
 
 function byName([left]: readonly [string, unknown], [right]: readonly [string, unknown]): number {
   return left < right ? -1 : 1;
+}
+
+/**
+ * @param messages full names of requests and responses in the descriptor set.
+ * @returns nothing if they can hold no `Any`. Otherwise two lists of full names: all messages of
+ *   their files and of what those import, and only those of their own files.
+ */
+function typesForAny(descriptorSet: Uint8Array, messages: readonly string[]): string[][] {
+  const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet));
+  const roots = messages.flatMap((name) => registry.getMessage(name) ?? []);
+  const extensions = Map.groupBy(
+    [...registry].filter((type) => type.kind === "extension"),
+    ({ extendee }) => extendee,
+  );
+  // A loop over a Set also visits what it adds.
+  const reachable = new Set<DescMessage>(roots);
+  for (const type of reachable) {
+    for (const { message } of [...type.fields, ...(extensions.get(type) ?? [])]) {
+      if (message !== undefined) reachable.add(message);
+    }
+  }
+  if (![...reachable].some(({ typeName }) => typeName === AnySchema.typeName)) return [];
+  const imported = new Set(roots.map(({ file }) => file));
+  for (const file of imported) for (const each of file.dependencies) imported.add(each);
+  return [[...imported].flatMap(messagesIn), roots.flatMap(({ file }) => messagesIn(file))];
+}
+
+function messagesIn(file: DescFile): string[] {
+  return [...nestedTypes(file)].flatMap((type) => (type.kind === "message" ? type.typeName : []));
+}
+
+/** The field number of the options `buf.validate.message`, `.oneof` and `.field`. */
+const rulesOptionNumber = 1_159;
+
+/**
+ * One warning for each resource whose request or response has protovalidate rules, at any depth.
+ * Their authors must know that Spillway does not check them.
+ */
+export function uncheckedRuleWarnings(all: readonly Resolved<Demand | Capability>[]): string[] {
+  return all.flatMap(({ resource, document, descriptorSet }) => {
+    if ("json" in resource.spec.contract || descriptorSet === undefined) return [];
+    const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet.content));
+    const { request, response } = resource.spec.contract;
+    const roots = [request, response].flatMap((name) => registry.getMessage(name) ?? []);
+    const first = [...reachableFrom(roots)].find(hasRules);
+    if (first === undefined) return [];
+    const { line } = document.positionOf(["spec", "contract"], "key");
+    return (
+      `${document.file}:${line}: the contract of ${resource.kind} ${resource.metadata.name} has ` +
+      `buf.validate rules, for example in ${first.typeName}. Spillway does not check them. Check ` +
+      "them in your program."
+    );
+  });
+}
+
+function reachableFrom(roots: readonly DescMessage[]): Set<DescMessage> {
+  const reached = new Set(roots);
+  for (const { fields } of reached) {
+    for (const { message } of fields) if (message !== undefined) reached.add(message);
+  }
+  return reached;
+}
+
+function hasRules(message: DescMessage): boolean {
+  const isRuled = (options: Message | undefined): boolean =>
+    options?.$unknown?.some(({ no }) => no === rulesOptionNumber) === true;
+  return [message, ...message.oneofs, ...message.fields].some((it) => isRuled(it.proto.options));
 }

@@ -2,14 +2,18 @@
 import { dirname, join } from "node:path";
 import { type Capability, type Demand, selects, type SessionTier } from "../../resources/index.ts";
 import { appsFileName, type LocatedApp, readApps } from "./apps-file.ts";
-import { type DescriptorConfigMap, type Resolved, resolveContracts } from "./contracts.ts";
+import {
+  type DescriptorConfigMap,
+  type Resolved,
+  resolveContracts,
+  uncheckedRuleWarnings,
+} from "./contracts.ts";
 import { listFolder, readDocuments, readProtos } from "./folder-files.ts";
 import { type FolderName, nameFolder } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import { type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
-import { uncheckedRuleWarnings } from "./unchecked-rules.ts";
 
 /** The resources of a folder, with their contracts resolved. */
 export interface LoadedManifests {

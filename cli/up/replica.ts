@@ -9,13 +9,13 @@
  */
 import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
+import { stripVTControlCharacters } from "node:util";
 import { maxLosses } from "../../resources/index.ts";
 import { type LostItems, formatLostItems, takeLostItems } from "./lost-items.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "./output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
 import type { RecordedProgram } from "./run-record.ts";
-import { informativeLine } from "./telling-line.ts";
 import { type ProcessPlan, SupervisedProcess } from "./supervised-process.ts";
 
 export interface ReplicaPlan {
@@ -264,4 +264,21 @@ export class Replica {
       this.#components.onChanged();
     });
   }
+}
+
+const maxErrorLineLength = 200;
+
+/**
+ * Stack frames are indented. Node ends a crash with its version, and an error object with a brace.
+ */
+const decoration = /^(\s|$|\^|[\]})]|Node\.js v\d)/;
+
+/**
+ * Returns a line of standard error without colours and truncated, or undefined if it is a stack
+ * frame or decoration. The last such line of a crash usually gives its cause.
+ */
+export function informativeLine(written: string): string | undefined {
+  const line = stripVTControlCharacters(written);
+  if (decoration.test(line)) return undefined;
+  return line.length <= maxErrorLineLength ? line : `${line.slice(0, maxErrorLineLength - 1)}…`;
 }

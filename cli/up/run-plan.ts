@@ -1,9 +1,9 @@
 /** Plans a run before anything starts: the command, environment and paths of each process. */
-import { dirname, delimiter } from "node:path";
+import { dirname, delimiter, isAbsolute, join, resolve } from "node:path";
+import { accessSync, constants, statSync } from "node:fs";
 import type { App } from "../../resources/index.ts";
 import type { LocatedApp } from "./apps-file.ts";
 import type { DiscoveryPort } from "./discovery-port.ts";
-import { findExecutable } from "./executable.ts";
 import type { FolderName } from "./folder-name.ts";
 import { bootId, runIdVariable } from "./leftovers.ts";
 import { LocalError } from "./local-error.ts";
@@ -67,9 +67,6 @@ export function planReplicas(
   });
 }
 
-/** Relief nodes have no labels, so selectors for programs' labels do not match them. */
-const noLabels = {};
-
 /**
  * Plans the relief nodes. Their names contain a dot, so they cannot collide with a program's.
  * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
@@ -83,7 +80,7 @@ export function planReliefs(count: number, context: RunContext): readonly Replic
       replica,
       name,
       nodeId: `${name}.${context.folder.hash8}`,
-      labels: noLabels,
+      labels: {},
       port: undefined,
       isRelief: true,
       paths,
@@ -160,4 +157,32 @@ function locateCommand({ app, document, path }: LocatedApp, context: RunContext)
   throw new LocalError("COMMAND_NOT_FOUND", [
     fieldProblem(document, [...path, "command", 0], { problem, remedy }),
   ]);
+}
+
+/**
+ * Resolves a command as the system would, without starting it.
+ * @param command A name to look up in `searchPath`, or a path relative to `folder`.
+ * @returns The absolute path, or undefined if there is no such executable file.
+ */
+export function findExecutable(
+  command: string,
+  { folder, searchPath }: { readonly folder: string; readonly searchPath: string },
+): string | undefined {
+  if (command.includes("/")) {
+    const path = isAbsolute(command) ? command : resolve(folder, command);
+    return isExecutable(path) ? path : undefined;
+  }
+  return searchPath
+    .split(delimiter)
+    .map((part) => join(part === "" ? folder : resolve(folder, part), command))
+    .find(isExecutable);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
 }

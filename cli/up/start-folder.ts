@@ -27,7 +27,7 @@
  * pipe close, and terminates its program and itself (`replica.ts`).
  */
 import { randomUUID } from "node:crypto";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -37,7 +37,6 @@ import { makeClusterCredentials, makeNodeCredentials } from "./credentials.ts";
 import { bootId, killLeftovers, isAlive } from "./leftovers.ts";
 import { reserveDiscoveryPort } from "./discovery-port.ts";
 import { unusedStateWarning } from "./folder-name.ts";
-import { persistentSeed } from "./kept-seed.ts";
 import { loadFolder, needsRelief, outlivesRun } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
@@ -55,6 +54,7 @@ import {
   removeStateFolder,
   stateFolderCandidates,
   type StateRoots,
+  replaceFile,
 } from "./state-folder.ts";
 
 export interface UpOptions {
@@ -283,4 +283,17 @@ async function awaitProgramPorts(replicas: readonly Replica[]): Promise<void> {
       await delay(programPollMs);
     }
   }
+}
+
+/**
+ * The random seed from which session keys are derived. It is stored in the persistent folder, so
+ * that a later run finds the sessions of an earlier one.
+ */
+function persistentSeed(persistentFolder: string): string {
+  const file = join(persistentFolder, "session-seed");
+  if (!existsSync(file)) {
+    mkdirSync(persistentFolder, { recursive: true, mode: 0o700 });
+    replaceFile(file, randomUUID());
+  }
+  return readFileSync(file, "utf8");
 }

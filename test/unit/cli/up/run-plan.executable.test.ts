@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { findExecutable } from "../../../../cli/up/executable.ts";
+import { findExecutable } from "../../../../cli/up/run-plan.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 function place(): { folder: string; bin: string } {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deadProblems } from "../../../../cli/inspect/dead-problems.ts";
+import { deadProblems } from "../../../../cli/inspect/work-status.ts";
 import type { ReportedDemand } from "../../../../cli/inspect/sidecar-report.ts";
 import { facts } from "../../../support/message-facts.ts";
 

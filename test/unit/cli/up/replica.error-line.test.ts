@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { informativeLine } from "../../../../cli/up/telling-line.ts";
+import { informativeLine } from "../../../../cli/up/replica.ts";
 
 /** The last line of a text that tells anything. */
 function lastOf(text: string): string | undefined {
