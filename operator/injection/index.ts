@@ -8,7 +8,7 @@
 export type { AddOperation, Addition } from "./addition.ts";
 export type { Format } from "./format.ts";
 export { injectedPod, injectionAdditions, injectionPatch } from "./injected-pod.ts";
-export { installation, installedPolicies } from "./installation.ts";
+export { installation, installedPolicies, admissionManifests } from "./installation.ts";
 export { at, isObject, type Json, type JsonObject, listAt, stringsAt } from "./json.ts";
 export {
   hasSidecar,
@@ -25,18 +25,12 @@ export { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
 export { metadataPolicies } from "./metadata-policies.ts";
 export { controlledPodLabels, namespaceLabels, podAnnotations } from "./metadata-keys.ts";
 export { mutatingParamKeeper, validatingParamKeeper } from "./param-keepers.ts";
-export { admissionManifests } from "./policies.ts";
 export { refusalsOf } from "./refusals.ts";
 export {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
   operatorReliefPolicy,
 } from "./relief-policies.ts";
-export {
-  reliefObjects,
-  reliefPodNames,
-  reliefSetName,
-  type ReliefStorage,
-} from "./relief-set.ts";
+export { reliefObjects, reliefPodNames, reliefSetName, type ReliefStorage } from "./relief-set.ts";
 export { installationFormats, type InjectionSettings, settingFormats } from "./settings.ts";
 export { mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";

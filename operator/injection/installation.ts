@@ -9,12 +9,18 @@ import {
   operatorPodPolicy,
   operatorScalePolicy,
   operatorSecretPolicy,
+  type InjectionMode,
 } from "../manifests/index.ts";
 import {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
   operatorReliefPolicy,
 } from "./relief-policies.ts";
+import { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
+import { metadataPolicies } from "./metadata-policies.ts";
+import type { InjectionScope } from "./injection-scope.ts";
+import { paramKeepers } from "./param-keepers.ts";
+import { mutatingWebhook } from "./webhook.ts";
 
 /** The admission policies of every installation, each followed by its binding. */
 export function installedPolicies(operator: OperatorIdentity): Manifest[] {
@@ -36,4 +42,18 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
  */
 export function installation(operator: OperatorIdentity, options?: AccessOptions): Manifest[] {
   return [...operatorAccess(operator, options), ...installedPolicies(operator)];
+}
+
+/**
+ * The admission objects for an injection mode. In the mode `none`, only `spillway inject` adds
+ * sidecars. A pod without one is then not refused, even if it has the opt-in label.
+ */
+export function admissionManifests(mode: InjectionMode, scope: InjectionScope): Manifest[] {
+  return [
+    ...metadataPolicies(scope),
+    ...(mode === "none" ? [] : sidecarPolicy(scope)),
+    ...(mode === "policy" ? injectionPolicy(scope) : []),
+    ...(mode === "webhook" ? [mutatingWebhook(scope)] : []),
+    ...paramKeepers(mode, scope.operatorNamespace),
+  ];
 }

@@ -30,8 +30,6 @@ export {
   discoveryAgentRules,
   discoveryAgentWatchRules,
   webhookRules,
-} from "./optional-rules.ts";
-export {
   clusterRules,
   everyNamespaceRules,
   oneNamespaceRules,

@@ -1,7 +1,9 @@
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
 import type { InjectionMode } from "./own-objects.ts";
-import { discoveryAgentRules, discoveryAgentWatchRules, webhookRules } from "./optional-rules.ts";
 import {
+  discoveryAgentRules,
+  discoveryAgentWatchRules,
+  webhookRules,
   clusterRules,
   everyNamespaceRules,
   oneNamespaceRules,

@@ -3,7 +3,14 @@
  * Source: Kubernetes, "Dynamic Admission Control".
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
-import { isObject, type Json, type JsonObject } from "../index.ts";
+import {
+  isObject,
+  type Json,
+  type JsonObject,
+  injectionPatch,
+  type InjectionSettings,
+  refusalsOf,
+} from "../index.ts";
 import { webhookLimits } from "./webhook-limits.ts";
 
 /** A pod that is about to be created. */
@@ -90,4 +97,17 @@ function parseJson(body: Uint8Array): Json | undefined {
 /** Valid only for a result of `JSON.parse`. */
 function isJson(value: unknown): value is Json {
   return value !== undefined;
+}
+
+/**
+ * Decides whether a pod that opted in is patched or refused.
+ * @param settings Undefined until the installation's settings have been loaded.
+ */
+export function decideAdmission(
+  { pod }: PodRequest,
+  settings: InjectionSettings = {},
+): AdmissionDecision {
+  const refusals = refusalsOf(pod, settings);
+  if (refusals.length > 0) return { type: "refused", message: refusals.join(" ") };
+  return { type: "allowed", patch: injectionPatch(pod, settings) };
 }

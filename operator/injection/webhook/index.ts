@@ -4,10 +4,12 @@
  *
  * Invariant: no request can crash the process, and this module never writes to the cluster.
  */
-export type { PodRequest, AdmissionDecision } from "./admission-review.ts";
+export { type PodRequest, type AdmissionDecision, decideAdmission } from "./admission-review.ts";
 export { webhookMetrics } from "./metrics.ts";
-export { decideAdmission } from "./verdict.ts";
-export { WebhookError } from "./webhook-error.ts";
-export type { WebhookErrorCode } from "./webhook-error.ts";
-export { WebhookServer } from "./webhook-server.ts";
-export type { WebhookAddress, WebhookServerComponents } from "./webhook-server.ts";
+export {
+  WebhookError,
+  type WebhookErrorCode,
+  WebhookServer,
+  type WebhookAddress,
+  type WebhookServerComponents,
+} from "./webhook-server.ts";

@@ -6,6 +6,8 @@ import type { IssuedCertificate } from "../../../runtime/certificate.ts";
 import type { Logger, Metrics, Timers } from "../../../runtime/index.ts";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { webhookPath } from "../index.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import {
   type PodRequest,
   parseReview,
@@ -14,9 +16,7 @@ import {
 } from "./admission-review.ts";
 import { BodyReader } from "./body-reader.ts";
 import { type RejectedReason, type WebhookHandles, webhookMetrics } from "./metrics.ts";
-import { WebhookError } from "./webhook-error.ts";
 import { webhookLimits } from "./webhook-limits.ts";
-import { errorMessage } from "../../../runtime/error-message.ts";
 
 export interface WebhookServerComponents {
   /**
@@ -241,3 +241,8 @@ function send(response: ServerResponse, status: number, text: string, type = "te
   });
   response.end(text);
 }
+
+export type WebhookErrorCode = "LISTEN_FAILED";
+
+/** The webhook's port could not be opened. */
+export class WebhookError extends CodedError<WebhookErrorCode> {}
