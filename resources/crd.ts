@@ -159,8 +159,14 @@ const maxInt32 = 2 ** 31 - 1;
 
 /** Keywords that `structural` converts separately or drops. */
 const omittedKeywords: ReadonlySet<string> = new Set([
-  ...["properties", "items", "additionalProperties", "default"],
-  ...[formatKeyword, rangeKeyword, exampleKeyword, orderKeyword],
+  "properties",
+  "items",
+  "additionalProperties",
+  "default",
+  formatKeyword,
+  rangeKeyword,
+  exampleKeyword,
+  orderKeyword,
 ]);
 
 /**

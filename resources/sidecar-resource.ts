@@ -47,7 +47,12 @@ export function sidecarResource(
   const settings = pickSettings(settingsOf[kind], spec);
   const contract = "contract" in spec ? { contract: withoutSchema(spec.contract) } : {};
   return create(ResourceSchema, {
-    ...{ uid, kind, name, descriptorSet, sharing, roster },
+    uid,
+    kind,
+    name,
+    descriptorSet,
+    sharing,
+    roster,
     generation: BigInt(generation),
     spec: JSON.stringify({ ...contract, ...settings }),
   });

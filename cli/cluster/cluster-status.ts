@@ -370,7 +370,9 @@ function unqueriedProblems({ pods, queryError }: ObservedNamespace): Problem[] {
 
 /** Reasons that the sidecars' live reports cover better, and with numbers. */
 const coveredByLiveReports: ReadonlySet<string> = new Set([
-  ...["ApplicationNotAccepting", "BelowDesired", "NoProviders"],
+  "ApplicationNotAccepting",
+  "BelowDesired",
+  "NoProviders",
 ]);
 
 /**

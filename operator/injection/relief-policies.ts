@@ -32,8 +32,14 @@ const ownObject = {
 
 /** Placeholders for the settings that the policy reads. Ports must be numbers. */
 const settings = {
-  ...{ image: "<image>", imagePullPolicy: "<pull>", control: "<control>", logLevel: "<level>" },
-  ...{ peerPort: "70001", adminPort: "70002", opsPort: "70003", discoveryAgentPort: "70004" },
+  image: "<image>",
+  imagePullPolicy: "<pull>",
+  control: "<control>",
+  logLevel: "<level>",
+  peerPort: "70001",
+  adminPort: "70002",
+  opsPort: "70003",
+  discoveryAgentPort: "70004",
 };
 
 /** The CEL that replaces each placeholder. */
@@ -67,18 +73,38 @@ function samples(): Json[] {
  * these pods too.
  */
 const freeFields = [
-  ...["replicas", "cpu", "memory", "storage", "sizeLimit", "value"],
-  ...["revisionHistoryLimit", "updateStrategy", "persistentVolumeClaimRetentionPolicy"],
-  ...["priorityClassName", "nodeSelector", "tolerations", "imagePullSecrets"],
+  "replicas",
+  "cpu",
+  "memory",
+  "storage",
+  "sizeLimit",
+  "value",
+  "revisionHistoryLimit",
+  "updateStrategy",
+  "persistentVolumeClaimRetentionPolicy",
+  "priorityClassName",
+  "nodeSelector",
+  "tolerations",
+  "imagePullSecrets",
 ];
 
 /** Defaults that the API server fills in before admission. Source: Kubernetes, `defaults.go`. */
 const defaults = {
-  ...{ dnsPolicy: "ClusterFirst", restartPolicy: "Always", schedulerName: "default-scheduler" },
-  ...{ terminationMessagePath: "/dev/termination-log", terminationMessagePolicy: "File" },
-  ...{ terminationGracePeriodSeconds: 30, defaultMode: 0o644, creationTimestamp: null },
-  ...{ scheme: "HTTP", timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3 },
-  ...{ apiVersion: "v1", kind: "PersistentVolumeClaim", volumeMode: "Filesystem" },
+  dnsPolicy: "ClusterFirst",
+  restartPolicy: "Always",
+  schedulerName: "default-scheduler",
+  terminationMessagePath: "/dev/termination-log",
+  terminationMessagePolicy: "File",
+  terminationGracePeriodSeconds: 30,
+  defaultMode: 0o644,
+  creationTimestamp: null,
+  scheme: "HTTP",
+  timeoutSeconds: 1,
+  successThreshold: 1,
+  failureThreshold: 3,
+  apiVersion: "v1",
+  kind: "PersistentVolumeClaim",
+  volumeMode: "Filesystem",
   status: { phase: "Pending" },
 };
 

@@ -191,23 +191,31 @@ export function reliefObjects(
   const selector = { matchLabels: reliefLabels };
   const owner = { apiVersion, kind: "SessionTier", name: tier, uid, controller: true };
   const metadata = {
-    ...{ namespace, name: reliefSetName(shared), labels: reliefLabels },
+    namespace,
+    name: reliefSetName(shared),
+    labels: reliefLabels,
     ownerReferences: [{ ...owner, blockOwnerDeletion: false }],
   };
   const template = podTemplate(shared, settings);
   return [
     {
-      ...{ apiVersion: "apps/v1", kind: "StatefulSet" },
+      apiVersion: "apps/v1",
+      kind: "StatefulSet",
       metadata: { ...metadata, annotations: { [annotations.ring]: ring } },
       // No Service has this name. The pods find each other through the operator.
       spec: {
-        ...{ replicas: pods, serviceName: metadata.name, selector, template },
+        replicas: pods,
+        serviceName: metadata.name,
+        selector,
+        template,
         podManagementPolicy: "Parallel",
         ...(storage === undefined ? {} : volumeClaims(storage)),
       },
     },
     {
-      ...{ apiVersion: "policy/v1", kind: "PodDisruptionBudget", metadata },
+      apiVersion: "policy/v1",
+      kind: "PodDisruptionBudget",
+      metadata,
       spec: { maxUnavailable: 1, selector },
     },
   ];
