@@ -11,17 +11,12 @@ import { fieldProblem } from "./located-document.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { ReplicaPlan } from "./replica.ts";
 import type { ProcessIdentity, RunRecord } from "./run-record.ts";
-import { replicaPaths } from "./state-folder.ts";
+import { replicaPaths, type RunFolders } from "./state-folder.ts";
 import type { ProcessPlan } from "./supervised-process.ts";
 
 /** What all replicas of a run share. */
-export interface RunContext {
+export interface RunContext extends RunFolders {
   readonly folder: FolderName;
-  readonly stateFolder: string;
-  /** For session tables. */
-  readonly memoryFolder: string;
-  /** For state that outlives the run. */
-  readonly persistentFolder?: string;
   readonly runId: string;
   /** The random seed from which session keys are derived. */
   readonly sessionSeed: string;

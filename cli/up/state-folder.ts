@@ -22,7 +22,6 @@ import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type FolderName, persistentStateFolder } from "./folder-name.ts";
 import { LocalError } from "./local-error.ts";
-import type { RunContext } from "./run-plan.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 
 /** The parent folders for state. */
@@ -40,6 +39,15 @@ export interface StateRoots {
    * Private to the user, for state that outlives a run and a reboot.
    * @default all state ends with the run
    */
+  readonly persistentFolder?: string;
+}
+
+/** The folders of one run. */
+export interface RunFolders {
+  readonly stateFolder: string;
+  /** For session tables. */
+  readonly memoryFolder: string;
+  /** For state that outlives the run. */
   readonly persistentFolder?: string;
 }
 
@@ -95,11 +103,7 @@ function sharedName({ hash8 }: FolderName): string {
  * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
  */
 export function replicaPaths(
-  {
-    stateFolder,
-    memoryFolder,
-    persistentFolder = stateFolder,
-  }: Pick<RunContext, "stateFolder" | "memoryFolder" | "persistentFolder">,
+  { stateFolder, memoryFolder, persistentFolder = stateFolder }: RunFolders,
   name: string,
 ): ReplicaPaths {
   const own = join(stateFolder, name);
