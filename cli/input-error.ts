@@ -1,3 +1,5 @@
+import { CodedError } from "../runtime/pure/coded-error.ts";
+
 export type InputErrorCode =
   /** A file cannot be read. */
   | "INPUT_UNREADABLE"
@@ -7,13 +9,9 @@ export type InputErrorCode =
   | "REFUSED";
 
 /** The user's input cannot be used. */
-export class InputError extends Error {
-  override readonly name = "InputError";
-  readonly code: InputErrorCode;
-
+export class InputError extends CodedError<InputErrorCode> {
   /** @param problems One sentence each, with a remedy. */
   constructor(code: InputErrorCode, problems: readonly string[], options?: ErrorOptions) {
-    super(problems.join("\n"), options);
-    this.code = code;
+    super(code, problems.join("\n"), options);
   }
 }

@@ -1,4 +1,5 @@
 import { ApiError } from "../../operator/kubernetes/index.ts";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
 
 export type ClusterErrorCode =
   /** No kubeconfig names a cluster. */
@@ -40,9 +41,7 @@ const clusterWideCodes: ReadonlySet<ClusterErrorCode> = new Set([
 ]);
 
 /** A failure caused by the user's permissions, kubeconfig or cluster, with its remedy. */
-export class ClusterError extends Error {
-  override readonly name = "ClusterError";
-  readonly code: ClusterErrorCode;
+export class ClusterError extends CodedError<ClusterErrorCode> {
   /** What is wrong, as a clause without a full stop. */
   readonly text: string;
   /** What to do, as a sentence. */
@@ -53,8 +52,7 @@ export class ClusterError extends Error {
     what: { readonly text: string; readonly remedy: string },
     options?: ErrorOptions,
   ) {
-    super(`${what.text}. ${what.remedy}`, options);
-    this.code = code;
+    super(code, `${what.text}. ${what.remedy}`, options);
     this.text = what.text;
     this.remedy = what.remedy;
   }

@@ -1,3 +1,5 @@
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+
 export type InspectErrorCode =
   /** A command-line argument is invalid. */
   | "ARGUMENT_INVALID"
@@ -16,16 +18,12 @@ export type InspectErrorCode =
 export const seeStatus = "See its state with spillway status.";
 
 /** An expected failure of a query, with its remedy. */
-export class InspectError extends Error {
-  override readonly name = "InspectError";
-  readonly code: InspectErrorCode;
-
+export class InspectError extends CodedError<InspectErrorCode> {
   /**
    * @param text What is wrong, as a clause.
    * @param remedy What to do, as a sentence.
    */
   constructor(code: InspectErrorCode, text: string, remedy: string) {
-    super(`${text.replace(/\.$/, "")}. ${remedy}`);
-    this.code = code;
+    super(code, `${text.replace(/\.$/, "")}. ${remedy}`);
   }
 }

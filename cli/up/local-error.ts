@@ -1,3 +1,5 @@
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+
 export type LocalErrorCode =
   /** The folder or one of its files cannot be read. */
   | "FOLDER_UNREADABLE"
@@ -41,15 +43,12 @@ export interface Problem {
 const maxListedProblems = 10;
 
 /** An expected failure of `up`. Its message has one line for each problem. */
-export class LocalError extends Error {
-  override readonly name = "LocalError";
-  readonly code: LocalErrorCode;
+export class LocalError extends CodedError<LocalErrorCode> {
   /** At least one, in the order of the files. */
   readonly problems: readonly Problem[];
 
   constructor(code: LocalErrorCode, problems: readonly Problem[], options?: ErrorOptions) {
-    super(formatProblems(problems), options);
-    this.code = code;
+    super(code, formatProblems(problems), options);
     this.problems = problems;
   }
 }

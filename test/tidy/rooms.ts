@@ -224,6 +224,7 @@ export const rooms: readonly Room[] = [
     "cli",
     [
       "proto/gen",
+      "runtime/pure",
       "runtime",
       "resources",
       "operator/kubernetes",
