@@ -176,7 +176,7 @@ const omittedKeywords: ReadonlySet<string> = new Set([
  */
 function structural(part: SchemaDocument): SchemaDocument {
   const { items, additionalProperties } = part;
-  const kept = Object.entries(part).filter(([keyword]) => {
+  const keywords = Object.entries(part).filter(([keyword]) => {
     if (keyword === "pattern") return !Object.hasOwn(part, formatKeyword);
     return !omittedKeywords.has(keyword);
   });
@@ -185,7 +185,7 @@ function structural(part: SchemaDocument): SchemaDocument {
     structural(field),
   ]);
   return {
-    ...Object.fromEntries<unknown>(kept),
+    ...Object.fromEntries<unknown>(keywords),
     ...(part.default === undefined ? {} : { default: deepDefault(part) }),
     ...(part.type === "integer" ? { format: integerFormat(part) } : {}),
     // The API server drops empty `properties`, and its copy is compared with this one.

@@ -7,7 +7,7 @@ import type { OpsRequest, OpsResult } from "./sidecar-endpoint.ts";
 /** Opens one connection to the operations listener. */
 export type OpenConnection = () => Promise<Duplex>;
 
-/** A placeholder. The listener accepts only an IP address as `Host`. */
+/** A placeholder. The listener accepts only an IP address or localhost as `Host`. */
 const host = "127.0.0.1:17080";
 
 const maxResponseBytes = 64 * 1024 * 1024;

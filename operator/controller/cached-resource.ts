@@ -233,7 +233,7 @@ export const transformTier = createTransform(
             hashSeed: spec.table.hashSeed,
             ...spec.relief.expansion,
             storage: spec.relief.aging?.storage,
-            isElsewhere: spec.relief.valkey !== undefined,
+            isExternal: spec.relief.valkey !== undefined,
             podOptions: spec.relief.pods,
           },
         }),

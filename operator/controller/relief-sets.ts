@@ -116,8 +116,8 @@ export class ReliefSets {
     const grownAtMs = this.#grownAtMs.get(uid) ?? -Infinity;
     const ring = nextRing(existing?.ring, { ...relief, reliefPods, nowMs, grownAtMs });
     if (ring.pods > (existing?.ring?.pods ?? Infinity)) this.#grownAtMs.set(uid, nowMs);
-    const { memory, storage, isElsewhere, podOptions } = relief;
-    const sizing = { memory, storage, isElsewhere, pods: ring.pods, ring: formatRing(ring) };
+    const { memory, storage, isExternal, podOptions } = relief;
+    const sizing = { memory, storage, isExternal, pods: ring.pods, ring: formatRing(ring) };
     const tier = { namespace, name, uid, podOptions, ...sizing };
     const [set, budget] = reliefObjects(tier, settings ?? {});
     const digest = hash("sha256", JSON.stringify([set, budget]), "base64");

@@ -26,9 +26,9 @@ export function matching(pattern: RegExp, description: string): Format {
   };
 }
 
-export function oneOf(...words: readonly string[]): Format {
-  const last = words.slice(-2).join(" or ");
-  return matching(new RegExp(`^(${words.join("|")})$`), [...words.slice(0, -2), last].join(", "));
+export function oneOf(...values: readonly string[]): Format {
+  const last = values.slice(-2).join(" or ");
+  return matching(new RegExp(`^(${values.join("|")})$`), [...values.slice(0, -2), last].join(", "));
 }
 
 /** Byte quantities from `min` to `max`, which are quantities too. */

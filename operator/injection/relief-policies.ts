@@ -53,9 +53,9 @@ const placeholders = new Map([
 function samples(): Json[] {
   const tier = { namespace: "", name: "<tier>", uid: "", memory: "1Mi", pods: 1, ring: "" };
   const kinds = [
-    { storage: undefined, isElsewhere: false },
-    { storage: "1Mi", isElsewhere: false },
-    { storage: undefined, isElsewhere: true },
+    { storage: undefined, isExternal: false },
+    { storage: "1Mi", isExternal: false },
+    { storage: undefined, isExternal: true },
   ];
   return kinds.flatMap((kind) =>
     ["", settings.discoveryAgentPort].map((discoveryAgentPort) => {

@@ -59,16 +59,16 @@ function secretName(tier: string): string {
 /**
  * The volume for the sessions, or for the Valkey credentials. A disk comes from a claim instead.
  */
-function sessionVolumes({ memory, storage, isElsewhere }: ReliefStorage, tier: string): Fields[] {
+function sessionVolumes({ memory, storage, isExternal }: ReliefStorage, tier: string): Fields[] {
   const { name } = sidecarMounts.sessions;
-  if (isElsewhere) return [{ name, secret: { secretName: secretName(tier), optional: true } }];
+  if (isExternal) return [{ name, secret: { secretName: secretName(tier), optional: true } }];
   return storage === undefined ? [{ name, emptyDir: { medium: "Memory", sizeLimit: memory } }] : [];
 }
 
 /** Defaults adapt to the values that the tier sets, so that no request exceeds its limit. */
 function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
   const { requests = {}, limits = {} } = tier.podOptions?.resources ?? {};
-  const sessions = text(tier.isElsewhere ? "0" : tier.memory);
+  const sessions = text(tier.isExternal ? "0" : tier.memory);
   const withSessions = (own: Expression): string =>
     String(evaluateExpression(sum(own, sessions), { pod: {}, settings }));
   const atMost = (amount: string, limit: string | undefined, read: (it: string) => number) =>
@@ -132,7 +132,7 @@ function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
         volumeMounts: [
           sidecarMounts.run,
           ...sidecarMounts.own,
-          tier.isElsewhere ? sidecarMounts.secrets : sidecarMounts.sessions,
+          tier.isExternal ? sidecarMounts.secrets : sidecarMounts.sessions,
         ],
         // A pod is ready once it has all its replicas, so a rollout replaces one pod at a time.
         readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
@@ -165,7 +165,7 @@ export interface ReliefStorage {
   /** The size of the disk. Undefined if sessions are only in memory. */
   readonly storage: string | undefined;
   /** Whether an external Valkey stores the sessions. */
-  readonly isElsewhere: boolean;
+  readonly isExternal: boolean;
 }
 
 /** The number of relief pods, and the value of the annotation with the ring's membership. */

@@ -297,12 +297,12 @@ describe("of StatefulSets the operator may make", () => {
   });
 
   const room = {
-    ...{ memory: "160Mi", storage: undefined, isElsewhere: false, pods: 3, ring: "1 3 3 3" },
+    ...{ memory: "160Mi", storage: undefined, isExternal: false, pods: 3, ring: "1 3 3 3" },
   };
 
   /** As the operator makes it, under another name each time. */
-  const setOf = (name: string, isElsewhere = false): Json => {
-    const tier = { namespace, name, uid, ...room, isElsewhere };
+  const setOf = (name: string, isExternal = false): Json => {
+    const tier = { namespace, name, uid, ...room, isExternal };
     const [set] = reliefObjects(tier, injectionSettings);
     return structuredClone(set) as Json;
   };
@@ -333,7 +333,7 @@ describe("of StatefulSets the operator may make", () => {
   test.each([
     { name: "memory", memory: "1024Mi" },
     { name: "disk", storage: "1024Mi" },
-    { name: "valkey".repeat(10), isElsewhere: true },
+    { name: "valkey".repeat(10), isExternal: true },
   ])("a new version, which keeps what people added: $name", async (kind) => {
     const tier = { namespace, uid, ...room, ...kind };
     const name = reliefSetName(tier);

@@ -70,14 +70,14 @@ function responseOf(decision: AdmissionDecision): object {
   return { allowed: true, patchType: "JSONPatch", patch };
 }
 
-function isPodCreation({ kind: asked, operation, subResource }: JsonObject): boolean {
+function isPodCreation({ kind: objectKind, operation, subResource }: JsonObject): boolean {
   return (
     operation === "CREATE" &&
     (subResource ?? "") === "" &&
-    isObject(asked) &&
-    asked["group"] === "" &&
-    asked["version"] === "v1" &&
-    asked["kind"] === "Pod"
+    isObject(objectKind) &&
+    objectKind["group"] === "" &&
+    objectKind["version"] === "v1" &&
+    objectKind["kind"] === "Pod"
   );
 }
 

@@ -7,7 +7,7 @@ import { injectionSettings } from "../../../support/injection-settings.ts";
 const room = {
   memory: "160Mi",
   storage: undefined,
-  isElsewhere: false,
+  isExternal: false,
   pods: 3,
   ring: "1 3 3 3",
 };
@@ -34,7 +34,7 @@ test("pods that keep sessions start together, and are drained one by one", () =>
   expect(budget).toMatchObject({ spec: { maxUnavailable: 1, selector } });
 });
 
-test.each([{}, { storage: "1Gi" }, { isElsewhere: true }])(
+test.each([{}, { storage: "1Gi" }, { isExternal: true }])(
   "no emptyDir keeps the cluster autoscaler from evicting a relief pod: %o",
   (kind) => {
     const [{ spec }] = reliefObjects({ ...tier, ...kind }, injectionSettings);
