@@ -168,7 +168,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Other sidecars that this one knows.",
     labels: [],
   },
-  sessions: {
+  connections: {
     kind: "gauge",
     name: "spillway_peer_sessions",
     help: "Other sidecars to which this one is connected.",
@@ -248,7 +248,7 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       handles.slots.set({ capability: name }, slots);
     }
     handles.neighbours.set({}, node.neighbourhood.neighbours().length);
-    handles.sessions.set({}, node.neighbourhood.connections().length);
+    handles.connections.set({}, node.neighbourhood.connections().length);
   });
 }
 

@@ -208,10 +208,10 @@ export class Settler {
       : this.settle(lease, name, entry[name] ?? {}, `${at}.${name}.`);
   }
 
-  async #send(lease: string, verb: Settlement): Promise<Result<SettlementResult>> {
+  async #send(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     await afterOtherRequests();
-    const settled = await this.#node.work.settle(lease, verb);
-    if (verb.verb !== "heartbeat" && settled.ok) this.#presences.settled(lease);
+    const settled = await this.#node.work.settle(lease, settlement);
+    if (settlement.verb !== "heartbeat" && settled.ok) this.#presences.settled(lease);
     return settled;
   }
 }

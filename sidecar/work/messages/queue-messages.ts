@@ -66,8 +66,8 @@ function isTime(ms: number): boolean {
 }
 
 /** A larger value is rounded when it becomes a number, and may then no longer fit its field. */
-function isSafeInteger(told: bigint): boolean {
-  return told <= BigInt(Number.MAX_SAFE_INTEGER);
+function isSafeInteger(value: bigint): boolean {
+  return value <= BigInt(Number.MAX_SAFE_INTEGER);
 }
 
 function isValidLease({ nodeId, incarnation, capability, runningMs = 0 }: RunningLease): boolean {
@@ -135,19 +135,23 @@ export function decodeResponse(bytes: Uint8Array): FromQueue | undefined {
 }
 
 export function explanationResponse({ state, reasons }: ExplanationView): QueueResponse {
-  const told = reasons.map(({ code, message, facts }) => ({ code, message, facts: { ...facts } }));
-  return { case: "explained", value: { state, reasons: told } };
+  const encoded = reasons.map(({ code, message, facts }) => ({
+    code,
+    message,
+    facts: { ...facts },
+  }));
+  return { case: "explained", value: { state, reasons: encoded } };
 }
 
 /** @returns undefined if this version does not know the state. Unknown reasons are left out. */
 export function explanationOf({ state, reasons }: Explained): ExplanationView | undefined {
   const known = itemStates.find((it) => it === state);
   if (known === undefined) return undefined;
-  const told = reasons.flatMap(({ code, message, facts = {} }) => {
+  const decoded = reasons.flatMap(({ code, message, facts = {} }) => {
     const knownCode = reasonCodes.find((it) => it === code);
     return knownCode === undefined ? [] : [{ code: knownCode, message, facts: scalarFacts(facts) }];
   });
-  return { state: known, reasons: told };
+  return { state: known, reasons: decoded };
 }
 
 function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["facts"] {

@@ -79,8 +79,8 @@ const maxWaits = 900;
 const tooMany: Refusal = {
   code: "TOO_MANY_WAITERS",
   detail:
-    `Other pods are being asked for ${searchLimits.permits} tickets at once, and this one has waited ` +
-    `for ${searchLimits.maxWaitMs / 1_000} s. Try again later.`,
+    `Other pods are being asked for ${searchLimits.permits} tickets at once, and this one has ` +
+    `waited for ${searchLimits.maxWaitMs / 1_000} s. Try again later.`,
   retryAfterMs: 1_000,
 };
 

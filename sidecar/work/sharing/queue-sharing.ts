@@ -188,14 +188,14 @@ export class QueueSharing {
       directory: this.directory,
     };
     const responder = new QueueResponder({ demand, pod }, this.#demands, components);
-    const links = this.#channels.get(demand) ?? new Map<ChannelId, NodeId>();
-    this.#channels.set(demand, links.set(channel, pod.nodeId));
+    const channels = this.#channels.get(demand) ?? new Map<ChannelId, NodeId>();
+    this.#channels.set(demand, channels.set(channel, pod.nodeId));
     return {
       onMessage: (from, message) => {
         responder.onMessage(from, message);
       },
       onLost: () => {
-        links.delete(channel);
+        channels.delete(channel);
         responder.onLost();
         this.#demands.hosts.get(demand)?.primaryLost(pod.nodeId);
       },
