@@ -244,8 +244,7 @@ export class ConnectionDriver implements PeerConnection {
   }
 
   #onOpened(agreed: AgreedValues): void {
-    const { framing, maxFrameBytes } = agreed;
-    this.#limits = { ...this.#limits, framing, maxFrameBytes };
+    this.#limits = { ...this.#limits, maxFrameBytes: agreed.maxFrameBytes };
     this.#events.opened(this);
   }
 

@@ -5,7 +5,6 @@ import type { ChannelListener } from "./frames/channel-listener.ts";
 import { ChannelMux } from "./frames/channel-mux.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
 import { FrameWriter } from "./frames/frame-writer.ts";
-import { defaultService } from "./frames/service-name.ts";
 import type { SlabPool } from "./frames/slab-pool.ts";
 import { limitExceeded, type ProtocolViolation } from "./frames/protocol-violation.ts";
 import type { WireLimits } from "./frames/wire-limits.ts";
@@ -104,11 +103,8 @@ export class MuxStream implements DataStream {
     return this.#mux.channelCount;
   }
 
-  openChannel(service = defaultService): number {
+  openChannel(service?: string): number {
     if (this.#stopped) throw new TransportError("CLOSED", "the connection has ended");
-    if (service !== defaultService && this.#limits.framing < 3) {
-      throw new TransportError("NO_SERVICE", `the peer is too old for the service ${service}`);
-    }
     const channel = this.#mux.openChannel(service);
     if (channel !== undefined) return channel;
     const limit = this.#limits.maxChannels;

@@ -6,7 +6,6 @@ import type { CloseCode } from "./frames/close-code.ts";
  * - `LISTEN_FAILED`: the address could not be bound.
  * - `DIAL_FAILED`: no connection was established.
  * - `ACCEPTOR_OPENS_LANE`: only the dialling side may open streams.
- * - `NO_SERVICE`: the peer is older than the service.
  * - `TOO_MANY_LANES`: the connection has reached its limit of streams.
  * - `TOO_MANY_CHANNELS`: the stream has reached its limit of channels.
  * - `CLOSED`: the connection or the transport has ended.
@@ -17,7 +16,6 @@ export type TransportErrorCode =
   | "LISTEN_FAILED"
   | "DIAL_FAILED"
   | "ACCEPTOR_OPENS_LANE"
-  | "NO_SERVICE"
   | "TOO_MANY_LANES"
   | "TOO_MANY_CHANNELS"
   | "CLOSED"

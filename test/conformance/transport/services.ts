@@ -35,9 +35,9 @@ function channelsOver(
   return { links: channels, told: recorders };
 }
 
-async function connected(c: Cluster, framing: readonly number[]) {
+async function connected(c: Cluster) {
   const a = await c.node("a");
-  const b = await c.node("b", { offer: { framing } });
+  const b = await c.node("b");
   const connection = await c.dial(a, b);
   await c.harness.until(() => b.accepted.length === 1, 5_000, "b accepts");
   const [accepted] = b.accepted;
@@ -56,7 +56,7 @@ export function describeServices(create: HarnessFactory): void {
     test("get the messages of their own channels; one that is unknown is closed alone", async ({
       c,
     }) => {
-      const { near, far, ends } = await connected(c, [2, 3]);
+      const { near, far, ends } = await connected(c);
       const say = (service: string): Recorder => {
         const handler = new Recorder();
         const channel = near.links.open("b", service, handler);
@@ -73,16 +73,6 @@ export function describeServices(create: HarnessFactory): void {
       );
       expect(far.told.get("echo")?.messages).toEqual(["to echo"]);
       expect(far.told.get("work")?.messages).toEqual(["to work"]);
-      expect(ends).toEqual([]);
-    });
-
-    test("with a node of before, which knows no names, there is work alone", async ({ c }) => {
-      const { near, far, ends } = await connected(c, [2]);
-      expect(near.links.open("b", "echo", new Recorder())).toBeUndefined();
-      const channel = near.links.open("b", "work", new Recorder());
-      near.links.send(channel ?? 0, Buffer.from("hello"));
-      const { messages = [] } = far.told.get("work") ?? {};
-      await c.harness.until(() => messages.length === 1, 5_000, "the message arrives");
       expect(ends).toEqual([]);
     });
   });

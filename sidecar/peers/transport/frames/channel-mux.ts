@@ -92,11 +92,7 @@ export class ChannelMux implements FrameSink {
     this.#nextOwnId += 2;
     this.#ownCount += 1;
     this.#channels.set(id, new Channel(id, { own: true, service }, this.#limits.windowBytes));
-    this.#writer.frame(
-      frameType.open,
-      id,
-      this.#limits.framing < 3 ? noBytes : encodeServiceName(service),
-    );
+    this.#writer.frame(frameType.open, id, encodeServiceName(service));
     this.#listener.onPending();
     return id;
   }
@@ -279,8 +275,7 @@ export class ChannelMux implements FrameSink {
   }
 
   #onOpen(id: number, own: boolean, body: Uint8Array): ProtocolViolation | undefined {
-    const service =
-      this.#limits.framing < 3 && body.length === 0 ? defaultService : decodeServiceName(body);
+    const service = decodeServiceName(body);
     if (own || id <= this.#highestPeerId || service === undefined) {
       return malformed(`the peer may not open channel ${id}`);
     }

@@ -3,8 +3,6 @@
  * `windowBytes` and `frameCostBytes`, so only a new framing version may change those.
  */
 export interface WireLimits {
-  /** The framing version. It is negotiated, and the default is the newest. */
-  readonly framing: number;
   /** The largest frame, without its length prefix. The negotiated `maxFrame` replaces it. */
   readonly maxFrameBytes: number;
   /** The payload of one segment of a large message. Smaller segments interleave more finely. */
@@ -28,7 +26,6 @@ export interface WireLimits {
 }
 
 export const wireLimits: WireLimits = checkWireLimits({
-  framing: 3,
   maxFrameBytes: 1024 * 1024,
   segmentBytes: 64 * 1024,
   maxMessageBytes: 16 * 1024 * 1024,

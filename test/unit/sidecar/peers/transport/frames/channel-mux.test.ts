@@ -10,7 +10,6 @@ import { checkWireLimits } from "../../../../../../sidecar/peers/transport/frame
 
 /** Small, so that random runs meet every bound. */
 const limits = checkWireLimits({
-  framing: 3,
   maxFrameBytes: 400,
   segmentBytes: 100,
   maxMessageBytes: 5_000,
