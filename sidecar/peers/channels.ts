@@ -294,11 +294,6 @@ export class Channels {
 
   #adopt(connection: PeerConnection, stream: DataStream): void {
     const replaced = this.#entries.get(connection.peer.nodeId);
-    if (replaced?.connection === connection) {
-      // Each further stream would give the peer another share of the memory budgets.
-      connection.close("MALFORMED", "the peer opened a second data lane");
-      return;
-    }
     if (replaced !== undefined) {
       this.#detach(replaced.connection, false);
     }

@@ -28,9 +28,6 @@ import type {
 import { TransportError } from "./transport-error.ts";
 import type { TickScheduler } from "./tick-scheduler.ts";
 
-/** The maximum number of data streams in a connection. */
-export const maxDataStreams = 8;
-
 /** What all connections of a node share. */
 export interface ConnectionComponents {
   readonly local: NodeName & { readonly incarnation: number };
@@ -85,15 +82,14 @@ export class ConnectionDriver implements PeerConnection {
   readonly #target: DialTarget | undefined;
   readonly #protocol: ConnectionProtocol;
   readonly #scheduler: Scheduler;
-  readonly #streams: MuxStream[] = [];
   readonly #endListeners: ((end: ConnectionEnd) => void)[] = [];
   #signalling: SignallingStream | undefined;
+  #data: MuxStream | undefined;
   #limits: WireLimits;
   #hello: HelloContent | undefined;
   #end: ConnectionEnd | undefined;
   #disconnected = false;
   #streamListener: ((stream: DataStream) => void) | undefined;
-  #earlyStreams: MuxStream[] = [];
 
   constructor(components: ConnectionComponents, options: ConnectionDriverOptions) {
     const { raw, target } = options;
@@ -135,15 +131,14 @@ export class ConnectionDriver implements PeerConnection {
   }
 
   get stats(): ConnectionStats {
-    let sentBytes = this.#signalling?.sentBytes ?? 0;
-    let receivedBytes = this.#signalling?.receivedBytes ?? 0;
-    let channelCount = 0;
-    for (const stream of this.#streams) {
-      sentBytes += stream.sentBytes;
-      receivedBytes += stream.receivedBytes;
-      channelCount += stream.channelCount;
-    }
-    return { sentBytes, receivedBytes, streamCount: this.#streams.length, channelCount };
+    const signalling = this.#signalling;
+    const data = this.#data;
+    return {
+      sentBytes: (signalling?.sentBytes ?? 0) + (data?.sentBytes ?? 0),
+      receivedBytes: (signalling?.receivedBytes ?? 0) + (data?.receivedBytes ?? 0),
+      streamCount: data === undefined ? 0 : 1,
+      channelCount: data?.channelCount ?? 0,
+    };
   }
 
   /** Starts the handshake. All listeners of the raw connection are set when it returns. */
@@ -165,20 +160,15 @@ export class ConnectionDriver implements PeerConnection {
       throw new TransportError("ACCEPTOR_OPENS_LANE", "only the dialling side opens lanes");
     }
     if (!this.#protocol.open) throw new TransportError("CLOSED", "the connection is not open");
-    if (this.#streams.length >= maxDataStreams) {
-      throw new TransportError(
-        "TOO_MANY_LANES",
-        `a connection has at most ${maxDataStreams} lanes`,
-      );
+    if (this.#data !== undefined) {
+      throw new TransportError("TOO_MANY_LANES", "a connection has only one data lane");
     }
-    return this.#addStream(this.#raw.openStream());
+    return this.#startData(this.#raw.openStream());
   }
 
   onStream(listener: (stream: DataStream) => void): void {
     this.#streamListener = listener;
-    const waiting = this.#earlyStreams;
-    this.#earlyStreams = [];
-    for (const stream of waiting) listener(stream);
+    if (!this.dialled && this.#data !== undefined) listener(this.#data);
   }
 
   close(code: CloseCode, reason: string): void {
@@ -212,8 +202,7 @@ export class ConnectionDriver implements PeerConnection {
         return;
       case "send-frame":
         // Messages that were sent before GOODBYE must be written before it.
-        if (effect.frameType === frameType.goodbye)
-          for (const stream of this.#streams) stream.flush();
+        if (effect.frameType === frameType.goodbye) this.#data?.flush();
         this.#signalling?.sendFrame(effect.frameType, effect.body);
         return;
       case "identified":
@@ -250,7 +239,7 @@ export class ConnectionDriver implements PeerConnection {
 
   #onEnded(end: ConnectionEnd): void {
     this.#end = end;
-    for (const stream of this.#streams) stream.stop();
+    this.#data?.stop();
     this.#events.ended(this, end);
     for (const listener of this.#endListeners.splice(0)) {
       this.#guarded(() => {
@@ -281,15 +270,14 @@ export class ConnectionDriver implements PeerConnection {
       this.#onViolation({ code: "MALFORMED", reason: "the peer opened a data lane too early" });
       return;
     }
-    if (this.#streams.length >= maxDataStreams) {
+    if (this.#data !== undefined) {
+      // Each further stream would give the peer another share of the memory budgets.
       dropBytes(byteStream);
-      const reason = `the peer opened more than ${maxDataStreams} data lanes`;
-      this.#onViolation({ code: "LIMIT_EXCEEDED", reason });
+      this.#onViolation({ code: "MALFORMED", reason: "the peer opened a second data lane" });
       return;
     }
-    const stream = this.#addStream(byteStream);
-    if (this.#streamListener === undefined) this.#earlyStreams.push(stream);
-    else this.#streamListener(stream);
+    const stream = this.#startData(byteStream);
+    this.#streamListener?.(stream);
   }
 
   #startSignalling(byteStream: ByteStream): void {
@@ -323,7 +311,7 @@ export class ConnectionDriver implements PeerConnection {
     signalling.listen();
   }
 
-  #addStream(byteStream: ByteStream): MuxStream {
+  #startData(byteStream: ByteStream): MuxStream {
     const { slabs, ticks, timers, receiveBudget, sendBudget } = this.#components;
     const stream = new MuxStream({
       byteStream,
@@ -349,7 +337,7 @@ export class ConnectionDriver implements PeerConnection {
       timers,
       ticks,
     });
-    this.#streams.push(stream);
+    this.#data = stream;
     return stream;
   }
 

@@ -11,7 +11,6 @@ export type {
   RawListener,
   CertificateIdentity,
 } from "./raw-connection.ts";
-export { maxDataStreams } from "./connection-driver.ts";
 export {
   ConnectionManager,
   type TransportComponents,

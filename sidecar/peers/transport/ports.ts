@@ -96,12 +96,12 @@ export interface PeerConnection {
   readonly rttMs: number | undefined;
   readonly stats: ConnectionStats;
   /**
-   * Opens a data stream.
-   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side, `TOO_MANY_LANES` above
-   *   the limit, or `CLOSED` if the connection has ended.
+   * Opens the data stream. A connection has only one.
+   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side, `TOO_MANY_LANES` if it
+   *   is already open, or `CLOSED` if the connection has ended.
    */
   openStream(): DataStream;
-  /** Sets the only receiver of data streams that the dialler opens. */
+  /** Sets the only receiver of the data stream that the dialler opens. */
   onStream(listener: (stream: DataStream) => void): void;
   /** Sends GOODBYE and closes. Idempotent. */
   close(code: CloseCode, reason: string): void;

@@ -182,12 +182,12 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(b.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
     });
 
-    test("more lanes than the bound: LIMIT_EXCEEDED", async ({ c }) => {
+    test("a second data stream: MALFORMED", async ({ c }) => {
       const b = await c.node("b");
       const [raw] = await openStranger(c, b);
-      for (let i = 0; i < 9; i++) write(raw.openStream(), frame(18, 0));
+      for (let i = 0; i < 2; i++) write(raw.openStream(), frame(18, 0));
       await c.harness.until(() => b.ends.length === 1, 2_000, "the session ends");
-      expect(b.ends).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
+      expect(b.ends).toMatchObject([{ code: "MALFORMED" }]);
     });
 
     test("a data lane before HELLO: MALFORMED", async ({ c }) => {

@@ -131,12 +131,11 @@ export function describeMessages(create: HarnessFactory): void {
       expect(near.openChannel()).toBe(2_049);
     });
 
-    test("only the dialler opens lanes, and at most 8", async ({ c }) => {
+    test("only the dialler opens a data stream, and only one", async ({ c }) => {
       const { dialled, accepted } = await c.pair();
       expect(() => accepted.openStream()).toThrow(
         expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
       );
-      for (let i = 0; i < 7; i++) dialled.openStream();
       expect(() => dialled.openStream()).toThrow(
         expect.objectContaining({ code: "TOO_MANY_LANES" }),
       );

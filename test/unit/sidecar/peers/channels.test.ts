@@ -169,16 +169,6 @@ describe("Links", () => {
     expect(peer.sent).toEqual([[0, "held"]]);
   });
 
-  it("ends the session of a peer that opens a second data lane", () => {
-    const { connection, closedWith } = new FakeSession("peer");
-    const onStream: PeerConnection["onStream"] = (listener) => {
-      listener(connection.openStream());
-      listener(connection.openStream());
-    };
-    linksOf().links.attach({ ...connection, dialled: false, onStream });
-    expect(closedWith).toEqual(["MALFORMED"]);
-  });
-
   it("takes channel 0 for announcements", () => {
     const { links: channels, announced, accepted } = linksOf();
     const peer = new FakeSession("peer");
