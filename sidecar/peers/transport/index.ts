@@ -16,7 +16,6 @@ export {
   type TransportComponents,
   type TransportOptions,
 } from "./connection-manager.ts";
-export { MemoryNetwork, type MemoryNetworkOptions, type MemoryNode } from "./memory/index.ts";
 export type {
   DialTarget,
   DataStream,

@@ -1,7 +1,4 @@
-import {
-  MemoryNetwork,
-  type MemoryNetworkOptions,
-} from "../../../sidecar/peers/transport/index.ts";
+import { MemoryNetwork, type MemoryNetworkOptions } from "../../support/memory-network.ts";
 import { FakeTime } from "../../support/fake-time.ts";
 import type { TransportHarness } from "./harness.ts";
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import {
-  ConnectionManager,
-  MemoryNetwork,
-  type PeerConnection,
   type ConnectionEnd,
+  ConnectionManager,
+  type PeerConnection,
 } from "../../../../../sidecar/peers/transport/index.ts";
+import { MemoryNetwork } from "../../../../support/memory-network.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 

@@ -3,10 +3,10 @@ import { describe, expect, type MockInstance, test, vi } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import {
   ConnectionManager,
-  MemoryNetwork,
   type PeerConnection,
   TransportError,
 } from "../../../../../sidecar/peers/transport/index.ts";
+import { MemoryNetwork } from "../../../../support/memory-network.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 function node(network: MemoryNetwork, time: FakeTime, nodeId: string) {

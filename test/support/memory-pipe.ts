@@ -1,11 +1,11 @@
-import type { Timers } from "../../../../runtime/index.ts";
-import type {
-  ByteStream,
-  RawConnection,
-  RawClose,
-  CertificateIdentity,
-} from "../raw-connection.ts";
-import { TransportError } from "../transport-error.ts";
+import type { Timers } from "../../runtime/index.ts";
+import {
+  type ByteStream,
+  type CertificateIdentity,
+  type RawClose,
+  type RawConnection,
+  TransportError,
+} from "../../sidecar/peers/transport/index.ts";
 
 /** One end of a connection. */
 export interface MemoryEnd extends CertificateIdentity {

@@ -1,12 +1,12 @@
-import type { Timers } from "../../../../runtime/index.ts";
-import type {
-  RawConnectionFactory,
-  RawListener,
-  RawConnection,
-  CertificateIdentity,
-} from "../raw-connection.ts";
-import type { DialTarget } from "../ports.ts";
-import { TransportError } from "../transport-error.ts";
+import type { Timers } from "../../runtime/index.ts";
+import {
+  type CertificateIdentity,
+  type DialTarget,
+  type RawConnection,
+  type RawConnectionFactory,
+  type RawListener,
+  TransportError,
+} from "../../sidecar/peers/transport/index.ts";
 import { MemoryPipe } from "./memory-pipe.ts";
 
 export interface MemoryNetworkOptions {

@@ -1,9 +1,7 @@
 import { describe, expect, test } from "vitest";
-import {
-  type RawConnection,
-  MemoryNetwork,
-} from "../../../../../../sidecar/peers/transport/index.ts";
-import { FakeTime } from "../../../../../support/fake-time.ts";
+import type { RawConnection } from "../../sidecar/peers/transport/index.ts";
+import { MemoryNetwork } from "./memory-network.ts";
+import { FakeTime } from "./fake-time.ts";
 
 const name = { clusterId: "c", namespace: "n" };
 
