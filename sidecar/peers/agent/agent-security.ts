@@ -1,10 +1,18 @@
 /** Mutual TLS between a sidecar and its discovery agent. */
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import { constants } from "node:crypto";
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { type CertificateName, nameInSubjectAltName } from "../../../runtime/certificate-name.ts";
 import { realWallClock, type Timers } from "../../../runtime/index.ts";
-import { AgentError } from "./agent-error.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
+
+/**
+ * - `CREDENTIALS_INVALID`: the certificate, key and CAs cannot be used together.
+ * - `LISTEN_FAILED`: the port cannot be bound.
+ */
+export type AgentErrorCode = "CREDENTIALS_INVALID" | "LISTEN_FAILED";
+
+export class AgentError extends CodedError<AgentErrorCode> {}
 
 /** The certificate, key and CAs of one side, and its cluster. */
 export interface AgentSecurity {

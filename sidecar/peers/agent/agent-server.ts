@@ -7,17 +7,17 @@ import { EnginePump } from "../../../runtime/engine-pump.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { announcedOrigin } from "../signed-announcement.ts";
-import { AgentError } from "./agent-error.ts";
 import {
+  AgentError,
   type AgentSecurity,
-  onCertificateExpiry,
   checkSecurity,
+  onCertificateExpiry,
   peerOf,
   tlsOptionsOf,
 } from "./agent-security.ts";
 import { agentLimits } from "./limits.ts";
 import type { agentServerMetrics } from "./metrics.ts";
-import { packetFrame, PacketReader, heartbeatFrame } from "./packet-frames.ts";
+import { heartbeatFrame, packetFrame, PacketReader } from "./packet-frames.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
 export interface AgentServerComponents {

@@ -6,12 +6,12 @@
  * packet.
  */
 export {
+  type AgentAddress,
   AgentConnection,
   type AgentConnectionEvents,
-  type AgentAddress,
   type AgentSecurity,
 } from "./agent-connection.ts";
-export { AgentError, type AgentErrorCode } from "./agent-error.ts";
+export { AgentError, type AgentErrorCode } from "./agent-security.ts";
 export { AgentServer, type AgentServerComponents } from "./agent-server.ts";
 export { agentLimits } from "./limits.ts";
 export { agentMetrics, agentServerMetrics } from "./metrics.ts";

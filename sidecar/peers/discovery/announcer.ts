@@ -11,6 +11,7 @@
  * use a token bucket (5 tokens, 5 a second) and wait 20 ms after the previous round, so a starting
  * node answers many responses with one round. A round that comes too early is delayed.
  */
+import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import type {
   Announcement,
   DemandSummary,
@@ -23,7 +24,6 @@ import {
 } from "../../../runtime/pure/ports.ts";
 import { AnnouncementIntake, type ReceivedAnnouncement } from "./announcement-intake.ts";
 import { type AnnouncedNode, makeGoodbye, makePackets } from "./announcement-packets.ts";
-import { DiscoveryError } from "./discovery-error.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
 import type { AnnouncementRefusal } from "./refusal.ts";
 import {
@@ -32,6 +32,13 @@ import {
   demandKey,
   type Sighting,
 } from "./sighting.ts";
+
+/**
+ * Errors in this node's configuration. Invalid packets of peers are refused and counted instead.
+ */
+export type DiscoveryErrorCode = "INVALID_PERIOD";
+
+export class DiscoveryError extends CodedError<DiscoveryErrorCode> {}
 
 export interface AnnouncerOptions extends Omit<AnnouncedNode, "ttlMs"> {
   /** The interval between rounds. @default 5,000 */

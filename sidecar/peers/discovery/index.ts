@@ -5,9 +5,9 @@
  */
 export {
   AgentReconnector,
+  reconnectLimits,
   type ReconnectorEffect,
   type ReconnectorInput,
-  reconnectLimits,
 } from "./agent-reconnector.ts";
 export { isName } from "./announcement-intake.ts";
 export {
@@ -15,21 +15,17 @@ export {
   type AnnouncerEffect,
   type AnnouncerInput,
   type AnnouncerOptions,
+  DiscoveryError,
+  type DiscoveryErrorCode,
 } from "./announcer.ts";
-export {
-  Dialler,
-  type DiallerEffect,
-  type DiallerInput,
-  type DiallerOptions,
-} from "./dialler.ts";
-export { DiscoveryError, type DiscoveryErrorCode } from "./discovery-error.ts";
+export { Dialler, type DiallerEffect, type DiallerInput, type DiallerOptions } from "./dialler.ts";
 export { discoveryLimits } from "./discovery-limits.ts";
 export {
-  MulticastMeter,
+  formatReach,
   type MulticastFinding,
   multicastFindings,
+  MulticastMeter,
   type MulticastReach,
-  formatReach,
 } from "./multicast-reach.ts";
 export {
   isOnlyAnnounced,

@@ -4,7 +4,15 @@
  * bytes, and does not know what an announcement is.
  */
 export { multicastMetrics } from "./metrics.ts";
-export { MulticastError, type MulticastErrorCode } from "./multicast-error.ts";
+export {
+  defaultSkippedInterfaces,
+  MulticastError,
+  type MulticastErrorCode,
+  type MulticastGroup,
+  type MulticastSettings,
+  type ResolvedMulticastSettings,
+  resolveMulticastSettings,
+} from "./multicast-settings.ts";
 export {
   MulticastGroupMember,
   type MulticastMemberComponents,
@@ -16,13 +24,6 @@ export {
   type NetworkInterfaces,
   selectPaths,
 } from "./multicast-path.ts";
-export {
-  defaultSkippedInterfaces,
-  type MulticastGroup,
-  type MulticastSettings,
-  type ResolvedMulticastSettings,
-  resolveMulticastSettings,
-} from "./multicast-settings.ts";
 export {
   type MulticastEvents,
   type MulticastFailure,

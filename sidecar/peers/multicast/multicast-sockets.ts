@@ -12,9 +12,12 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
-import { MulticastError } from "./multicast-error.ts";
+import {
+  MulticastError,
+  type MulticastGroup,
+  type ResolvedMulticastSettings,
+} from "./multicast-settings.ts";
 import { type MulticastPath, pathKey } from "./multicast-path.ts";
-import type { MulticastGroup, ResolvedMulticastSettings } from "./multicast-settings.ts";
 
 /** A failed operation on one interface. It is not fatal. */
 export interface MulticastFailure {

@@ -7,7 +7,7 @@
  * The decoder has the same limits and order of checks as the registry of dynomite-engine 0.0.2. The
  * encoder is stricter than that one, which silently clamped lengths.
  */
-import { FeatureError } from "./feature-error.ts";
+import { FeatureError } from "./feature.ts";
 
 /** An advertised feature: its name and its encoded values, from least to most preferred. */
 export interface FeatureAdEntry {

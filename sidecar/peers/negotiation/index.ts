@@ -7,19 +7,24 @@ export {
   type AdDecodeResult,
   adLimits,
   adValues,
-  type FeatureAd,
-  type FeatureAdEntry,
   decodeAd,
   encodeAd,
+  type FeatureAd,
+  type FeatureAdEntry,
 } from "./ad.ts";
-export { type Feature, orderedFeature, u32Feature } from "./feature.ts";
-export { FeatureError, type FeatureErrorCode } from "./feature-error.ts";
+export {
+  type Feature,
+  FeatureError,
+  type FeatureErrorCode,
+  orderedFeature,
+  u32Feature,
+} from "./feature.ts";
 export { decodeHandshake, encodeHandshake, maxHandshakeBytes } from "./handshake.ts";
 export {
   Negotiated,
   type NegotiatedEntry,
-  type NegotiationResult,
   negotiationMismatch,
+  type NegotiationResult,
   type NoCommonValue,
 } from "./negotiation.ts";
 export { FeatureRegistry } from "./registry.ts";

@@ -1,6 +1,5 @@
 /** The result of a negotiation: one value for each feature of this node. */
-import { type Feature } from "./feature.ts";
-import { FeatureError } from "./feature-error.ts";
+import { type Feature, FeatureError } from "./feature.ts";
 import { equalBytes } from "./equal-bytes.ts";
 
 /** A feature and its negotiated value, encoded. */

@@ -21,9 +21,8 @@
  * peer's result, and without a common value each side silently used its own baseline. Here each
  * connection has its own `Negotiated`.
  */
-import { adLimits, adValues, type FeatureAd, checkFeatureName } from "./ad.ts";
-import { type Feature } from "./feature.ts";
-import { FeatureError } from "./feature-error.ts";
+import { adLimits, adValues, checkFeatureName, type FeatureAd } from "./ad.ts";
+import { type Feature, FeatureError } from "./feature.ts";
 import { equalBytes } from "./equal-bytes.ts";
 import {
   Negotiated,

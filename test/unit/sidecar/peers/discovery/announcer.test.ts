@@ -3,9 +3,9 @@ import {
   Announcer,
   type AnnouncerEffect,
   type AnnouncerOptions,
+  DiscoveryError,
 } from "../../../../../sidecar/peers/discovery/announcer.ts";
 import type { AnnouncementSource } from "../../../../../sidecar/peers/discovery/sighting.ts";
-import { DiscoveryError } from "../../../../../sidecar/peers/discovery/discovery-error.ts";
 import { announcedNode, announcement, demand } from "../../../../support/announcements.ts";
 
 function announcer(chance = 0.5, options: Partial<AnnouncerOptions> = {}): Announcer {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { MulticastError } from "../../../../../sidecar/peers/multicast/multicast-error.ts";
 import {
+  MulticastError,
   type MulticastSettings,
   resolveMulticastSettings,
 } from "../../../../../sidecar/peers/multicast/multicast-settings.ts";

@@ -1,6 +1,6 @@
 import { createSocket } from "node:dgram";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { MulticastError } from "../../../../../sidecar/peers/multicast/multicast-error.ts";
+import { MulticastError } from "../../../../../sidecar/peers/multicast/multicast-settings.ts";
 import type { MulticastPath } from "../../../../../sidecar/peers/multicast/multicast-path.ts";
 import {
   type MulticastFailure,

@@ -4,11 +4,11 @@ import {
   type AdDecodeError,
   adLimits,
   adValues,
-  type FeatureAd,
   decodeAd,
   encodeAd,
+  type FeatureAd,
 } from "../../../../../sidecar/peers/negotiation/ad.ts";
-import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature-error.ts";
+import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature.ts";
 
 const ascii = (text: string): number[] => Array.from(text, (c) => c.charCodeAt(0));
 const bytes = (...parts: (number | number[])[]): Uint8Array => new Uint8Array(parts.flat());

@@ -1,6 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { orderedFeature, u32Feature } from "../../../../../sidecar/peers/negotiation/feature.ts";
-import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature-error.ts";
+import {
+  FeatureError,
+  orderedFeature,
+  u32Feature,
+} from "../../../../../sidecar/peers/negotiation/feature.ts";
 import { FeatureRegistry } from "../../../../../sidecar/peers/negotiation/registry.ts";
 
 function codeOf(run: () => unknown): string {

@@ -1,8 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { FeatureAd } from "../../../../../sidecar/peers/negotiation/ad.ts";
-import { type Feature, u32Feature } from "../../../../../sidecar/peers/negotiation/feature.ts";
-import { FeatureError } from "../../../../../sidecar/peers/negotiation/feature-error.ts";
+import {
+  type Feature,
+  FeatureError,
+  u32Feature,
+} from "../../../../../sidecar/peers/negotiation/feature.ts";
 import {
   Negotiated,
   negotiationMismatch,
