@@ -1,6 +1,5 @@
 /** The result of a negotiation: one value for each feature of this node. */
 import { type Feature, FeatureError } from "./feature.ts";
-import { equalBytes } from "./equal-bytes.ts";
 
 /** A feature and its negotiated value, encoded. */
 export interface NegotiatedEntry {
@@ -101,4 +100,9 @@ function formatValues(values: readonly Uint8Array[]): string {
 function hex(bytes: Uint8Array): string {
   const digits = Array.from(bytes.subarray(0, 32), (byte) => byte.toString(16).padStart(2, "0"));
   return bytes.length > 32 ? `${digits.join("")}…(${bytes.length} bytes)` : digits.join("");
+}
+
+/** Not constant-time, so only for public values. */
+export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }

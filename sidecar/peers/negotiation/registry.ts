@@ -23,8 +23,8 @@
  */
 import { adLimits, adValues, checkFeatureName, type FeatureAd } from "./ad.ts";
 import { type Feature, FeatureError } from "./feature.ts";
-import { equalBytes } from "./equal-bytes.ts";
 import {
+  equalBytes,
   Negotiated,
   type NegotiatedEntry,
   type NegotiationResult,

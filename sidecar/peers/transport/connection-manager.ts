@@ -1,9 +1,10 @@
+import type { Clock, Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { CloseCode } from "./frames/close-code.ts";
 import { ByteBudget } from "../../../runtime/byte-budget.ts";
-import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Logger, Timers } from "../../../runtime/index.ts";
 import { type ConnectionTiming, connectionTiming } from "./frames/liveness.ts";
 import type { HelloContent, NodeName } from "./frames/control-messages.ts";
-import { type OfferedValues, FeatureOffer } from "./frames/feature-offer.ts";
+import { FeatureOffer, type OfferedValues } from "./frames/feature-offer.ts";
 import { SlabPool } from "./frames/slab-pool.ts";
 import {
   checkWireLimits,
@@ -14,13 +15,12 @@ import {
 } from "./frames/wire-limits.ts";
 import type { RawConnection, RawConnectionFactory, RawListener } from "./raw-connection.ts";
 import {
-  ConnectionDriver,
   type ConnectionComponents,
+  ConnectionDriver,
   type ConnectionEvents,
   type ConnectionRefusal,
 } from "./connection-driver.ts";
-import type { DialTarget, PeerConnection, PeerTransport, ConnectionEnd } from "./ports.ts";
-import { resolveDuplicate } from "./duplicates.ts";
+import type { ConnectionEnd, DialTarget, PeerConnection, PeerTransport } from "./ports.ts";
 import { TransportError } from "./transport-error.ts";
 import { realTickScheduler, type TickScheduler } from "./tick-scheduler.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
@@ -328,4 +328,52 @@ function dialError(where: string, error: unknown): TransportError {
   if (error instanceof TransportError) return error;
   const what = errorMessage(error);
   return new TransportError("DIAL_FAILED", `${where}: ${what}`, { cause: error });
+}
+
+export interface ConnectionFacts {
+  /** The incarnation of the peer. */
+  readonly incarnation: Incarnation;
+  /** True when this node dialled. */
+  readonly dialled: boolean;
+}
+
+/** Which of two connections is closed, and with what code and reason. */
+export interface DuplicateResolution {
+  readonly loser: "candidate" | "existing";
+  readonly code: CloseCode;
+  readonly reason: string;
+}
+
+/**
+ * Decides which of two connections to the same node survives. Both nodes reach the same result, in
+ * whichever order the connections arrive:
+ * 1. The newer incarnation of the peer wins, because the older process is gone.
+ * 2. If one side dialled both, the newer connection wins (`SUPERSEDED`). A node dials again only
+ *    when it has lost the older connection or wants to replace it.
+ * 3. If each side dialled one, the one dialled by the lower node id wins (`DUPLICATE_SESSION`).
+ */
+export function resolveDuplicate(
+  ids: { readonly localId: NodeId; readonly peerId: NodeId },
+  existing: ConnectionFacts,
+  candidate: ConnectionFacts,
+): DuplicateResolution {
+  if (candidate.incarnation !== existing.incarnation) {
+    const newer = Math.max(candidate.incarnation, existing.incarnation);
+    return {
+      loser: candidate.incarnation < existing.incarnation ? "candidate" : "existing",
+      code: "SUPERSEDED",
+      reason: `the node has a newer incarnation, ${newer}`,
+    };
+  }
+  if (candidate.dialled === existing.dialled) {
+    const reason = "the same node opened a newer connection";
+    return { loser: "existing", code: "SUPERSEDED", reason };
+  }
+  const lowerIsLocal = ids.localId < ids.peerId;
+  const lower = lowerIsLocal ? ids.localId : ids.peerId;
+  return {
+    loser: candidate.dialled === lowerIsLocal ? "existing" : "candidate",
+    code: "DUPLICATE_SESSION",
+    reason: `both sides dialled; the connection dialled by ${lower} stays`,
+  };
 }

@@ -1,7 +1,6 @@
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import type { OutgoingMessage } from "./frames/channel.ts";
-import type { ChannelListener } from "./frames/channel-listener.ts";
+import type { ChannelListener, OutgoingMessage } from "./frames/channel.ts";
 import { ChannelMux } from "./frames/channel-mux.ts";
 import { FrameDecoder } from "./frames/frame-decoder.ts";
 import { FrameWriter } from "./frames/frame-writer.ts";

@@ -1,7 +1,5 @@
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
-import { Channel, type OutgoingMessage } from "./channel.ts";
-import { defaultService, encodeServiceName, decodeServiceName } from "./service-name.ts";
-import type { ChannelListener } from "./channel-listener.ts";
+import { Channel, type ChannelListener, type OutgoingMessage } from "./channel.ts";
 import { ChannelReceiver } from "./channel-receiver.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameSink } from "./frame-decoder.ts";
@@ -476,3 +474,23 @@ function isOverflowDue({ overflowed, queue, removed, peerClosed }: Channel): boo
 }
 
 const noBytes = new Uint8Array(0);
+
+/**
+ * The service of a channel that is opened without one. An `open` frame names the service, so that
+ * work, sessions and future services can share one connection.
+ */
+const defaultService = "work";
+
+const maxServiceNameBytes = 32;
+
+/** @param name Consists of the letters a to z. */
+function encodeServiceName(name: string): Uint8Array {
+  return Uint8Array.from(name, (character) => character.charCodeAt(0));
+}
+
+/** @returns the name in the body of an `open` frame, or undefined if it is not a valid name. */
+function decodeServiceName(body: Uint8Array): string | undefined {
+  const isName = body.length > 0 && body.length <= maxServiceNameBytes;
+  if (!isName || !body.every((byte) => byte >= 0x61 && byte <= 0x7a)) return undefined;
+  return String.fromCharCode(...body);
+}

@@ -1,6 +1,5 @@
 import type { ByteBudget, ByteHolder } from "../../../../runtime/byte-budget.ts";
-import type { Assembly, Channel } from "./channel.ts";
-import type { ChannelListener } from "./channel-listener.ts";
+import type { Assembly, Channel, ChannelListener } from "./channel.ts";
 import { frameType, readVarint, varintSize } from "./frame.ts";
 import type { FrameWriter } from "./frame-writer.ts";
 import { limitExceeded, malformed, type ProtocolViolation } from "./protocol-violation.ts";

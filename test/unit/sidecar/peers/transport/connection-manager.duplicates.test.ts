@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { resolveDuplicate } from "../../../../../sidecar/peers/transport/duplicates.ts";
+import { resolveDuplicate } from "../../../../../sidecar/peers/transport/connection-manager.ts";
 
 test("the newer incarnation stays, whoever dialled and whoever came first", () => {
   fc.assert(

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { CertificateRotation } from "../../../../../../sidecar/peers/transport/frames/certificate-rotation.ts";
+import { CertificateRotation } from "../../../../../../sidecar/peers/transport/frames/connection-protocol.ts";
 
 const hourMs = 3_600_000;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { equalBytes } from "../../../../../sidecar/peers/negotiation/equal-bytes.ts";
+import { equalBytes } from "../../../../../sidecar/peers/negotiation/negotiation.ts";
 
 test.each([
   [[1, 2], [1, 2], true],

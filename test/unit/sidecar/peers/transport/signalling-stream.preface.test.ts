@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { PrefaceReader } from "../../../../../../sidecar/peers/transport/frames/preface-reader.ts";
-import { maxPrefaceBytes } from "../../../../../../sidecar/peers/transport/frames/feature-offer.ts";
+import { PrefaceReader } from "../../../../../sidecar/peers/transport/signalling-stream.ts";
+import { maxPrefaceBytes } from "../../../../../sidecar/peers/transport/frames/feature-offer.ts";
 
 function prefixed(blob: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(4 + blob.length);

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import type * as Tls from "node:tls";
 import { describe, expect, it } from "vitest";
-import { withTlsConnect } from "../../../../../../sidecar/peers/transport/webtransport/tls-connect.ts";
+import { withTlsConnect } from "../../../../../../sidecar/peers/transport/webtransport/dial.ts";
 
 const tls = createRequire(import.meta.url)("node:tls") as typeof Tls;
 const original = tls.connect;
