@@ -85,8 +85,10 @@ export class WebTransportFactory implements RawConnectionFactory {
   ): Promise<RawListener> {
     const listener = await listenForPeers(
       {
-        ...{ library: this.#library, credentials: this.#credentials },
-        ...{ refusals: this.#refusals, mayBegin: this.#mayBegin },
+        library: this.#library,
+        credentials: this.#credentials,
+        refusals: this.#refusals,
+        mayBegin: this.#mayBegin,
       },
       address,
       accept,
