@@ -69,7 +69,7 @@ async function checkInternals(): Promise<void> {
     import(pathToFileURL(join(dirname(manifest), "lib", path)).href);
   const [client, facade, session, parser] = await Promise.all([
     load("client.js"),
-    load("attachment.js"),
+    load("session.js"),
     load("http2/session.js"),
     load("http2/node/capsuleparser.js"),
   ]);

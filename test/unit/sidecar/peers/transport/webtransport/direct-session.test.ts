@@ -28,7 +28,7 @@ beforeAll(async () => {
   };
   Session = await load("http2/session.js", "Http2WebTransportSession");
   Parser = await load("http2/node/capsuleparser.js", "Http2CapsuleParser");
-  Face = await load("attachment.js", "HttpWTSession");
+  Face = await load("session.js", "HttpWTSession");
 });
 
 /** The inside that a test looks at. */
