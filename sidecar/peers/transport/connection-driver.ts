@@ -175,11 +175,6 @@ export class ConnectionDriver implements PeerConnection {
     this.#handle({ type: "close", code, reason });
   }
 
-  /** Closes the raw connection at once, without GOODBYE. */
-  destroy(reason: string): void {
-    this.#raw.close(reason);
-  }
-
   onClosed(listener: (end: ConnectionEnd) => void): void {
     if (this.#end !== undefined) listener(this.#end);
     else this.#endListeners.push(listener);

@@ -18,8 +18,6 @@ export interface HttpServer {
   setRequestCallback(callback: RequestCallback): void;
   /** Patched on the instance, to get each session before any of its data is read. */
   onHttpWTSessionVisitor(args: SessionVisit): void;
-  /** Called by the package for each CONNECT, with its HTTP/2 stream. */
-  onSessionRequest(args: { readonly session: ServerHttp2Stream }): void;
 }
 
 /** Accepts or refuses a CONNECT. It must always answer and never throw. */
