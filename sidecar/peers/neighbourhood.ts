@@ -2,8 +2,8 @@
  * Joins discovery and the transport. It keeps the neighbour list, dials the nodes that services
  * want, and exchanges demands with each connected peer.
  *
- * discovery/neighbour-list.ts explains discovery, and transport/frames/connection-protocol.ts explains
- * connections.
+ * discovery/neighbour-list.ts explains discovery, and transport/frames/connection-protocol.ts
+ * explains connections.
  */
 import type { PeerView } from "./peer-view.ts";
 import { type Clock, type NodeId, type Random, assertNever } from "../../runtime/pure/ports.ts";

@@ -71,14 +71,14 @@ describe("MemoryNetwork", () => {
     await time.elapse(10);
   });
 
-  test("only the dialler opens lanes", async () => {
+  test("only the dialler opens streams", async () => {
     const { acceptor } = await connected();
     expect(() => acceptor.openStream()).toThrow(
       expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
     );
   });
 
-  test("the room before a view is the carrier's", async () => {
+  test("the room before a view is the raw connection's", async () => {
     const { time, got, lane } = await connected(undefined, 4);
     const buffer = Uint8Array.of(0, 0, 0, 0, 7);
     lane.write(buffer.subarray(4));

@@ -33,9 +33,7 @@ import {
   type Sighting,
 } from "./sighting.ts";
 
-/**
- * Errors in this node's configuration. Invalid packets of peers are refused and counted instead.
- */
+/** Errors in this node's configuration. Invalid packets are refused and counted instead. */
 export type DiscoveryErrorCode = "INVALID_PERIOD";
 
 export class DiscoveryError extends CodedError<DiscoveryErrorCode> {}

@@ -86,7 +86,8 @@ export function noCommonValue(
   localValues: readonly Uint8Array[],
   peerValues: readonly Uint8Array[],
 ): NoCommonValue {
-  const reason = `capability ${name}: ${formatValues(localValues)} here, ${formatValues(peerValues)} at the peer`;
+  const lists = `${formatValues(localValues)} here, ${formatValues(peerValues)} at the peer`;
+  const reason = `capability ${name}: ${lists}`;
   return { code: "NO_COMMON_VALUE", name, localValues, peerValues, reason };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Connections between nodes. The entry point is `ConnectionManager`, and frames/connection-protocol.ts
- * explains the protocol. Nothing here knows about work, demands or tables, and nothing that a peer
- * sends can crash the process.
+ * Connections between nodes. The entry point is `ConnectionManager`, and
+ * frames/connection-protocol.ts explains the protocol. Nothing here knows about work, demands or
+ * tables, and nothing that a peer sends can crash the process.
  */
 export type {
   ByteStream,

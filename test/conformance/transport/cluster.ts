@@ -1,4 +1,4 @@
-/** A few nodes on one harness, with what their sessions told them written down. */
+/** A few nodes on one harness, with what their connections told them written down. */
 import { silentLogger } from "../../../runtime/index.ts";
 import {
   type RawConnection,
@@ -17,7 +17,7 @@ export interface TestNode {
   readonly transport: ConnectionManager;
   /** Sessions that others dialled, oldest first. */
   readonly accepted: PeerConnection[];
-  /** Ends of all sessions, accepted and dialled through `Cluster.dial`. */
+  /** Ends of all connections, accepted and dialled through `Cluster.dial`. */
   readonly ends: ConnectionEnd[];
   readonly address: { readonly host: string; readonly port: number };
 }
@@ -62,7 +62,7 @@ export class Cluster {
     return node;
   }
 
-  /** Dials and waits for the session. */
+  /** Dials and waits for the connection. */
   async dial(from: TestNode, to: TestNode, nodeId = to.nodeId): Promise<PeerConnection> {
     const target = await this.target(from, to, nodeId);
     const connection = await this.settle(from.transport.dial(target));
@@ -96,7 +96,7 @@ export class Cluster {
     return "no refusal";
   }
 
-  /** Two nodes with an open session, and one data lane that both sides have. */
+  /** Two nodes with an open connection, and one data stream that both sides have. */
   async pair(options: NodeOptions = {}): Promise<Pair> {
     const a = await this.node("a", options);
     const b = await this.node("b", options);
@@ -105,7 +105,7 @@ export class Cluster {
     return this.openStreams(a, b, dialled);
   }
 
-  /** Opens a lane on a session of a to b. */
+  /** Opens a stream on a connection of a to b. */
   async openStreams(a: TestNode, b: TestNode, dialled: PeerConnection): Promise<Pair> {
     const accepted = b.accepted.at(-1);
     if (accepted === undefined) throw new Error("b has accepted nothing");
@@ -120,7 +120,7 @@ export class Cluster {
     return { a, b, dialled, accepted, near: stream, far: other };
   }
 
-  /** A bare carrier to a node, for what no PeerConnection would send. */
+  /** A bare raw connection to a node, for what no PeerConnection would send. */
   async stranger(to: TestNode, nodeId = "z"): Promise<RawConnection> {
     const factory = await this.harness.factoryOf({
       clusterId: "test",
@@ -141,20 +141,20 @@ export class Cluster {
   }
 }
 
-/** Two nodes, their session and a lane of it. */
+/** Two nodes, their connection and a stream of it. */
 export interface Pair {
   readonly a: TestNode;
   readonly b: TestNode;
-  /** The session as a has it; a dialled. */
+  /** The connection as a has it; a dialled. */
   readonly dialled: PeerConnection;
   readonly accepted: PeerConnection;
-  /** The lane at a. */
+  /** The stream at a. */
   readonly near: DataStream;
-  /** The lane at b. */
+  /** The stream at b. */
   readonly far: DataStream;
 }
 
-/** What a lane received: channel and bytes, copied. */
+/** What a stream received: channel and bytes, copied. */
 export function record(stream: DataStream): { channel: number; message: Uint8Array }[] {
   const messages: { channel: number; message: Uint8Array }[] = [];
   stream.onMessage((channel, message) => {

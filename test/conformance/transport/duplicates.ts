@@ -4,7 +4,7 @@ import { record } from "./cluster.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeDuplicates(create: HarnessFactory): void {
-  describe("one session with each node", () => {
+  describe("one connection with each node", () => {
     const test = clusterTest(create);
 
     test("when both dial at once, both keep the one dialled by the lower node id", async ({
@@ -26,12 +26,12 @@ export function describeDuplicates(create: HarnessFactory): void {
       expect(ends.every(({ code }) => code === "DUPLICATE_SESSION")).toBe(true);
     });
 
-    test("a session that the higher node id dialled is replaced by the lower one's", async ({
+    test("a connection that the higher node id dialled is replaced by the lower one's", async ({
       c,
     }) => {
       const a = await c.node("a");
       const b = await c.node("b");
-      // A twin of a without memory of it dials, as a would that has lost the session.
+      // A twin of a without memory of it dials, as a would that has lost the connection.
       const fromB = await c.dial(b, a);
       const twin = await c.node("a", { incarnation: 1 });
       const fromTwin = await c.dial(twin, b);
@@ -42,7 +42,9 @@ export function describeDuplicates(create: HarnessFactory): void {
       expect(b.transport.connections()).not.toContain(fromB);
     });
 
-    test("a second session of the same dialler replaces the first: SUPERSEDED", async ({ c }) => {
+    test("a second connection of the same dialler replaces the first: SUPERSEDED", async ({
+      c,
+    }) => {
       const { b, near } = await c.pair();
       const again = await c.node("a");
       const connection = await c.dial(again, b);

@@ -63,7 +63,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(b.ends).toEqual([{ code: "SHUTDOWN", reason: "stopping", clean: true }]);
     });
 
-    test("a listener that throws ends its session, and nothing else", async ({ c }) => {
+    test("a listener that throws ends its connection, and nothing else", async ({ c }) => {
       const { a, b, near, far } = await c.pair();
       far.onMessage((_channel, message) => {
         if (message.length > 0) throw new Error("a bug");

@@ -8,7 +8,7 @@ import type { Cluster, TestNode } from "./cluster.ts";
 import type { HarnessFactory } from "./suite.ts";
 import { clusterTest } from "./cluster-test.ts";
 
-/** Writes as the contract of a byte lane asks: with room before the view. */
+/** Writes as the contract of a byte stream asks: with room before the view. */
 function write(stream: ByteStream, bytes: Uint8Array): void {
   const room = stream.headroomBytes;
   const buffer = new Uint8Array(room + bytes.length);
@@ -45,7 +45,7 @@ function helloOf(nodeId: string): Uint8Array {
   return frame(frameType.hello, 0, encodeHello({ ...name, negotiated: shared }));
 }
 
-/** A carrier whose owner speaks bytes, with an open session. */
+/** A raw connection whose owner speaks bytes, with an open connection. */
 async function openStranger(
   c: Cluster,
   to: TestNode,
@@ -57,7 +57,7 @@ async function openStranger(
   return [raw, signalling, closes];
 }
 
-/** A control lane of a carrier, and why the carrier closed. */
+/** A signalling stream of a raw connection, and why the raw connection closed. */
 export function watch(raw: RawConnection): [ByteStream, string[]] {
   const closes: string[] = [];
   raw.onClose(({ reason }) => closes.push(reason));
@@ -66,7 +66,7 @@ export function watch(raw: RawConnection): [ByteStream, string[]] {
   return [signalling, closes];
 }
 
-/** What a peer writes on the control lane instead of a right opening. */
+/** What a peer writes on the signalling stream instead of a right opening. */
 const badOpenings: readonly [string, Uint8Array][] = [
   ["an opening that is too long", Uint8Array.of(0xff, 0xff, 0xff, 0x7f)],
   ["an empty opening", prefixed(new Uint8Array(0))],
@@ -82,7 +82,7 @@ const badOpenings: readonly [string, Uint8Array][] = [
   ["a frame above the bound", concat(prefixed(offer.preface), Uint8Array.of(0, 0, 2, 0, 1))],
 ];
 
-/** What a peer writes on a data lane of an open session. */
+/** What a peer writes on a data stream of an open connection. */
 /** Every channel opens with the name of its service. */
 const work = Buffer.from("work");
 
@@ -154,7 +154,7 @@ export function describeMalformed(create: HarnessFactory): void {
     });
 
     for (const [what, code, bytes] of badFrames) {
-      test(`${what} on a data lane: ${code}`, async ({ c }) => {
+      test(`${what} on a data stream: ${code}`, async ({ c }) => {
         const b = await c.node("b");
         const [raw] = await openStranger(c, b);
         b.accepted[0]?.onStream((stream) => stream.onMessage(() => {}));
@@ -190,7 +190,7 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(b.ends).toMatchObject([{ code: "MALFORMED" }]);
     });
 
-    test("a data lane before HELLO: MALFORMED", async ({ c }) => {
+    test("a data stream before HELLO: MALFORMED", async ({ c }) => {
       const b = await c.node("b");
       const raw = await c.stranger(b);
       const [signalling, closes] = watch(raw);
@@ -200,7 +200,7 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(b.accepted).toEqual([]);
     });
 
-    test("right frames with changed bytes end the session with a code or leave it be", async ({
+    test("right frames with changed bytes end the connection with a code or leave it be", async ({
       c,
     }) => {
       const b = await c.node("b");
@@ -232,7 +232,7 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(await c.dial(await c.node("a"), b)).toBeDefined();
     });
 
-    test("a flood of pings gets answers, and the session goes on", async ({ c }) => {
+    test("a flood of pings gets answers, and the connection goes on", async ({ c }) => {
       const b = await c.node("b");
       const [raw, signalling] = await openStranger(c, b);
       for (let i = 0; i < 5_000; i++)
@@ -242,7 +242,9 @@ export function describeMalformed(create: HarnessFactory): void {
       raw.close("over");
     });
 
-    test("any bytes on either lane end the session with a code or leave it be", async ({ c }) => {
+    test("any bytes on either stream end the connection with a code or leave it be", async ({
+      c,
+    }) => {
       const b = await c.node("b");
       await fc.assert(
         fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), fc.boolean(), async (bytes, onData) => {

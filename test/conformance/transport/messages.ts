@@ -5,7 +5,7 @@ import type { HarnessFactory } from "./suite.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeMessages(create: HarnessFactory): void {
-  describe("lanes and channels", () => {
+  describe("streams and channels", () => {
     const test = clusterTest(create);
 
     test("messages of both directions arrive whole and in order", async ({ c }) => {
@@ -23,7 +23,7 @@ export function describeMessages(create: HarnessFactory): void {
         5_000,
         "all messages arrive",
       );
-      // The first one opened the lane.
+      // The first one opened the stream.
       const expected = Array.from({ length: count }, (_, i) => patterned(i % 300, i));
       expect(atFar.slice(1).map(({ message }) => message)).toEqual(expected);
       expect(atFar[1]?.channel).toBe(channel);
@@ -72,7 +72,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect(Buffer.compare(atFar[1]?.message ?? Buffer.alloc(0), message)).toBe(0);
     });
 
-    test("a message above 16 MiB is refused and ends the session", async ({ c }) => {
+    test("a message above 16 MiB is refused and ends the connection", async ({ c }) => {
       const { a, b, near } = await c.pair();
       expect(near.send(0, new Uint8Array(wireLimits.maxMessageBytes + 1))).toBe(false);
       await c.harness.until(() => b.ends.length === 1, 2_000, "b hears of it");
@@ -141,7 +141,7 @@ export function describeMessages(create: HarnessFactory): void {
       );
     });
 
-    test("the session counts what it carries", async ({ c }) => {
+    test("the connection counts what it carries", async ({ c }) => {
       const { near, far, dialled, accepted } = await c.pair();
       const atFar = record(far);
       const before = { ...accepted.stats };

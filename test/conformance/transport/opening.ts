@@ -25,7 +25,7 @@ export function describeOpening(create: HarnessFactory): void {
       expect(b.transport.connections()).toEqual([b.accepted[0]]);
     });
 
-    test("a dial that is repeated gives the session that there is", async ({ c }) => {
+    test("a dial that is repeated gives the connection that there is", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const target = await c.target(a, b);

@@ -6,7 +6,7 @@ import { clusterTest } from "./cluster-test.ts";
 import type { Cluster, TestNode } from "./cluster.ts";
 import type { HarnessFactory } from "./suite.ts";
 
-/** One side of a service: what came, and whether its link was lost. */
+/** One side of a service: what came, and whether its channel was lost. */
 class Recorder implements ChannelHandler {
   readonly messages: string[] = [];
   isLost = false;
@@ -18,7 +18,7 @@ class Recorder implements ChannelHandler {
   }
 }
 
-/** The links of a node over one session, and what each of its services was told. */
+/** The channels of a node over one connection, and what each of its services was told. */
 function channelsOver(
   { nodeId }: TestNode,
   connection: PeerConnection,

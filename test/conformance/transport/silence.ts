@@ -30,7 +30,7 @@ export function describeSilence(create: HarnessFactory): void {
       const b = await c.node("b");
       const first = await c.dial(a, b);
       await c.harness.until(() => b.accepted.length === 1, 1_000, "b accepts");
-      // b itself would not dial; a twin does, and waits in vain for the session that stays.
+      // b itself would not dial; a twin does, and waits in vain for the connection that stays.
       const twin = await c.node("b");
       expect(await c.refusal(twin.transport.dial(await c.target(twin, a)))).toBe("DIAL_FAILED");
       expect(a.transport.connections()).toEqual([first]);
@@ -47,7 +47,7 @@ export function describeSilence(create: HarnessFactory): void {
       expect(a.accepted).toEqual([]);
     });
 
-    test("a half-open session is replaced as soon as the dialler is back", async ({ c }) => {
+    test("a half-open connection is replaced as soon as the dialler is back", async ({ c }) => {
       const { a, b } = await c.pair();
       c.harness.freeze("a", "b");
       await c.harness.until(() => a.ends.length === 1, 4_500, "a notices");
@@ -58,7 +58,7 @@ export function describeSilence(create: HarnessFactory): void {
       expect(b.transport.connections()).toEqual([b.accepted.at(-1)]);
     });
 
-    test("an idle session stays open", async ({ c }) => {
+    test("an idle connection stays open", async ({ c }) => {
       const { a, b } = await c.pair();
       await c.harness.elapse(4_500);
       expect([...a.ends, ...b.ends]).toEqual([]);

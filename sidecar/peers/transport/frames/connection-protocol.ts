@@ -6,7 +6,7 @@
  * must not block the others or fill its node's memory. A dead peer must be noticed within seconds,
  * and nothing that a peer sends may crash the process.
  *
- * **Streams and frames.** The raw connection (`RawConnection`) provides byte streams with mutual TLS.
+ * **Streams and frames.** A `RawConnection` provides byte streams with mutual TLS.
  * The dialler opens a *signalling stream* for the handshake, heartbeats and GOODBYE, and then a
  * *data stream* for messages. So queued messages do not hold up a ping. Both streams carry
  * length-prefixed frames (frame.ts).

@@ -1,4 +1,4 @@
-/** Large messages of one link do no harm to others of the same session. */
+/** Large messages of one channel do no harm to others of the same connection. */
 import { expect, test } from "vitest";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
@@ -49,7 +49,7 @@ test("hundreds of leases are renewed while large results of another worker wait"
   expect(ended).toEqual([]);
 });
 
-test("a worker that is removed while its results wait does not end the session", async () => {
+test("a worker that is removed while its results wait does not end the connection", async () => {
   const { cluster, producer, provider, leases } = await rig(1, { small: 0, large: 4 });
   const [session] = provider.node.neighbourhood.connections();
   for (const lease of leases[1] ?? []) {

@@ -9,7 +9,7 @@ import type {
 } from "../../../../sidecar/peers/transport/ports.ts";
 import { FakeTime } from "../../../support/fake-time.ts";
 
-/** A session whose lane records what is sent. */
+/** A connection whose stream records what is sent. */
 class FakeSession {
   readonly sent: [number, string][] = [];
   readonly closedWith: string[] = [];
@@ -94,14 +94,14 @@ function linksOf() {
 }
 
 describe("Links", () => {
-  it("opens a link only to a node with a session", () => {
+  it("opens a channel only to a node with a connection", () => {
     const { links: channels } = linksOf();
     expect(channels.open("peer", "work", new Owner())).toBeUndefined();
     channels.attach(new FakeSession("peer").connection);
     expect(channels.open("peer", "work", new Owner())).toBeTypeOf("number");
   });
 
-  it("carries messages of each link on its own channel, both ways", () => {
+  it("carries messages of each channel on its own channel, both ways", () => {
     const { links: channels } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -199,7 +199,7 @@ describe("Links", () => {
     expect(peer.sent).toEqual([]);
   });
 
-  it("ends the links of a session that another one replaces, and keeps the new ones", () => {
+  it("ends the channels of a connection that another one replaces, and keeps the new ones", () => {
     const { links: channels } = linksOf();
     const [older, newer] = [new FakeSession("peer"), new FakeSession("peer")];
     channels.attach(older.connection);
@@ -215,7 +215,7 @@ describe("Links", () => {
     expect(newer.sent.map(([, text]) => text)).toEqual(["on"]);
   });
 
-  it("closes the session of a peer that broke the protocol", () => {
+  it("closes the connection of a peer that broke the protocol", () => {
     const { links: channels } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -223,7 +223,7 @@ describe("Links", () => {
     expect(peer.closedWith).toEqual(["MALFORMED"]);
   });
 
-  it("links two engines of this node, a turn later", async () => {
+  it("channels two engines of this node, a turn later", async () => {
     const { links: channels, accepted } = linksOf();
     const owner = new Owner();
     const link = channels.open("own", "work", owner) ?? 0;
@@ -237,7 +237,7 @@ describe("Links", () => {
     expect(owner.events).toEqual([]);
   });
 
-  it("ends a link inside the node, and not the process, when an engine throws", async () => {
+  it("ends a channel inside the node, and not the process, when an engine throws", async () => {
     const { links: channels, accepted } = linksOf();
     const owner = new Owner();
     const link = channels.open("own", "work", owner) ?? 0;
@@ -252,7 +252,7 @@ describe("Links", () => {
     expect(far.events).toEqual(["lost"]);
   });
 
-  it("takes a session that ended in the turn in which it opened", () => {
+  it("takes a connection that ended in the turn in which it opened", () => {
     const { links: channels } = linksOf();
     const { connection } = new FakeSession("peer");
     const over: PeerConnection = {

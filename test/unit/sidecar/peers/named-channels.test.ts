@@ -5,7 +5,7 @@ import { realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { loneNetwork } from "../../../support/lone-network.ts";
 
-/** A node whose links lead to itself; it serves `web` unless told. */
+/** A node whose channels lead to itself; it serves `web` unless told. */
 function rig(from = ["lone"], name = "web") {
   const { channels } = loneNetwork("", realTimers).neighbourhood;
   const named = new NamedChannels(channels, "ring");
@@ -40,7 +40,7 @@ function rig(from = ["lone"], name = "web") {
   return { heard, told, serve };
 }
 
-test("a link reaches whom its first message names", async () => {
+test("a channel reaches whom its first message names", async () => {
   const { heard, told } = rig();
   await eventually(() => told.includes("answer"));
   expect(heard).toEqual(["first"]);
@@ -53,7 +53,7 @@ test("nobody is reached by a node that is not named, nor under another name", as
   }
 });
 
-test("a node that is not named any more loses its link, and gets it back when it is again", async () => {
+test("a node that is not named any more loses its channel, and gets it back when it is again", async () => {
   const { heard, told, serve } = rig();
   await eventually(() => told.includes("answer"));
   serve([]);

@@ -33,7 +33,7 @@ test("a field that is not known is not kept: it could be as large as a message",
   expect(decodePeerAnnouncement(bytes, peer)).toEqual({ ok: true, demands: [demand("x")] });
 });
 
-test("a message of millions of empty demands ends the session before it takes memory", () => {
+test("a message of millions of empty demands ends the connection before it takes memory", () => {
   const emptyDemand = Buffer.from([(10 << 3) | 2, 0]);
   const startedBytes = process.memoryUsage().heapUsed;
   const read = decodePeerAnnouncement(Buffer.alloc(16 * 1_048_576, emptyDemand), peer);

@@ -62,7 +62,7 @@ describe("dialling", () => {
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("does not dial a node whose session is open, whoever dialled it", () => {
+  test("does not dial a node whose connection is open, whoever dialled it", () => {
     expect(feed(dialler(), opened("b", false), neighbour("b"), wanted("b"))).toEqual([]);
   });
 
@@ -137,7 +137,7 @@ describe("backoff", () => {
     expect(engine.nextDeadlineMs()).toBe(5_000);
   });
 
-  test("a session that held for 10 s resets it; one that did not makes it longer", () => {
+  test("a connection that held for 10 s resets it; one that did not makes it longer", () => {
     const after = (heldMs: number): number => {
       const engine = dialler({}, 1);
       feed(engine, neighbour("b"), wanted("b"), failed("b"));
@@ -210,7 +210,7 @@ describe("concurrency", () => {
   });
 });
 
-describe("idle sessions", () => {
+describe("idle connections", () => {
   test("one that we dialled and nobody wants is reported after 30 s, again every 30 s", () => {
     const engine = dialler();
     feed(engine, neighbour("b"), wanted("b"), opened("b"));

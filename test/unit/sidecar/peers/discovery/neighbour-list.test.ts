@@ -198,7 +198,7 @@ describe("incarnations", () => {
     expect(list.neighbour("b")).toMatchObject({ incarnation: 2, endpoints: [at("10.0.0.2")] });
   });
 
-  test("a session of an older one changes nothing once the operator names a newer", () => {
+  test("a connection of an older one changes nothing once the operator names a newer", () => {
     const list = listOf(sighted("control", { incarnation: 2 }));
     expect(list.handle(opened(1), 0)).toEqual([]);
     expect(list.neighbour("b")).toMatchObject({ incarnation: 2, connected: false });
@@ -225,7 +225,7 @@ describe("announcements in another node's name", () => {
     expect(list.neighbour("b")).toMatchObject(known);
   });
 
-  test("are void once a session with the node opens", () => {
+  test("are void once a connection with the node opens", () => {
     const list = listOf(forged, opened(), told);
     expect(list.neighbour("b")).toMatchObject({ ...known, endpoints: [at("10.0.0.2")] });
   });
@@ -263,7 +263,7 @@ describe("expiry", () => {
     expect(list.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("is a hint while a session is open: demands and endpoints stay until it closes", () => {
+  test("is a hint while a connection is open: demands and endpoints stay until it closes", () => {
     const list = listOf(heard({ demands: [demand("x")] }), opened());
     expect(types(list.advance(25_000))).toEqual(["changed"]);
     expect(list.neighbour("b")).toMatchObject({
@@ -285,14 +285,14 @@ describe("expiry", () => {
   });
 });
 
-describe("goodbye and sessions", () => {
+describe("goodbye and connections", () => {
   test("goodbye takes the source away at once", () => {
     expect(listOf(heard()).handle(left(), 0)).toEqual([
       { type: "vanished", nodeId: "b", reason: "GOODBYE" },
     ]);
   });
 
-  test("goodbye is a hint while a session is open", () => {
+  test("goodbye is a hint while a connection is open", () => {
     const list = listOf(heard(), opened());
     expect(types(list.handle(left(), 0))).toEqual(["changed"]);
     expect(list.neighbour("b")?.connected).toBe(true);
@@ -302,13 +302,13 @@ describe("goodbye and sessions", () => {
     expect(listOf().handle(left(), 0)).toEqual([]);
   });
 
-  test("a peer that dialled us is a neighbour while its session is open", () => {
+  test("a peer that dialled us is a neighbour while its connection is open", () => {
     const list = new NeighbourList("a");
     expect(types(list.handle(opened(), 0))).toEqual(["appeared"]);
     expect(types(list.handle(closed, 0))).toEqual(["vanished"]);
   });
 
-  test("what the session itself told ends with it", () => {
+  test("what the connection itself told ends with it", () => {
     const told = sighted("session", { incarnation: 1, demands: [demand("x")], ttlMs: Infinity });
     const list = listOf(fixed(), opened(), told);
     expect(list.neighbour("b")).toMatchObject({ demands: [{ name: "x" }] });

@@ -25,7 +25,7 @@ const feature = orderedFeature<boolean>({
   decode: (bytes) => (bytes.length === 1 && (bytes[0] ?? 2) < 2 ? bytes[0] === 1 : undefined),
 });
 
-describe("an ordered capability", () => {
+describe("an ordered feature", () => {
   test("merges to the highest common value, also when that value is false", () => {
     expect(feature.merge([true, false])).toBe(true);
     expect(feature.merge([false])).toBe(false);
@@ -46,7 +46,7 @@ describe("an ordered capability", () => {
   });
 });
 
-describe("a u32 capability", () => {
+describe("a u32 feature", () => {
   const a = u32Feature("a", [0, 0xffff_ffff]);
 
   test("encodes 4 bytes little-endian", () => {

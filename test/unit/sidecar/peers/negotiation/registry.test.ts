@@ -56,7 +56,7 @@ describe("registration", () => {
     expect(codeOf(run)).toBe("NO_SUPPORTED_VALUES");
   });
 
-  test("a second capability of a name is refused", () => {
+  test("a second feature of a name is refused", () => {
     const run = (): unknown => registryOf(u32Feature("a", [1]), u32Feature("a", [2]));
     expect(codeOf(run)).toBe("DUPLICATE_NAME");
   });
@@ -78,13 +78,13 @@ describe("registration", () => {
 });
 
 describe("before any negotiation", () => {
-  test("the floor, the least preferred value, is in force", () => {
+  test("the baseline, the least preferred value, is in force", () => {
     const a = u32Feature("a", [3, 4]);
     expect(registryOf(a).baselines().get(a)).toBe(3);
     expect(registryOf(a).baselines().shared).toEqual([]);
   });
 
-  test("a capability that was never registered is a bug, and thrown", () => {
+  test("a feature that was never registered is a bug, and thrown", () => {
     const run = (): unknown =>
       registryOf()
         .baselines()
@@ -112,7 +112,7 @@ describe("negotiation of two sides", () => {
     expect(result.shared).toEqual([{ name: "a", value: u32(3) }]);
   });
 
-  test("leaves a capability that the peer lacks at its floor, outside the shared result", () => {
+  test("leaves a feature that the peer lacks at its baseline, outside the shared result", () => {
     const result = negotiated(registryOf(a), adOf());
     expect(result.get(a)).toBe(1);
     expect(result.shared).toEqual([]);
@@ -123,7 +123,7 @@ describe("negotiation of two sides", () => {
     expect(negotiated(registryOf(a), peer).get(a)).toBe(2);
   });
 
-  test("names every capability without a common value, with both lists", () => {
+  test("names every feature without a common value, with both lists", () => {
     const b = u32Feature("b", [7]);
     const peer = adOf(u32Feature("a", [4, 5]), u32Feature("b", [8]));
     const result = registryOf(a, b).negotiate(peer);

@@ -47,7 +47,7 @@ async function pair(endsAtMs: { a: number; b: number }) {
   return { time, a, b, ends, sessions };
 }
 
-describe("a session whose certificates end", () => {
+describe("a connection whose certificates end", () => {
   test.each([
     ["the dialler's", { a: 10 * minuteMs, b: Infinity }],
     ["the acceptor's", { a: Infinity, b: 10 * minuteMs }],

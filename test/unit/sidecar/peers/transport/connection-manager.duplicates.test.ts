@@ -16,7 +16,7 @@ test("the newer incarnation stays, whoever dialled and whoever came first", () =
   );
 });
 
-test("when both dialled, both nodes keep the lower one's session, in either order", () => {
+test("when both dialled, both nodes keep the lower one's connection, in either order", () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { minLength: 2, maxLength: 2 }), ([x, y]) => {
       const names = [x ?? "", y ?? ""];

@@ -69,7 +69,7 @@ describe("CarrierTransport", () => {
     );
   });
 
-  test("what comes on a lane after the end of its session is kept for nobody", async () => {
+  test("what comes on a stream after the end of its connection is kept for nobody", async () => {
     const time = new FakeTime();
     const network = new MemoryNetwork({ timers: time, delayMs: () => 1 });
     const factory = network.factoryOf({ clusterId: "c", namespace: "n", nodeId: "b" });
@@ -95,7 +95,7 @@ describe("CarrierTransport", () => {
     const dialled = rogue.dial(target, new AbortController().signal);
     await time.elapse(10);
     const raw = await dialled;
-    // No opening, which ends the session; the connection stays for its last words.
+    // No opening, which ends the connection; the connection stays for its last words.
     for (let stream = 0; stream < 3; stream += 1)
       raw.openStream().write(new Uint8Array(8).fill(255));
     await time.elapse(10);
@@ -103,7 +103,7 @@ describe("CarrierTransport", () => {
     for (const reader of readers) expect(reader).toHaveBeenCalledOnce();
   });
 
-  test("cut at any moment of the opening: a code or a session, and nothing is left", async () => {
+  test("cut at any moment of the opening: a code or a connection, and nothing is left", async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(14), fc.boolean(), async (cutAtMs, freeze) => {
         const time = new FakeTime();

@@ -5,7 +5,7 @@ import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-poo
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
-/** A lane whose carrier only writes down, and whose ticks end when the test says so. */
+/** A stream whose raw connection only writes down, and whose ticks end when the test says so. */
 function lane() {
   const written: Uint8Array[] = [];
   const ticks: (() => void)[] = [];

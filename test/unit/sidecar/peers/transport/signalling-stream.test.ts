@@ -5,7 +5,7 @@ import {
 } from "../../../../../sidecar/peers/transport/signalling-stream.ts";
 import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 
-/** A control lane whose bytes the test hands in. */
+/** A signalling stream whose bytes the test hands in. */
 function lane(over: Partial<SignallingStreamOwner>) {
   const failures: unknown[] = [];
   let receive: (chunk: Uint8Array) => void = () => undefined;
@@ -32,7 +32,7 @@ function lane(over: Partial<SignallingStreamOwner>) {
   return { failures, receive: (...bytes: number[]) => receive(Uint8Array.from(bytes)) };
 }
 
-test("what is told of the opening may throw: the carrier does not hear of it", () => {
+test("what is told of the opening may throw: the raw connection does not hear of it", () => {
   const bug = new Error("a bug");
   const { receive, failures } = lane({
     onPreface: () => {

@@ -290,7 +290,7 @@ describe("ChannelMux", () => {
     expect([b.order.length, mostAhead, a.closed]).toEqual([100, 1, []]);
   });
 
-  test("a lane sends one large message at a time while slow peers hold the whole budget", () => {
+  test("a stream sends one large message at a time while slow peers hold the whole budget", () => {
     const [a, b] = pair();
     a.sendBudget.open().tryReserve(a.sendBudget.limitBytes);
     const [first, second] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
@@ -301,7 +301,7 @@ describe("ChannelMux", () => {
     expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
   });
 
-  test("channel 0 cannot end, so its overflow ends the lane and frees its memory", () => {
+  test("channel 0 cannot end, so its overflow ends the stream and frees its memory", () => {
     const [a] = pair();
     expect(a.mux.send(0, filled(5_000, 1))).toBe(true);
     while (a.mux.send(0, filled(5_000, 1)));

@@ -4,7 +4,7 @@ import { CertificateRotation } from "../../../../../../sidecar/peers/transport/f
 const hourMs = 3_600_000;
 
 describe("CertificateLife", () => {
-  test("a session is replaced halfway, again at half of what is left, and ends in time", () => {
+  test("a connection is replaced halfway, again at half of what is left, and ends in time", () => {
     const life = new CertificateRotation(24 * hourMs, 0);
     const replacedAt: number[] = [];
     let nowMs = 0;

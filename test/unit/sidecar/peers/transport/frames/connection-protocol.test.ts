@@ -74,7 +74,7 @@ describe("opening", () => {
     expect(kinds(effects)).toEqual(["frame 1", "opened", "frame 3"]);
   });
 
-  test("a session that is not wanted is refused with the given code", () => {
+  test("a connection that is not wanted is refused with the given code", () => {
     const subject = side("b", "a", false);
     subject.handle({ type: "preface", preface: offer.preface }, 0);
     subject.handle(hello("a"), 0);
@@ -123,7 +123,7 @@ describe("opening", () => {
   });
 });
 
-describe("an open session", () => {
+describe("an open connection", () => {
   test("pings every second and ends after three of silence, without GOODBYE", () => {
     const subject = open();
     expect(kinds(subject.advance(1_000))).toEqual(["frame 3"]);

@@ -200,7 +200,7 @@ describe("CapsuleReader", () => {
 });
 
 describe("dataHeaderBytes", () => {
-  it("is what the header takes, and never more than the room that lanes ask for", () => {
+  it("is what the header takes, and never more than the room that streams ask for", () => {
     fc.assert(
       fc.property(fc.nat(16_383), fc.nat(2 ** 31 - 1), (id, payloadBytes) => {
         const target = new Uint8Array(32);

@@ -135,7 +135,7 @@ describe("sending", () => {
     expect(room.subarray(0, maxDataHeaderBytes - 6).every((byte) => byte === 0xee)).toBe(true);
   });
 
-  it("sends what the lane's window takes, and the rest when the peer allows more", () => {
+  it("sends what the stream's window takes, and the rest when the peer allows more", () => {
     rig.sent();
     stream.write(roomy(Buffer.alloc(100, 1)));
     stream.write(roomy(Buffer.alloc(10, 2)));
@@ -158,7 +158,7 @@ describe("sending", () => {
     expect(bytes.every((byte) => byte === 1)).toBe(true);
   });
 
-  it("keeps to the session's window over all lanes", () => {
+  it("keeps to the session's window over all streams", () => {
     const others = Array.from({ length: 4 }, () => rig.session.openStream());
     rig.sent();
     for (const other of others) other.write(roomy(Buffer.alloc(64, 3)));
@@ -214,7 +214,7 @@ describe("sending", () => {
     expect(() => rig.session.openStream()).toThrow(expect.objectContaining({ code: "CLOSED" }));
   });
 
-  it("opens 64 lanes at most", () => {
+  it("opens 64 streams at most", () => {
     for (let count = 1; count < maxStreams; count += 1) rig.session.openStream();
     expect(() => rig.session.openStream()).toThrow(
       expect.objectContaining({ code: "TOO_MANY_LANES" }),
@@ -246,7 +246,7 @@ describe("receiving", () => {
     expect(rig.sent()).toEqual(Buffer.from(encodeCapsule(capsuleType.maxStreamData, [1, 128])));
   });
 
-  it("grants for the session once half of its window is consumed, whatever the lane", () => {
+  it("grants for the session once half of its window is consumed, whatever the stream", () => {
     const rig = new Rig(false);
     for (const id of [1, 5, 9]) {
       rig.receive(data(id, Buffer.alloc(44)));
@@ -256,7 +256,7 @@ describe("receiving", () => {
     expect(rig.sent().includes(limit)).toBe(true);
   });
 
-  it("says so when a lane's or the session's window is exceeded", () => {
+  it("says so when a stream's or the session's window is exceeded", () => {
     const stream = new Rig(false);
     stream.receive(data(1, Buffer.alloc(65)));
     expect(stream.faults).toEqual([expect.stringContaining("window")]);
@@ -265,7 +265,7 @@ describe("receiving", () => {
     expect(session.faults).toEqual([expect.stringContaining("window")]);
   });
 
-  it("knows bytes of a lane that has ended, and counts them for the session", () => {
+  it("knows bytes of a stream that has ended, and counts them for the session", () => {
     const rig = new Rig(false);
     rig.receive(encodeCapsule(capsuleType.streamDataEnd, [1]));
     for (let count = 0; count < 5; count += 1) rig.receive(data(1, Buffer.alloc(60)));
@@ -287,7 +287,7 @@ describe("receiving", () => {
   });
 });
 
-describe("an ended lane", () => {
+describe("an ended stream", () => {
   it.each([
     ["its last capsule", capsuleType.streamDataEnd],
     ["a reset", capsuleType.resetStream],
