@@ -229,7 +229,7 @@ export class CapabilityPool {
     const { kind } = message;
     switch (kind.case) {
       case undefined:
-        return; // a message of a later version
+        return; // Ignore messages from a newer version.
       case "admit":
         handleAdmit(state, channel, kind.value, nowMs);
         return;

@@ -9,10 +9,10 @@
  *
  * **Replication.** Each changed item is sent as a complete record. The primary picks a backup
  * (backup-manager.ts) and fills its replica (backup.ts). From then on, the effects of a tick are
- * held until the backup and the log have committed that tick's changes (uncommitted-effects.ts). Grants and
- * renewals are not replicated as changes. The backup only stores the records (replica-store.ts). On a
- * takeover it merges them into its own queue (backup-role.ts), where items retain their tickets
- * but get new sequences and higher delivery numbers.
+ * held until the backup and the log have committed that tick's changes (uncommitted-effects.ts).
+ * Grants and renewals are not replicated as changes. The backup only stores the records
+ * (replica-store.ts). On a takeover it merges them into its own queue (backup-role.ts), where items
+ * retain their tickets but get new sequences and higher delivery numbers.
  *
  * **Hand-over** is the planned case. The states of the primary:
  * - Running. Left by `stopping`.
@@ -136,8 +136,8 @@ export class ReplicatedQueue {
       /** Read only while a repeated add is looked up. */
       readonly pods: () => KnownPods;
       /**
-       * The next incarnation will find the disk's contents, even after a planned stop. @default
-       * false
+       * The next incarnation will find the disk's contents, even after a planned stop.
+       * @default false
        */
       readonly isStateKept?: boolean;
     },
