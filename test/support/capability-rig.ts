@@ -35,7 +35,7 @@ export class CapabilityRig {
   /** Every effect since the start. */
   readonly effects: CapabilityEffect[] = [];
   #call = 0;
-  #turn: CapabilityInput[] | undefined;
+  #tick: CapabilityInput[] | undefined;
   readonly #candidates = new Map<string, Candidate>();
 
   constructor(options: Partial<CapabilityOptions> = {}, random = 0.5) {
@@ -49,10 +49,10 @@ export class CapabilityRig {
     );
   }
 
-  /** A turn of one input; inside of `turn`, one more input of it, whose effects come at its end. */
+  /** A tick of one input; inside of `tick`, one more input of it, whose effects come at its end. */
   handle(input: CapabilityInput): CapabilityEffect[] {
-    if (this.#turn !== undefined) {
-      this.#turn.push(input);
+    if (this.#tick !== undefined) {
+      this.#tick.push(input);
       return [];
     }
     const effects = this.pool.handle(input, this.nowMs);
@@ -60,12 +60,12 @@ export class CapabilityRig {
     return effects;
   }
 
-  /** One turn of everything that is said meanwhile. */
-  turn(say: () => void): CapabilityEffect[] {
+  /** One tick of everything that is said meanwhile. */
+  tick(say: () => void): CapabilityEffect[] {
     const inputs: CapabilityInput[] = [];
-    this.#turn = inputs;
+    this.#tick = inputs;
     say();
-    this.#turn = undefined;
+    this.#tick = undefined;
     this.pool.begin(this.nowMs);
     for (const input of inputs) this.pool.take(input, this.nowMs);
     const effects = this.pool.finish(this.nowMs);
@@ -115,7 +115,7 @@ export class CapabilityRig {
   meet(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
     this.announce(nodeId, fields);
     this.handle({ type: "connectionUp", nodeId, incarnation: fields.incarnation ?? 1 });
-    return this.lastLink(nodeId);
+    return this.lastChannel(nodeId);
   }
 
   /** A demand that let the provider in. */
@@ -125,19 +125,19 @@ export class CapabilityRig {
     return demand;
   }
 
-  /** The link that was opened last to a node. */
-  lastLink(nodeId: string): RigDemand {
+  /** The channel that was opened last to a node. */
+  lastChannel(nodeId: string): RigDemand {
     for (let index = this.effects.length - 1; index >= 0; index--) {
       const effect = this.effects[index];
       if (effect?.type === "openChannel" && effect.nodeId === nodeId) {
         return new RigDemand(this, effect.channelId, nodeId);
       }
     }
-    throw new Error(`no link to ${nodeId} was opened`);
+    throw new Error(`no channel to ${nodeId} was opened`);
   }
 
   /** Links opened since the start. */
-  openedLinks(): number {
+  openedChannels(): number {
     return this.effects.filter(({ type }) => type === "openChannel").length;
   }
 
@@ -173,23 +173,23 @@ export class CapabilityRig {
   }
 }
 
-/** A demand's end of one link. */
+/** A demand's end of one channel. */
 export class RigDemand {
-  readonly link: number;
+  readonly channel: number;
   readonly nodeId: string;
   readonly #rig: CapabilityRig;
   readonly #tickets: Tickets;
 
-  constructor(rig: CapabilityRig, link: number, nodeId: string) {
+  constructor(rig: CapabilityRig, channel: number, nodeId: string) {
     this.#rig = rig;
-    this.link = link;
+    this.channel = channel;
     this.nodeId = nodeId;
     this.#tickets = rigTickets(nodeId, 1);
   }
 
   say(kind: Kind): CapabilityEffect[] {
     const message = create(ToProviderSchema, { kind });
-    return this.#rig.handle({ type: "message", channelId: this.link, message });
+    return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
 
   admit(kept: readonly Lease[] = [], incarnation = 1): CapabilityEffect[] {
@@ -248,7 +248,9 @@ export class RigDemand {
   /** Messages of one kind that it got. */
   said<K extends keyof SaidValues>(name: K): SaidValues[K][] {
     return this.#rig.effects.flatMap((effect) =>
-      effect.type === "send" && effect.channelId === this.link && effect.message.kind.case === name
+      effect.type === "send" &&
+      effect.channelId === this.channel &&
+      effect.message.kind.case === name
         ? [effect.message.kind.value as SaidValues[K]]
         : [],
     );

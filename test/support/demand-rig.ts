@@ -51,8 +51,8 @@ export class DemandRig {
   /** Every effect since the start. */
   readonly effects: DemandEffect[] = [];
   #call = 0;
-  #link = 0;
-  #turn: DemandInput[] | undefined;
+  #channel = 0;
+  #tick: DemandInput[] | undefined;
 
   constructor(
     options: PartialDemandOptions = {},
@@ -60,7 +60,7 @@ export class DemandRig {
       readonly self?: WorkPeer;
       readonly random?: number;
       readonly results?: PayloadCheck;
-      readonly judgeContracts?: ContractComparer;
+      readonly compareContracts?: ContractComparer;
     } = {},
   ) {
     const { self = { nodeId: "web-0", incarnation: 7 } } = extra;
@@ -73,15 +73,15 @@ export class DemandRig {
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),
         compareContracts:
-          extra.judgeContracts ?? (() => ({ difference: "all of it", isVerified: true })),
+          extra.compareContracts ?? (() => ({ difference: "all of it", isVerified: true })),
       },
     );
   }
 
-  /** A turn of one input; inside of `turn`, one more input of it, whose effects come at its end. */
+  /** A tick of one input; inside of `tick`, one more input of it, whose effects come at its end. */
   handle(input: DemandInput): DemandEffect[] {
-    if (this.#turn !== undefined) {
-      this.#turn.push(input);
+    if (this.#tick !== undefined) {
+      this.#tick.push(input);
       return [];
     }
     const effects = this.queue.handle(input, this.nowMs);
@@ -89,12 +89,12 @@ export class DemandRig {
     return effects;
   }
 
-  /** One turn of everything that is said meanwhile. */
-  turn(say: () => void): DemandEffect[] {
+  /** One tick of everything that is said meanwhile. */
+  tick(say: () => void): DemandEffect[] {
     const inputs: DemandInput[] = [];
-    this.#turn = inputs;
+    this.#tick = inputs;
     say();
-    this.#turn = undefined;
+    this.#tick = undefined;
     this.queue.begin(this.nowMs);
     for (const input of inputs) this.queue.take(input, this.nowMs);
     const effects = this.queue.finish(this.nowMs);
@@ -154,11 +154,11 @@ export class DemandRig {
     return item;
   }
 
-  /** Opens a link without a word. */
+  /** Opens a channel without a word. */
   open(nodeId: string, incarnation = 1): RigProvider {
-    this.#link += 1;
-    this.handle({ type: "channelOpened", channelId: this.#link, peer: { nodeId, incarnation } });
-    return new RigProvider(this, this.#link);
+    this.#channel += 1;
+    this.handle({ type: "channelOpened", channelId: this.#channel, peer: { nodeId, incarnation } });
+    return new RigProvider(this, this.#channel);
   }
 
   /** A provider that said Hello and has so much credit. */
@@ -170,21 +170,21 @@ export class DemandRig {
   }
 }
 
-/** A provider's end of one link. */
+/** A provider's end of one channel. */
 export class RigProvider {
-  readonly link: number;
+  readonly channel: number;
   readonly #rig: DemandRig;
   #limit = 0;
   #revision = 0;
 
-  constructor(rig: DemandRig, link: number) {
+  constructor(rig: DemandRig, channel: number) {
     this.#rig = rig;
-    this.link = link;
+    this.channel = channel;
   }
 
   say(kind: Kind): DemandEffect[] {
     const message: ToDemand = create(ToDemandSchema, { kind });
-    return this.#rig.handle({ type: "message", channelId: this.link, message });
+    return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
 
   hello(
@@ -209,7 +209,7 @@ export class RigProvider {
         heldOfIncarnation: BigInt(fields.heldOfIncarnation ?? (held.length === 0 ? 0 : 7)),
       },
     });
-    return sentTo(effects, this.link).find(({ case: name }) =>
+    return sentTo(effects, this.channel).find(({ case: name }) =>
       ["admit", "full", "draining", "incompatible"].includes(name ?? ""),
     );
   }
@@ -224,7 +224,7 @@ export class RigProvider {
 
   /** Everything that was sent to it since the start. */
   received(): ToProvider["kind"][] {
-    return sentTo(this.#rig.effects, this.link);
+    return sentTo(this.#rig.effects, this.channel);
   }
 
   /** Items that were delivered to it since the start. */
@@ -244,7 +244,7 @@ export class RigProvider {
   }
 
   complete(lease = this.lease(), result: Uint8Array = new Uint8Array([9])): RigSettled {
-    return settledIn(this.say({ case: "complete", value: { lease, result } }), this.link);
+    return settledIn(this.say({ case: "complete", value: { lease, result } }), this.channel);
   }
 
   fail(
@@ -257,18 +257,18 @@ export class RigProvider {
       error,
       ...(fields.delayMs !== undefined && { delayMs: fields.delayMs }),
     };
-    return settledIn(this.say({ case: "fail", value }), this.link);
+    return settledIn(this.say({ case: "fail", value }), this.channel);
   }
 
   reject(lease = this.lease()): RigSettled {
     return settledIn(
       this.say({ case: "reject", value: { lease, error: rigError(false) } }),
-      this.link,
+      this.channel,
     );
   }
 
   release(lease = this.lease()): RigSettled {
-    return settledIn(this.say({ case: "release", value: { lease, reason: "" } }), this.link);
+    return settledIn(this.say({ case: "release", value: { lease, reason: "" } }), this.channel);
   }
 
   renew(leases = [this.lease()], progress = false, progressText = ""): DemandEffect[] {
@@ -276,7 +276,7 @@ export class RigProvider {
   }
 
   lost(clean = false): DemandEffect[] {
-    return this.#rig.handle({ type: "channelLost", channelId: this.link, clean });
+    return this.#rig.handle({ type: "channelLost", channelId: this.channel, clean });
   }
 }
 
@@ -291,15 +291,15 @@ export function rigLease(sequence: number, delivery: number): Lease {
   return create(LeaseSchema, { sequence: BigInt(sequence), delivery });
 }
 
-/** Messages to a link among effects. */
-export function sentTo(effects: readonly DemandEffect[], link: number): ToProvider["kind"][] {
+/** Messages to a channel among effects. */
+export function sentTo(effects: readonly DemandEffect[], channel: number): ToProvider["kind"][] {
   return effects.flatMap((effect) =>
-    effect.type === "send" && effect.channelId === link ? [effect.message.kind] : [],
+    effect.type === "send" && effect.channelId === channel ? [effect.message.kind] : [],
   );
 }
 
-function settledIn(effects: readonly DemandEffect[], link: number): RigSettled {
-  for (const kind of sentTo(effects, link)) {
+function settledIn(effects: readonly DemandEffect[], channel: number): RigSettled {
+  for (const kind of sentTo(effects, channel)) {
     if (kind.case === "settled") return { status: kind.value.status, state: kind.value.state };
   }
   return { status: undefined, state: undefined };

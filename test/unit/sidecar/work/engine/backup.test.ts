@@ -6,7 +6,7 @@ import {
 } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 
-/** More than one message holds, and more than one turn adopts. */
+/** More than one message holds, and more than one tick adopts. */
 const manyItems = 1_200;
 
 /** Pods of one Demand with durability `Copy`. Time stands still. */
@@ -44,7 +44,7 @@ class Pods {
 
   add(nodeId: string, count = 1): void {
     const add = { type: "add", request: new Uint8Array(1), options: {} } as const;
-    this.turn(nodeId, ...Array.from({ length: count }, (_, call) => ({ ...add, call })));
+    this.tick(nodeId, ...Array.from({ length: count }, (_, call) => ({ ...add, call })));
   }
 
   /** Delivers all messages between two pods. The others stay in flight. */
@@ -55,16 +55,16 @@ class Pods {
       );
       const [message] = at === -1 ? [] : this.#wire.splice(at, 1);
       if (message === undefined) return;
-      this.turn(message.to, message.input);
+      this.tick(message.to, message.input);
     }
   }
 
   /** Delivers one message. @returns false if there was nothing to do. */
   step(): boolean {
     const due = [...this.#pods].filter(([, { it }]) => it.nextDeadlineMs() <= 0);
-    for (const [nodeId] of due) this.turn(nodeId);
+    for (const [nodeId] of due) this.tick(nodeId);
     const message = this.#wire.shift();
-    if (message !== undefined) this.turn(message.to, message.input);
+    if (message !== undefined) this.tick(message.to, message.input);
     return message !== undefined || due.length > 0;
   }
 
@@ -81,7 +81,7 @@ class Pods {
     return this.acknowledged.filter((ticket) => !left.has(ticket)).length;
   }
 
-  turn(nodeId: string, ...inputs: readonly ReplicatedQueueInput[]): void {
+  tick(nodeId: string, ...inputs: readonly ReplicatedQueueInput[]): void {
     const queue = this.queue(nodeId);
     queue.begin(0);
     for (const input of inputs) queue.take(input, 0);
@@ -107,7 +107,7 @@ class Pods {
   #announce(...news: readonly ReplicatedQueueInput[]): void {
     const all = [...this.#pods].map(([nodeId, { incarnation }]) => ({ nodeId, incarnation }));
     for (const { nodeId } of all) {
-      this.turn(nodeId, { type: "pods", pods: all.filter((it) => it.nodeId !== nodeId) }, ...news);
+      this.tick(nodeId, { type: "pods", pods: all.filter((it) => it.nodeId !== nodeId) }, ...news);
     }
   }
 }
@@ -160,7 +160,7 @@ test("after a takeover, the replica is complete only with the items of the lost 
       pods.kill("b");
       pods.start("c");
       pods.settle();
-      pods.turn("a", { type: "podsEnded", nodeIds: ["b"] });
+      pods.tick("a", { type: "podsEnded", nodeIds: ["b"] });
     },
     () => undefined,
   );
@@ -174,8 +174,8 @@ test("a crash loses nothing while the replica moves away from a pod that is endi
       pods.start("b");
       pods.add("a", manyItems);
       pods.settle();
-      pods.turn("b", { type: "stopping" });
-      pods.turn("a", { type: "podStopping", nodeId: "b" });
+      pods.tick("b", { type: "stopping" });
+      pods.tick("a", { type: "podStopping", nodeId: "b" });
       pods.start("c");
     },
     (pods) => {

@@ -51,12 +51,12 @@ describe("credit is for free slots that somebody asks for", () => {
     expect(demand.limit()).toBe(0);
   });
 
-  test("a demand that sends without credit loses its link", () => {
+  test("a demand that sends without credit loses its channel", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const effects = demand.deliver(1);
     expect(effects.find(({ type }) => type === "closeChannel")).toMatchObject({
-      channelId: demand.link,
+      channelId: demand.channel,
     });
   });
 });

@@ -33,7 +33,7 @@ describe("a quiesced capability", () => {
     expect(demand.said("fail")).toEqual([]);
   });
 
-  test("finishes what it holds, keeps its links, and is idle from then on", () => {
+  test("finishes what it holds, keeps its channels, and is idle from then on", () => {
     const { rig, demand, lease } = quiesced();
     demand.creditTaken();
     rig.pass(1_000);

@@ -38,7 +38,7 @@ describe("presence", () => {
   test("renews leases in time, also when the demand makes them shorter", () => {
     const { rig, demand } = present();
     demand.say({ case: "admit", value: { leaseDurationMs: 3_000 } });
-    // Not once for each such message of a turn.
+    // Not once for each such message of a tick.
     expect(demand.said("renew")).toHaveLength(0);
     rig.pass(0);
     expect(demand.said("renew")).toHaveLength(1);
@@ -46,7 +46,7 @@ describe("presence", () => {
     expect(demand.said("renew")).toHaveLength(2);
   });
 
-  test("its leases are renewed every third of the duration, one message a link", () => {
+  test("its leases are renewed every third of the duration, one message a channel", () => {
     const { rig, demand } = present(3);
     rig.pass(60_000);
     const renewals = demand.said("renew");
@@ -92,7 +92,7 @@ describe("a lost transport", () => {
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(3_000);
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    const again = rig.lastLink("web-0");
+    const again = rig.lastChannel("web-0");
     expect(again.said("hello")).toMatchObject([{ held: [{ sequence: 1n }] }]);
     again.admit([firstDelivery(1)]);
     expect(again.said("started")).toHaveLength(1);
@@ -104,7 +104,7 @@ describe("a lost transport", () => {
     const { rig, leases } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    const effects = rig.lastLink("web-0").admit([]);
+    const effects = rig.lastChannel("web-0").admit([]);
     expect(effects).toContainEqual(
       expect.objectContaining({ type: "leaseEnded", lease: leases[0], reason: "LEASE_LOST" }),
     );
@@ -122,7 +122,7 @@ describe("a lost transport", () => {
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "QUEUE_LOST" }));
-    expect(rig.lastLink("web-0").said("hello")).toMatchObject([{ held: [] }]);
+    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([{ held: [] }]);
   });
 
   test("what had not been handed out is given up, since STARTED cannot be said", () => {
@@ -140,7 +140,7 @@ describe("a lost transport", () => {
     const { rig, leases } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    const again = rig.lastLink("web-0");
+    const again = rig.lastChannel("web-0");
     again.full();
     expect(again.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }] }]);
     const call = rig.verb(leases[0] ?? "", { verb: "complete", result: new Uint8Array() });
@@ -203,18 +203,18 @@ describe("drain", () => {
 });
 
 describe("changed options", () => {
-  test("every link introduces itself again; what is held stays held", () => {
+  test("every channel introduces itself again; what is held stays held", () => {
     const { rig, demand } = present();
     const options = poolOptions({ concurrency: 5, joinJitterMs: 0 });
     rig.handle({ type: "configure", contract: rigContract, options });
-    const again = rig.lastLink("web-0");
-    expect(again.link).not.toBe(demand.link);
+    const again = rig.lastChannel("web-0");
+    expect(again.channel).not.toBe(demand.channel);
     expect(again.said("hello")).toMatchObject([{ capacity: 5, held: [{ sequence: 1n }] }]);
   });
 });
 
 describe("views", () => {
-  test("links, slots and why nothing comes", () => {
+  test("channels, slots and why nothing comes", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
     const demand = rig.meet("web-0");

@@ -1,14 +1,14 @@
-/** A pool that takes many inputs in one turn: what follows from them is decided and said once. */
+/** A pool that takes many inputs in one tick: what follows from them is decided and said once. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityEffect, LeaseAction } from "../../../../../sidecar/work/engine/index.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
-/** What was said to each link in a turn: the message, and how many leases it names. */
-function saidTo(effects: readonly CapabilityEffect[], { link }: RigDemand): string[] {
+/** What was said to each channel in a tick: the message, and how many leases it names. */
+function saidTo(effects: readonly CapabilityEffect[], { channel }: RigDemand): string[] {
   return effects.flatMap((effect) => {
-    if (effect.type !== "send" || effect.channelId !== link) return [];
+    if (effect.type !== "send" || effect.channelId !== channel) return [];
     const { kind } = effect.message;
     return kind.case === "started"
       ? [`started ${String(kind.value.leases.length)}`]
@@ -24,11 +24,11 @@ function twoDemands(concurrency: number) {
   return { rig, demands, call };
 }
 
-describe("a turn of many inputs", () => {
-  test("gives one Started to each link, before the reply", () => {
+describe("a tick of many inputs", () => {
+  test("gives one Started to each channel, before the reply", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left, right] = demands;
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.deliver(1, 2);
       right.deliver(1);
       right.deliver(2);
@@ -47,7 +47,7 @@ describe("a turn of many inputs", () => {
     const rig = new CapabilityRig({ concurrency: 3 });
     const demand = rig.join("web-0");
     const calls = [rig.pull(1), rig.pull(1), rig.pull(1)];
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       demand.deliver(1);
       demand.deliver(2);
       demand.deliver(3);
@@ -58,12 +58,12 @@ describe("a turn of many inputs", () => {
     expect(calls.map((call) => rig.pulled(call).length)).toEqual([1, 1, 1]);
   });
 
-  test("gives one credit to each link for all slots that became free", () => {
+  test("gives one credit to each channel for all slots that became free", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1, 2);
     const [first, second] = rig.pulled(call);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (const lease of [first?.lease ?? "", second?.lease ?? ""]) {
         rig.verb(lease, { verb: "complete", result: new Uint8Array() });
       }
@@ -91,21 +91,21 @@ describe("a turn of many inputs", () => {
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 0 });
   });
 
-  test("says nothing over a link that it closed meanwhile", () => {
+  test("says nothing over a channel that it closed meanwhile", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1);
     const [item] = rig.pulled(call);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       rig.verb(item?.lease ?? "", { verb: "complete", result: new Uint8Array() });
       rig.handle({ type: "close", reason: "the grace is over" });
     });
     expect(saidTo(effects, left)).toEqual(["complete", "leave"]);
     const closed = effects.findIndex(
-      (effect) => effect.type === "closeChannel" && effect.channelId === left.link,
+      (effect) => effect.type === "closeChannel" && effect.channelId === left.channel,
     );
     const said = effects.findLastIndex(
-      (effect) => effect.type === "send" && effect.channelId === left.link,
+      (effect) => effect.type === "send" && effect.channelId === left.channel,
     );
     expect(said).toBeLessThan(closed);
   });
@@ -123,10 +123,10 @@ const steps = fc.array(
   { maxLength: 30 },
 );
 
-/** Where turns end: after which steps. */
+/** Where ticks end: after which steps. */
 const ends = fc.array(fc.boolean(), { minLength: 30, maxLength: 30 });
 
-describe("however inputs fall into turns", () => {
+describe("however inputs fall into ticks", () => {
   test("leases, answers and what demands hear is the same while no slot is asked for", () => {
     fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
@@ -141,7 +141,7 @@ describe("however inputs fall into turns", () => {
 
 /**
  * Plays a script on eight running leases of two demands, half of them pulled with a presence, while
- * nobody pulls: credit depends on what is free at the end of a turn, all else must not.
+ * nobody pulls: credit depends on what is free at the end of a tick, all else must not.
  */
 function playFull(script: readonly Step[], endsTurn: (index: number) => boolean): unknown {
   const rig = new CapabilityRig({ concurrency: 8 });
@@ -154,7 +154,7 @@ function playFull(script: readonly Step[], endsTurn: (index: number) => boolean)
   for (let start = 0; start < script.length; ) {
     let end = start;
     while (end < script.length - 1 && !endsTurn(end)) end += 1;
-    rig.turn(() => {
+    rig.tick(() => {
       for (const step of script.slice(start, end + 1)) playStep({ rig, demands, leases }, step);
     });
     start = end + 1;
@@ -190,6 +190,6 @@ function playStep(
   else if (what === "accepted") demand.settled(sequence);
   else if (what === "stale") demand.settled(sequence, "ready", SettledStatus.STALE_LEASE);
   else if (what === "cancel") demand.cancel(sequence);
-  else if (what === "lost") rig.handle({ type: "channelLost", channelId: demand.link });
+  else if (what === "lost") rig.handle({ type: "channelLost", channelId: demand.channel });
   else rig.handle({ type: "presenceClosed", presence: "app" });
 }

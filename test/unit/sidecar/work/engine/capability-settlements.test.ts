@@ -100,8 +100,8 @@ describe("a verb", () => {
     const call = rig.verb(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    const again = rig.lastLink("web-0");
-    expect(again.link).not.toBe(demand.link);
+    const again = rig.lastChannel("web-0");
+    expect(again.channel).not.toBe(demand.channel);
     expect(again.said("hello")).toMatchObject([
       { held: [{ sequence: 1n, delivery: 1 }], heldOfIncarnation: 1n },
     ]);

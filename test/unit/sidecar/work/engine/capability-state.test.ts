@@ -1,4 +1,4 @@
-/** Started: what is said of leases in one turn. */
+/** Started: what is said of leases in one tick. */
 import { expect, test } from "vitest";
 import { CapabilityState } from "../../../../../sidecar/work/engine/capability-state.ts";
 import type { HeldLease } from "../../../../../sidecar/work/engine/held-lease.ts";
@@ -22,7 +22,7 @@ function stateOfLeases(...phases: readonly ("joined" | "asking")[]) {
   return { state, lease, named };
 }
 
-test("more than 1,000 leases that start in one turn are split over messages", () => {
+test("more than 1,000 leases that start in one tick are split over messages", () => {
   const { state, lease, named } = stateOfLeases("joined");
   for (let sequence = 1; sequence <= 2_001; sequence++) state.sendStarted(lease(sequence));
   expect(named()).toEqual([
@@ -32,7 +32,7 @@ test("more than 1,000 leases that start in one turn are split over messages", ()
   ]);
 });
 
-test("each link gets a message of its own, and each turn", () => {
+test("each channel gets a message of its own, and each tick", () => {
   const { state, lease, named } = stateOfLeases("joined", "joined");
   state.sendStarted(lease(1, 0));
   state.sendStarted(lease(1, 1));
@@ -45,7 +45,7 @@ test("each link gets a message of its own, and each turn", () => {
   expect(named()).toEqual([[1, 1]]);
 });
 
-test("nothing is said over a link whose Hello has no answer yet", () => {
+test("nothing is said over a channel whose Hello has no answer yet", () => {
   const { state, lease, named } = stateOfLeases("asking");
   state.sendStarted(lease(1));
   expect(named()).toEqual([]);

@@ -67,10 +67,10 @@ test("a node with seven such queues keeps the credit for 10 s in all, not for 10
 test("a demand that lost its credit is asked again after a minute", () => {
   const { rig, keeper } = scene();
   rig.pass(69_999);
-  expect(rig.lastLink("keeper").link).toBe(keeper.link);
+  expect(rig.lastChannel("keeper").channel).toBe(keeper.channel);
   rig.pass(1);
-  const again = rig.lastLink("keeper");
-  expect(again.link).not.toBe(keeper.link);
+  const again = rig.lastChannel("keeper");
+  expect(again.channel).not.toBe(keeper.channel);
   expect(again.said("hello")).toHaveLength(1);
 });
 

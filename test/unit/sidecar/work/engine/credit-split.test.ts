@@ -6,7 +6,7 @@ import { outstandingOf, type PoolChannel } from "../../../../../sidecar/work/eng
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 
 describe("the split", () => {
-  test("goes first to links with a backlog, in turn", () => {
+  test("goes first to channels with a backlog, in turn", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const demands = ["web-0", "web-1", "web-2"].map((nodeId) => rig.join(nodeId));
     for (const demand of demands.slice(0, 2)) demand.backlog(5);
@@ -53,7 +53,7 @@ describe("the split", () => {
 
 /** A demand as far as credit goes: what it was told arrives late, in order. */
 interface FarEnd {
-  readonly link: PoolChannel;
+  readonly channel: PoolChannel;
   readonly inbox: { readonly limit: number; readonly lowered: boolean }[];
   limit: number;
   delivered: number;
@@ -63,15 +63,15 @@ interface FarEnd {
 test("what may still be delivered never exceeds the free slots, whatever arrives when", () => {
   const step = fc.record({
     kind: fc.constantFrom("free", "hear", "deliver", "answer", "backlog"),
-    link: fc.integer({ min: 0, max: 2 }),
+    channel: fc.integer({ min: 0, max: 2 }),
     value: fc.integer({ min: 0, max: 6 }),
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const slots = 6;
       const ends = [0, 1, 2].map(
-        (link): FarEnd => ({
-          link: newLink(link),
+        (channel): FarEnd => ({
+          channel: newChannel(channel),
           inbox: [],
           limit: 0,
           delivered: 0,
@@ -81,13 +81,13 @@ test("what may still be delivered never exceeds the free slots, whatever arrives
       const split = new CreditSplit();
       let asked = 0;
       let held = 0;
-      for (const { kind, link, value } of steps) {
-        const end = ends[link];
+      for (const { kind, channel, value } of steps) {
+        const end = ends[channel];
         if (end === undefined) continue;
         if (kind === "free") {
           asked = value;
           held = Math.max(0, held - 1);
-        } else if (kind === "backlog") end.link.backlog = value;
+        } else if (kind === "backlog") end.channel.backlog = value;
         else if (kind === "hear") hear(end);
         else if (kind === "deliver" && end.delivered < end.limit) {
           end.delivered += 1;
@@ -95,13 +95,13 @@ test("what may still be delivered never exceeds the free slots, whatever arrives
         } else if (kind === "answer") {
           const answer = end.answers.shift();
           if (answer?.kind === "item") {
-            end.link.received += 1;
+            end.channel.received += 1;
             held += 1;
-          } else if (answer?.kind === "taken") end.link.loweredFrom = undefined;
+          } else if (answer?.kind === "taken") end.channel.loweredFrom = undefined;
         }
         const free = Math.max(0, Math.min(asked, slots - held));
         split.balance(
-          ends.map((one) => one.link),
+          ends.map((one) => one.channel),
           free,
           (told, limit) => {
             const lowered = limit < told.limit;
@@ -116,7 +116,7 @@ test("what may still be delivered never exceeds the free slots, whatever arrives
           const coming = one.answers.filter((answer) => answer.kind === "item").length;
           const highest = Math.max(one.limit, ...one.inbox.map((told) => told.limit));
           offered += Math.max(0, highest - one.delivered) + coming;
-          expect(outstandingOf(one.link)).toBeGreaterThanOrEqual(
+          expect(outstandingOf(one.channel)).toBeGreaterThanOrEqual(
             Math.max(0, one.limit - one.delivered) + coming,
           );
         }
@@ -133,7 +133,7 @@ function hear(end: FarEnd): void {
   if (told.lowered) end.answers.push({ kind: "taken" });
 }
 
-function newLink(id: number): PoolChannel {
+function newChannel(id: number): PoolChannel {
   return {
     id,
     target: {} as PoolChannel["target"],

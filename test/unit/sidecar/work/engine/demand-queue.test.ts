@@ -145,7 +145,7 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("an outcome can be read in the turn that gave it, however tight the bounds", () => {
+  test("an outcome can be read in the tick that gave it, however tight the bounds", () => {
     const rig = new DemandRig({ retention: { maxItems: 0 } });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -233,7 +233,7 @@ describe("drain", () => {
     expect(new DemandRig().handle({ type: "drain" })).toContainEqual({ type: "drained" });
   });
 
-  test("close ends every pending item with the reason, and every link", () => {
+  test("close ends every pending item with the reason, and every channel", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequences = [rig.add(), rig.add(), rig.add({ delayMs: 9_000 })];
@@ -279,12 +279,12 @@ describe("changed options of a running queue", () => {
     const worker = rig.provider("worker-0", 1);
     const options = queueOptions({ lease: { durationMs: 2_000 } });
     const effects = rig.handle({ type: "configure", contract: rigContract, options });
-    expect(sentTo(effects, worker.link)).toMatchObject([
+    expect(sentTo(effects, worker.channel)).toMatchObject([
       { case: "admit", value: { leaseDurationMs: 2_000 } },
     ]);
   });
 
-  test("another contract makes every link introduce itself again", () => {
+  test("another contract makes every channel introduce itself again", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const contract = { ...rigContract, contractHash: new Uint8Array(32).fill(2) };
@@ -293,7 +293,7 @@ describe("changed options of a running queue", () => {
       contract,
       options: queueOptions(),
     });
-    expect(sentTo(effects, worker.link)[0]).toMatchObject({ case: "incompatible" });
+    expect(sentTo(effects, worker.channel)[0]).toMatchObject({ case: "incompatible" });
     expect(rig.open("worker-0").hello({ contract })).toMatchObject({ case: "admit" });
   });
 });

@@ -1,19 +1,19 @@
-/** A queue that takes many inputs in one turn: what follows from them is decided and said once. */
+/** A queue that takes many inputs in one tick: what follows from them is decided and said once. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandEffect } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, type RigProvider, rigLease, sentTo } from "../../../../support/demand-rig.ts";
 
-/** Messages of one kind to a link, by the sequences of the items that they name. */
-function settledLists(effects: readonly DemandEffect[], link: number): number[][] {
-  return sentTo(effects, link).flatMap((kind) =>
+/** Messages of one kind to a channel, by the sequences of the items that they name. */
+function settledLists(effects: readonly DemandEffect[], channel: number): number[][] {
+  return sentTo(effects, channel).flatMap((kind) =>
     kind.case === "settled" ? [kind.value.leases.map(({ sequence }) => Number(sequence))] : [],
   );
 }
 
-function deliverSizes(effects: readonly DemandEffect[], link: number): number[] {
-  return sentTo(effects, link).flatMap((kind) =>
+function deliverSizes(effects: readonly DemandEffect[], channel: number): number[] {
+  return sentTo(effects, channel).flatMap((kind) =>
     kind.case === "deliver" ? [kind.value.items.length] : [],
   );
 }
@@ -22,13 +22,13 @@ function deliverSizes(effects: readonly DemandEffect[], link: number): number[] 
 function twoProviders(each: number) {
   const rig = new DemandRig();
   const [left, right] = [rig.provider("worker-0", each), rig.provider("worker-1", each)];
-  rig.turn(() => {
+  rig.tick(() => {
     for (let index = 0; index < 2 * each; index++) addTo(rig);
   });
   return { rig, left, right };
 }
 
-/** Adds without looking at the answer, which comes at the end of the turn. */
+/** Adds without looking at the answer, which comes at the end of the tick. */
 function addTo(rig: DemandRig, call = 0): void {
   rig.handle({ type: "add", call, request: new Uint8Array([1]), options: {} });
 }
@@ -37,50 +37,50 @@ function leasesOf(provider: RigProvider): Lease[] {
   return provider.deliveries().flatMap(({ lease }) => (lease === undefined ? [] : [lease]));
 }
 
-describe("a turn of many inputs", () => {
-  test("gives one Deliver to each link", () => {
+describe("a tick of many inputs", () => {
+  test("gives one Deliver to each channel", () => {
     const rig = new DemandRig();
     const workers = [rig.provider("worker-0", 3), rig.provider("worker-1", 2)];
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (let index = 0; index < 6; index++) addTo(rig);
     });
-    expect(workers.map(({ link }) => deliverSizes(effects, link))).toEqual([[3], [2]]);
+    expect(workers.map(({ channel }) => deliverSizes(effects, channel))).toEqual([[3], [2]]);
   });
 
   test("counts all credit that came in it", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (let index = 0; index < 6; index++) addTo(rig);
       worker.credit(3);
       worker.credit(-2);
     });
-    expect(deliverSizes(effects, worker.link)).toEqual([2]);
+    expect(deliverSizes(effects, worker.channel)).toEqual([2]);
   });
 
-  test("gives one Settled to each link for what came to the same", () => {
+  test("gives one Settled to each channel for what came to the same", () => {
     const { rig, left, right } = twoProviders(3);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (let index = 0; index < 3; index++) {
         left.complete(leasesOf(left)[index]);
         right.reject(leasesOf(right)[index]);
       }
     });
-    expect(settledLists(effects, left.link)).toEqual([[1, 3, 5]]);
-    expect(settledLists(effects, right.link)).toEqual([[2, 4, 6]]);
+    expect(settledLists(effects, left.channel)).toEqual([[1, 3, 5]]);
+    expect(settledLists(effects, right.channel)).toEqual([[2, 4, 6]]);
   });
 
   test("gives words on one lease in the order of their causes", () => {
     const { rig, left } = twoProviders(2);
     const [first = rigLease(0, 0), second = rigLease(0, 0)] = leasesOf(left);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.complete(first);
       left.complete(second);
       left.fail(first);
       left.complete(first);
     });
-    expect(settledLists(effects, left.link)).toEqual([[1, 3], [1], [1]]);
-    const statuses = sentTo(effects, left.link).map(
+    expect(settledLists(effects, left.channel)).toEqual([[1, 3], [1], [1]]);
+    const statuses = sentTo(effects, left.channel).map(
       (kind) => kind.case === "settled" && kind.value.status,
     );
     const { ACCEPTED, STALE_LEASE } = SettledStatus;
@@ -89,7 +89,7 @@ describe("a turn of many inputs", () => {
 
   test("records every outcome before a word on any of them is said", () => {
     const { rig, left } = twoProviders(4);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (const lease of leasesOf(left)) left.complete(lease);
     });
     const types = effects.map(({ type }) => type).filter((type) => type !== "reply");
@@ -99,26 +99,26 @@ describe("a turn of many inputs", () => {
   test("splits words on more than 1,000 leases over messages", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1_000);
-    for (let turn = 0; turn < 2; turn++) {
-      rig.turn(() => {
+    for (let tick = 0; tick < 2; tick++) {
+      rig.tick(() => {
         for (let index = 0; index < 750; index++) addTo(rig);
       });
       worker.credit(500);
     }
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       for (const lease of leasesOf(worker)) worker.complete(lease);
     });
-    expect(settledLists(effects, worker.link).map(({ length }) => length)).toEqual([1_000, 500]);
+    expect(settledLists(effects, worker.channel).map(({ length }) => length)).toEqual([1_000, 500]);
   });
 
   test("says what was due before what its inputs came to", () => {
     const { rig, left } = twoProviders(1);
     rig.nowMs += 15_000;
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.complete();
     });
     const { ACCEPTED, LEASE_LOST } = SettledStatus;
-    const words = sentTo(effects, left.link).flatMap(({ case: name, value }) =>
+    const words = sentTo(effects, left.channel).flatMap(({ case: name, value }) =>
       name === "settled" ? [value.status] : [],
     );
     expect(words).toEqual([LEASE_LOST, ACCEPTED]);
@@ -128,7 +128,7 @@ describe("a turn of many inputs", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       addTo(rig, 901);
       worker.complete();
       addTo(rig, 902);
@@ -139,31 +139,31 @@ describe("a turn of many inputs", () => {
   });
 });
 
-describe("a link that ends in the turn in which its verbs were taken gets its Settled first", () => {
-  function orderOf(effects: readonly DemandEffect[], link: number): string[] {
+describe("a channel that ends in the tick in which its verbs were taken gets its Settled first", () => {
+  function orderOf(effects: readonly DemandEffect[], channel: number): string[] {
     return effects.flatMap((effect) => {
-      if (effect.type === "closeChannel" && effect.channelId === link) return ["closeChannel"];
-      if (effect.type !== "send" || effect.channelId !== link) return [];
+      if (effect.type === "closeChannel" && effect.channelId === channel) return ["closeChannel"];
+      if (effect.type !== "send" || effect.channelId !== channel) return [];
       return [effect.message.kind.case ?? ""];
     });
   }
 
   test("when it leaves", () => {
     const { rig, left } = twoProviders(1);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.complete();
       left.say({ case: "leave", value: { reason: "" } });
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
+    expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
 
   test("when it breaks the protocol", () => {
     const { rig, left } = twoProviders(1);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.complete();
       left.say({ case: "credit", value: { limit: 1n, revision: 0 } });
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
+    expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
 
   test.each([
@@ -171,11 +171,11 @@ describe("a link that ends in the turn in which its verbs were taken gets its Se
     { how: "the provider's node has started again", incarnation: 2 },
   ])("when $how", ({ incarnation }) => {
     const { rig, left } = twoProviders(1);
-    const effects = rig.turn(() => {
+    const effects = rig.tick(() => {
       left.complete();
       rig.open("worker-0", incarnation).hello();
     });
-    expect(orderOf(effects, left.link)).toEqual(["settled", "closeChannel"]);
+    expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
 });
 
@@ -194,10 +194,10 @@ const steps = fc.array(
   { maxLength: 40 },
 );
 
-/** Where turns end: after which steps. */
+/** Where ticks end: after which steps. */
 const ends = fc.array(fc.boolean(), { minLength: 40, maxLength: 40 });
 
-describe("however inputs fall into turns", () => {
+describe("however inputs fall into ticks", () => {
   test("items, outcomes, answers and words are the same while nothing is granted", () => {
     fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
@@ -212,7 +212,7 @@ describe("however inputs fall into turns", () => {
 
 /**
  * Plays a script on twelve leases of three providers while the queue is paused: grants depend on
- * who has credit at the end of a turn, all else must not. Then the queue goes on, with one
+ * who has credit at the end of a tick, all else must not. Then the queue goes on, with one
  * provider that takes everything.
  */
 function playPaused(script: readonly Step[], endsTurn: (index: number) => boolean): unknown {
@@ -226,15 +226,18 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   for (let start = 0; start < script.length; ) {
     let end = start;
     while (end < script.length - 1 && !endsTurn(end)) end += 1;
-    rig.turn(() => {
+    rig.tick(() => {
       for (let index = start; index <= end; index++) playStep(played, script[index], index);
     });
     start = end + 1;
   }
-  const links = new Set(
+  const channels = new Set(
     rig.effects.flatMap((effect) => (effect.type === "send" ? [effect.channelId] : [])),
   );
-  const said = [...links].map((link) => [link, wordsTo(rig.effects.slice(setUp), link)]);
+  const said = [...channels].map((channel) => [
+    channel,
+    wordsTo(rig.effects.slice(setUp), channel),
+  ]);
   const others = rig.effects
     .slice(setUp)
     .filter(({ type }) => type === "reply" || type === "outcome" || type === "closeChannel");
@@ -249,7 +252,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
 
 interface Played {
   readonly rig: DemandRig;
-  /** The link of each provider that is open, or was last. */
+  /** The channel of each provider that is open, or was last. */
   readonly workers: RigProvider[];
   readonly leases: readonly { readonly worker: RigProvider; readonly lease: Lease }[];
   readonly homes: readonly string[];
@@ -292,9 +295,9 @@ function playStep(played: Played, step: Step | undefined, index: number): void {
   }
 }
 
-/** Words on leases to a link, one by one in their order. */
-function wordsTo(effects: readonly DemandEffect[], link: number): unknown[] {
-  return sentTo(effects, link).flatMap((kind) =>
+/** Words on leases to a channel, one by one in their order. */
+function wordsTo(effects: readonly DemandEffect[], channel: number): unknown[] {
+  return sentTo(effects, channel).flatMap((kind) =>
     kind.case === "settled"
       ? kind.value.leases.map((lease) => [lease, kind.value.status, kind.value.state])
       : [],

@@ -105,7 +105,7 @@ describe("providers", () => {
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
-  test("say their obstacle again with each link: another one forgets it", () => {
+  test("say their obstacle again with each channel: another one forgets it", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
@@ -117,7 +117,7 @@ describe("providers", () => {
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
-  test("an obstacle before Hello breaks the link", () => {
+  test("an obstacle before Hello breaks the channel", () => {
     const rig = new DemandRig();
     rig.open("worker-0").say({ case: "obstacle", value: {} });
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);

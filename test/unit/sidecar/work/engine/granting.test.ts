@@ -1,4 +1,4 @@
-/** Credit, whose turn it is, what providers are told of what waits. */
+/** Credit, whose tick it is, what providers are told of what waits. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, sentTo } from "../../../../support/demand-rig.ts";
 
@@ -32,7 +32,7 @@ describe("credit", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 3);
     rig.add();
-    const [answer] = sentTo(worker.credit(-2), worker.link);
+    const [answer] = sentTo(worker.credit(-2), worker.channel);
     expect(answer).toMatchObject({ case: "creditTaken", value: { revision: 2, delivered: 1n } });
     rig.add();
     expect(worker.deliveries()).toHaveLength(1);
@@ -45,7 +45,7 @@ describe("credit", () => {
     const worker = rig.provider("worker-0", 2);
     rig.add();
     rig.add();
-    const [answer] = sentTo(worker.credit(-2), worker.link);
+    const [answer] = sentTo(worker.credit(-2), worker.channel);
     expect(answer).toMatchObject({ case: "creditTaken", value: { delivered: 2n } });
     rig.add();
     worker.credit(2);
@@ -79,7 +79,7 @@ describe("large items", () => {
     }
   });
 
-  test("a link that is lost before the start holds nothing back", () => {
+  test("a channel that is lost before the start holds nothing back", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 6; index++) rig.add({}, large);
     const worker = rig.provider("worker-0", 10);
@@ -104,15 +104,15 @@ describe("large items", () => {
   });
 });
 
-describe("turns", () => {
-  test("ready items are spread over the links with credit", () => {
+describe("ticks", () => {
+  test("ready items are spread over the channels with credit", () => {
     const rig = new DemandRig();
     const workers = [0, 1, 2].map((index) => rig.provider(`worker-${String(index)}`, 10));
     for (let index = 0; index < 9; index++) rig.add();
     expect(workers.map((worker) => worker.deliveries().length)).toEqual([3, 3, 3]);
   });
 
-  test("many items for one link go out as one message, up to 256", () => {
+  test("many items for one channel go out as one message, up to 256", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 300; index++) rig.add();
     const worker = rig.provider("worker-0", 300);
@@ -131,7 +131,7 @@ describe("turns", () => {
 });
 
 describe("backlog", () => {
-  test("is told once to each link without credit", () => {
+  test("is told once to each channel without credit", () => {
     const rig = new DemandRig();
     const workers = [rig.provider("worker-0"), rig.provider("worker-1")];
     rig.add();
@@ -147,7 +147,7 @@ describe("backlog", () => {
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
     rig.cancel(sequence);
-    const told = sentTo(worker.credit(1), worker.link);
+    const told = sentTo(worker.credit(1), worker.channel);
     expect(told).toMatchObject([{ case: "backlog", value: { ready: 0 } }]);
   });
 

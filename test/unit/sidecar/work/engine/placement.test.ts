@@ -16,9 +16,9 @@ describe("joining", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     expect(wanted(rig)).toEqual(["web-0"]);
-    expect(rig.openedLinks()).toBe(0);
+    expect(rig.openedChannels()).toBe(0);
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    expect(rig.lastLink("web-0").said("hello")).toMatchObject([
+    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([
       { demand: "thumbs", request: "test.Request", capability: "resize", capacity: 1 },
     ]);
   });
@@ -50,12 +50,12 @@ describe("joining", () => {
     expect(wanted(rig)).toEqual([]);
   });
 
-  test("two demands of one node are two links of one session", () => {
+  test("two demands of one node are two channels of one session", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     rig.announce("web-0", { demand: "previews" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
     expect(wanted(rig)).toEqual(["web-0"]);
   });
 
@@ -63,11 +63,11 @@ describe("joining", () => {
     const rig = new CapabilityRig({ joinJitterMs: 1_000 }, 0.4);
     rig.announce("web-0");
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    expect(rig.openedLinks()).toBe(0);
+    expect(rig.openedChannels()).toBe(0);
     rig.pass(399);
-    expect(rig.openedLinks()).toBe(0);
+    expect(rig.openedChannels()).toBe(0);
     rig.pass(1);
-    expect(rig.openedLinks()).toBe(1);
+    expect(rig.openedChannels()).toBe(1);
   });
 
   test("providers with other luck choose other demands of the same list", () => {
@@ -96,9 +96,9 @@ describe("refusals", () => {
     expect(rig.snapshot().demands[0]).toMatchObject({ state: "full" });
     expect(rig.snapshot().demands[0]?.reason).toContain("it has its 1 providers");
     rig.pass(10_000);
-    expect(rig.openedLinks()).toBe(1);
+    expect(rig.openedChannels()).toBe(1);
     rig.announce("web-0");
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
   });
 
   test("an announcement before its time does not make it ask earlier", () => {
@@ -106,9 +106,9 @@ describe("refusals", () => {
     rig.meet("web-0").full(1_500);
     rig.announce("web-0");
     rig.pass(1_499);
-    expect(rig.openedLinks()).toBe(1);
+    expect(rig.openedChannels()).toBe(1);
     rig.pass(1);
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
   });
 
   test("a full demand makes room for another", () => {
@@ -129,9 +129,9 @@ describe("refusals", () => {
     expect(rig.snapshot().demands[0]).toMatchObject({ state: kind });
     expect(rig.snapshot().demands[0]?.reason).toContain("because");
     rig.pass(retryMs - 1);
-    expect(rig.openedLinks()).toBe(1);
+    expect(rig.openedChannels()).toBe(1);
     rig.pass(1);
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
   });
 
   test("no answer to Hello is given up after 5 s", () => {
@@ -139,7 +139,7 @@ describe("refusals", () => {
     const demand = rig.meet("web-0");
     rig.pass(5_000);
     expect(rig.effects).toContainEqual(
-      expect.objectContaining({ type: "closeChannel", channelId: demand.link }),
+      expect.objectContaining({ type: "closeChannel", channelId: demand.channel }),
     );
   });
 });
@@ -165,7 +165,7 @@ describe("loss", () => {
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     expect(wanted(rig)).toEqual(["web-0"]);
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
   });
 
   test("a demand that is announced no more is forgotten, but not while it is linked", () => {
@@ -204,7 +204,7 @@ describe("a demand that does not know the contract", () => {
     rig.pull();
     demand.deliver(1);
     demand.say(ask);
-    expect(rig.lastLink("web-0").said("hello")).toMatchObject([
+    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([
       { descriptorSet: rigContract.descriptorSet, held: [{ sequence: 1n, delivery: 1 }] },
     ]);
   });
@@ -212,11 +212,11 @@ describe("a demand that does not know the contract", () => {
   test("and asks again is left alone for a while, not asked for ever", () => {
     const rig = new CapabilityRig();
     rig.meet("web-0").say(ask);
-    rig.lastLink("web-0").say(ask);
-    expect(rig.openedLinks()).toBe(2);
+    rig.lastChannel("web-0").say(ask);
+    expect(rig.openedChannels()).toBe(2);
     rig.pass(29_000);
-    expect(rig.openedLinks()).toBe(2);
+    expect(rig.openedChannels()).toBe(2);
     rig.pass(2_000);
-    expect(rig.openedLinks()).toBe(3);
+    expect(rig.openedChannels()).toBe(3);
   });
 });

@@ -65,20 +65,20 @@ describe("maxProviders", () => {
     expect(rig.queue.providers().connected).toBe(2);
   });
 
-  test("a provider that comes back over a new link keeps its place; the old link is closed", () => {
+  test("a provider that comes back over a new channel keeps its place; the old channel is closed", () => {
     const rig = new DemandRig({ maxProviders: 1 });
     const old = rig.provider("worker-0", 1);
     const back = rig.open("worker-0");
     expect(back.hello()).toMatchObject({ case: "admit" });
     expect(rig.effects).toContainEqual({
       type: "closeChannel",
-      channelId: old.link,
+      channelId: old.channel,
       reason: expect.stringMatching(/^SUPERSEDED: /),
     });
     expect(rig.queue.providers().connected).toBe(1);
   });
 
-  test("credit of an old link is worth nothing on the new one", () => {
+  test("credit of an old channel is worth nothing on the new one", () => {
     const rig = new DemandRig();
     rig.provider("worker-0", 5);
     const back = rig.provider("worker-0");
@@ -123,7 +123,7 @@ describe("maxProviders", () => {
     const old = rig.open("worker-0", 4);
     expect(old.hello()).toBeUndefined();
     expect(rig.effects).toContainEqual(
-      expect.objectContaining({ type: "closeChannel", channelId: old.link }),
+      expect.objectContaining({ type: "closeChannel", channelId: old.channel }),
     );
     expect(rig.queue.providers().connected).toBe(1);
   });
@@ -145,13 +145,13 @@ describe("maxProviders", () => {
           if (kind === "join" || kind === "restart") {
             const next = kind === "restart" ? incarnation + 1 : incarnation;
             incarnations.set(node, next);
-            const link = rig.open(`worker-${String(node)}`, next);
+            const channel = rig.open(`worker-${String(node)}`, next);
             admitted.delete(node);
             const others = [...admitted.values()].filter(Boolean).length;
-            const isAdmitted = link.hello()?.case === "admit";
+            const isAdmitted = channel.hello()?.case === "admit";
             expect(isAdmitted).toBe(others < maxProviders);
             admitted.set(node, isAdmitted);
-            living.set(node, link);
+            living.set(node, channel);
           } else if (provider !== undefined) {
             if (kind === "lose") provider.lost();
             else provider.say({ case: "leave", value: { reason: "" } });
@@ -183,49 +183,49 @@ describe("announcements of changed numbers", () => {
   });
 });
 
-describe("a peer that breaks the protocol loses its link and nothing else", () => {
+describe("a peer that breaks the protocol loses its channel and nothing else", () => {
   test.each([
-    ["another demand's name", (link: RigProvider) => link.hello({ demand: "other" })],
-    ["credit before Hello", (link: RigProvider) => link.credit(1)],
+    ["another demand's name", (channel: RigProvider) => channel.hello({ demand: "other" })],
+    ["credit before Hello", (channel: RigProvider) => channel.credit(1)],
     [
       "more held leases than a Hello may name",
-      (link: RigProvider) =>
-        link.hello({ held: Array.from({ length: 1_001 }, () => rigLease(1, 1)) }),
+      (channel: RigProvider) =>
+        channel.hello({ held: Array.from({ length: 1_001 }, () => rigLease(1, 1)) }),
     ],
     [
       "a second Hello",
-      (link: RigProvider) => {
-        link.hello();
-        link.hello();
+      (channel: RigProvider) => {
+        channel.hello();
+        channel.hello();
       },
     ],
     [
       "a revision that does not grow",
-      (link: RigProvider) => {
-        link.hello();
-        link.say({ case: "credit", value: { limit: 1n, revision: 0 } });
+      (channel: RigProvider) => {
+        channel.hello();
+        channel.say({ case: "credit", value: { limit: 1n, revision: 0 } });
       },
     ],
     [
       "a verb without a lease",
-      (link: RigProvider) => {
-        link.hello();
-        link.say({ case: "complete", value: { result: new Uint8Array() } });
+      (channel: RigProvider) => {
+        channel.hello();
+        channel.say({ case: "complete", value: { result: new Uint8Array() } });
       },
     ],
     [
       "a Renew of too many leases",
-      (link: RigProvider) => {
-        link.hello();
-        link.renew(Array.from({ length: 1_001 }, () => rigLease(1, 1)));
+      (channel: RigProvider) => {
+        channel.hello();
+        channel.renew(Array.from({ length: 1_001 }, () => rigLease(1, 1)));
       },
     ],
   ])("%s", (_what, act) => {
     const rig = new DemandRig();
-    const link = rig.open("worker-0");
-    act(link);
+    const channel = rig.open("worker-0");
+    act(channel);
     const closed = rig.effects.find((effect) => effect.type === "closeChannel");
-    expect(closed?.channelId).toBe(link.link);
+    expect(closed?.channelId).toBe(channel.channel);
     expect(closed?.reason).toMatch(/^MALFORMED: /);
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);
     expect(rig.queue.providers().connected).toBe(0);
@@ -233,11 +233,11 @@ describe("a peer that breaks the protocol loses its link and nothing else", () =
 
   test("a message of a later version is ignored", () => {
     const rig = new DemandRig();
-    const link = rig.provider("worker-0");
-    expect(link.say({ case: undefined })).toEqual([]);
+    const channel = rig.provider("worker-0");
+    expect(channel.say({ case: undefined })).toEqual([]);
   });
 
-  test("links are bounded", () => {
+  test("channels are bounded", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 4_096; index++) rig.open(`node-${String(index)}`);
     rig.open("one-more");
@@ -257,11 +257,11 @@ describe("a contract with another hash", () => {
     asked: () => number;
   } {
     let count = 0;
-    const judgeContracts: ContractComparer = () => {
+    const compareContracts: ContractComparer = () => {
       count += 1;
       return verdict;
     };
-    return { rig: new DemandRig({}, { judgeContracts }), asked: () => count };
+    return { rig: new DemandRig({}, { compareContracts }), asked: () => count };
   }
 
   test("is asked for once, judged once, and then known by its hash", () => {

@@ -16,7 +16,7 @@ function restarted(present: string[], durability: "memory" | "disk" = "memory") 
     random: { next: () => 0.5 },
     pods: () => pods,
   });
-  const turn = (
+  const tick = (
     nowMs: number,
     ...inputs: readonly ReplicatedQueueInput[]
   ): readonly ReplicatedQueueEffect[] => {
@@ -24,7 +24,7 @@ function restarted(present: string[], durability: "memory" | "disk" = "memory") 
     for (const input of inputs) queue.take(input, nowMs);
     return queue.finish(nowMs);
   };
-  return { queue, pods, turn };
+  return { queue, pods, tick };
 }
 
 function add(number: number, isRepeat: boolean, call = number): ReplicatedQueueInput {
@@ -43,60 +43,60 @@ function response(call: number, numbers: readonly number[] = []): ReplicatedQueu
 const created = (call: number) => ({ call, reply: { kind: "added", created: true } });
 
 test("1,000 repeats cost one request to each pod, and later adds stay behind them", () => {
-  const { turn } = restarted(["web-1", "web-2"]);
+  const { tick } = restarted(["web-1", "web-2"]);
   const numbers = Array.from({ length: 1_000 }, (_, index) => index + 1);
-  const asked = numbers.flatMap((number) => turn(0, add(number, true)));
+  const asked = numbers.flatMap((number) => tick(0, add(number, true)));
   expect(asked).toMatchObject([{ to: "web-1" }, { to: "web-2" }]);
-  expect(turn(0, add(1_002, false))).toEqual([]);
+  expect(tick(0, add(1_002, false))).toEqual([]);
   const found = numbers.slice(0, -1);
-  expect(turn(1, response(1, found))).toMatchObject(
+  expect(tick(1, response(1, found))).toMatchObject(
     found.map((call) => ({ call, reply: { ticket: earlier(call) } })),
   );
-  expect(turn(2, response(2))).toMatchObject([created(1_000), created(1_002)]);
-  expect(turn(3, add(1_001, true))).toMatchObject([created(1_001)]);
+  expect(tick(2, response(2))).toMatchObject([created(1_000), created(1_002)]);
+  expect(tick(3, add(1_001, true))).toMatchObject([created(1_001)]);
 });
 
 test("a repeat of an add that was sent to this start asks no other pod", () => {
-  const { turn } = restarted(["web-1"]);
-  expect(turn(0, add(1, false), add(2, true))).toMatchObject([created(1), created(2)]);
+  const { tick } = restarted(["web-1"]);
+  expect(tick(0, add(1, false), add(2, true))).toMatchObject([created(1), created(2)]);
 });
 
 test("all pods are asked again if one has left without a response", () => {
-  const { turn, pods } = restarted(["web-1", "web-2"]);
-  turn(0, add(1, true));
+  const { tick, pods } = restarted(["web-1", "web-2"]);
+  tick(0, add(1, true));
   pods.present = ["web-2"];
-  expect(turn(1, response(2), { type: "podResponse", call: 1, response: undefined })).toEqual([]);
-  expect(turn(500)).toMatchObject([{ to: "web-2", call: 3 }]);
-  expect(turn(501, response(3, [1]))).toMatchObject([{ reply: { ticket: earlier(1) } }]);
+  expect(tick(1, response(2), { type: "podResponse", call: 1, response: undefined })).toEqual([]);
+  expect(tick(500)).toMatchObject([{ to: "web-2", call: 3 }]);
+  expect(tick(501, response(3, [1]))).toMatchObject([{ reply: { ticket: earlier(1) } }]);
 });
 
 test("while pods may be unknown, a repeat waits 20 s and is refused, and later adds go on", () => {
-  const { queue, turn, pods } = restarted([]);
+  const { queue, tick, pods } = restarted([]);
   pods.isComplete = false;
-  let [nowMs, effects] = [0, turn(0, add(1, true), add(2, false))];
+  let [nowMs, effects] = [0, tick(0, add(1, true), add(2, false))];
   while (effects.length === 0) {
     nowMs = queue.nextDeadlineMs();
-    effects = turn(nowMs);
+    effects = tick(nowMs);
   }
   expect(nowMs).toBe(20_000);
   expect(effects).toMatchObject([{ reply: { refusal: { code: "QUEUE_AWAY" } } }, created(2)]);
 });
 
 test("a repeat whose caller has gone is dropped, unless a later add would overtake it", () => {
-  const { queue, turn } = restarted(["web-1"]);
-  turn(0, add(1, true), add(2, true), add(3, false), add(4, false));
-  turn(0, ...[1, 2, 4].map((call) => ({ type: "addCancelled", call }) as const), add(2, true, 12));
-  expect(turn(1, response(1))).toMatchObject([created(1), created(12), created(3)]);
+  const { queue, tick } = restarted(["web-1"]);
+  tick(0, add(1, true), add(2, true), add(3, false), add(4, false));
+  tick(0, ...[1, 2, 4].map((call) => ({ type: "addCancelled", call }) as const), add(2, true, 12));
+  expect(tick(1, response(1))).toMatchObject([created(1), created(12), created(3)]);
   expect(queue.queue.openItems).toBe(3);
 });
 
 test("the reply to a repeat waits for the commit of the first add, even on a full disk", () => {
-  const { turn } = restarted([], "disk");
-  turn(0, add(1, false));
+  const { tick } = restarted([], "disk");
+  tick(0, add(1, false));
   const refusal = { code: "STORAGE_FULL", detail: "" } as const;
   const repeats = [add(1, true, 11), add(2, true)].map((it) => ({ ...it, refusal }));
-  expect(turn(1, ...repeats)).toEqual([]);
-  expect(turn(2, { type: "written", write: 1, succeeded: true })).toMatchObject([
+  expect(tick(1, ...repeats)).toEqual([]);
+  expect(tick(2, { type: "written", write: 1, succeeded: true })).toMatchObject([
     created(1),
     { call: 11, reply: { sequence: 1 } },
     { call: 2, reply: { refusal } },

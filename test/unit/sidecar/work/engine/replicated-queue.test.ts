@@ -29,8 +29,8 @@ import {
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../../support/engine-options.ts";
 
-/** A queue with what lasts of it, a turn for each input. */
-function lasting(
+/** A queue with what lasts of it, a tick for each input. */
+function replicated(
   durability: "copy" | "disk" | "memory" = "disk",
   { queue: bounds, ...options }: PartialDemandOptions = {},
   isStateKept = false,
@@ -44,7 +44,7 @@ function lasting(
     random: { next: () => 0.5 },
     pods: noPods,
   });
-  const turn = (
+  const tick = (
     nowMs: number,
     ...inputs: readonly ReplicatedQueueInput[]
   ): readonly ReplicatedQueueEffect[] => {
@@ -52,7 +52,7 @@ function lasting(
     for (const input of inputs) whole.take(input, nowMs);
     return whole.finish(nowMs);
   };
-  return { rig, queue, whole, turn };
+  return { rig, queue, whole, tick };
 }
 
 const add = (call: number): ReplicatedQueueInput => ({
@@ -66,72 +66,72 @@ function keptBy(effects: readonly ReplicatedQueueEffect[]): readonly QueueRecord
 
 describe("a queue on a disk", () => {
   test("has an item there before whoever added it hears of it", () => {
-    const { turn } = lasting();
+    const { tick } = replicated();
     const typesOf = (effects: readonly ReplicatedQueueEffect[]) => effects.map(({ type }) => type);
-    expect(typesOf(turn(0, add(1)))).toEqual(["writeLog"]);
+    expect(typesOf(tick(0, add(1)))).toEqual(["writeLog"]);
     // What changes during a write goes together, in the next one.
-    expect(typesOf(turn(1, add(2)))).toEqual([]);
-    expect(typesOf(turn(1, add(3)))).toEqual([]);
-    const second = turn(2, { type: "written", write: 1, succeeded: true });
+    expect(typesOf(tick(1, add(2)))).toEqual([]);
+    expect(typesOf(tick(1, add(3)))).toEqual([]);
+    const second = tick(2, { type: "written", write: 1, succeeded: true });
     expect(typesOf(second)).toEqual(["writeLog", "reply"]);
     expect(keptBy(second).length).toBe(2);
-    const replies = turn(3, { type: "written", write: 2, succeeded: true });
+    const replies = tick(3, { type: "written", write: 2, succeeded: true });
     expect(typesOf(replies)).toEqual(["reply", "reply"]);
   });
 
   test("has it there first, also when it is added while something else is being written", () => {
-    const { turn } = lasting();
-    expect(turn(0)).toMatchObject([{ type: "writeLog", records: [] }]);
-    expect(turn(1, add(1))).toEqual([]);
+    const { tick } = replicated();
+    expect(tick(0)).toMatchObject([{ type: "writeLog", records: [] }]);
+    expect(tick(1, add(1))).toEqual([]);
   });
 
   test("has a delivery there before the worker gets it", () => {
-    const { rig, turn } = lasting();
+    const { rig, tick } = replicated();
     rig.provider("worker", 1);
-    turn(1_000, add(1));
-    turn(1_001, { type: "written", write: 1, succeeded: true });
-    const granted = turn(2_000).filter(({ type }) => type === "writeLog" || type === "send");
+    tick(1_000, add(1));
+    tick(1_001, { type: "written", write: 1, succeeded: true });
+    const granted = tick(2_000).filter(({ type }) => type === "writeLog" || type === "send");
     expect(granted).toMatchObject([{ type: "writeLog", records: [{ item: { state: "leased" } }] }]);
-    const sent = turn(2_001, { type: "written", write: 2, succeeded: true });
+    const sent = tick(2_001, { type: "written", write: 2, succeeded: true });
     expect(sent.some((it) => it.type === "send" && it.message.kind.case === "deliver")).toBe(true);
   });
 
   test("that fails holds up nobody", () => {
-    const { turn } = lasting();
-    turn(0, add(1));
-    expect(turn(1, { type: "written", write: 1, succeeded: false })).toMatchObject([
+    const { tick } = replicated();
+    tick(0, add(1));
+    expect(tick(1, { type: "written", write: 1, succeeded: false })).toMatchObject([
       { type: "reply" },
     ]);
-    expect(turn(2, add(2))).toMatchObject([{ type: "reply" }]);
+    expect(tick(2, add(2))).toMatchObject([{ type: "reply" }]);
   });
 
   test("is written again when the disk failed, but not at once", () => {
-    const { whole, turn } = lasting();
-    turn(0, add(1));
-    turn(1, { type: "written", write: 1, succeeded: false });
-    expect(keptBy(turn(2, add(2)))).toEqual([]);
+    const { whole, tick } = replicated();
+    tick(0, add(1));
+    tick(1, { type: "written", write: 1, succeeded: false });
+    expect(keptBy(tick(2, add(2)))).toEqual([]);
     expect(whole.nextDeadlineMs()).toBeLessThanOrEqual(5_001);
-    expect(keptBy(turn(5_001)).length).toBe(2);
+    expect(keptBy(tick(5_001)).length).toBe(2);
   });
 
   test("stays there when the process ends, with the last changes", () => {
-    const { turn } = lasting();
-    turn(0, add(1));
-    turn(1, add(2));
-    const last = turn(2, { type: "close", code: "SHUTDOWN", reason: "it ends" });
+    const { tick } = replicated();
+    tick(0, add(1));
+    tick(1, add(2));
+    const last = tick(2, { type: "close", code: "SHUTDOWN", reason: "it ends" });
     expect(keptBy(last)).toMatchObject([{ sequence: 2n, item: {} }]);
   });
 
   test("goes on with the next start", () => {
-    const before = lasting();
-    const records = keptBy(before.turn(0, add(1), add(2)));
+    const before = replicated();
+    const records = keptBy(before.tick(0, add(1), add(2)));
     const items = records.flatMap(({ item: record }) =>
       record === undefined ? [] : { record, recordedAtMs: 0, lease: undefined },
     );
-    const after = lasting();
-    expect(keptBy(after.turn(500, { type: "restored", items }))).toEqual([]);
+    const after = replicated();
+    expect(keptBy(after.tick(500, { type: "restored", items }))).toEqual([]);
     expect(after.queue.snapshot(500).counts).toMatchObject({ delayed: 2 });
-    after.turn(1_000);
+    after.tick(1_000);
     expect(after.queue.snapshot(1_000).counts).toMatchObject({ ready: 2 });
   });
 });
@@ -147,7 +147,7 @@ test("an item that came with nearly impossible numbers and texts can be told to 
   const errors = Array.from({ length: 8 }, () => ({ message: "x".repeat(4_096) }));
   const item = create(ItemSchema, { ticket, state: "ready", errors, ...nearly });
   expect(told(create(RecordSchema, { sequence: 1n, item }))).toBeDefined();
-  const { queue } = lasting("memory");
+  const { queue } = replicated("memory");
   queue.adopt([{ record: item, recordedAtMs: 0, lease: undefined }], 0);
   const [sequence = 0] = queue.sequences();
   const next = queue.record(sequence, 60_000);
@@ -158,9 +158,9 @@ test("an item that came with nearly impossible numbers and texts can be told to 
 });
 
 test("an item that was delayed when it was told, and is at a provider since, stays there", () => {
-  const [told] = keptBy(lasting().turn(0, add(1)));
+  const [told] = keptBy(replicated().tick(0, add(1)));
   if (told?.item === undefined) throw new Error("nothing was told");
-  const { queue } = lasting("memory");
+  const { queue } = replicated("memory");
   const provider = { nodeId: "worker", incarnation: 3n, capability: "resize" };
   const lease = create(RunningLeaseSchema, {
     ...provider,
@@ -174,7 +174,7 @@ test("an item that was delayed when it was told, and is at a provider since, sta
 });
 
 test("who works on an item that another pod gave does not lose it by a Hello without it", () => {
-  const [told] = keptBy(lasting().turn(0, add(1)));
+  const [told] = keptBy(replicated().tick(0, add(1)));
   if (told?.item === undefined) throw new Error("nothing was told");
   const rig = new DemandRig();
   const provider = { nodeId: "worker", incarnation: 1n, capability: "resize" };
@@ -191,21 +191,21 @@ describe("the copy of a queue whose pod has ended", () => {
 
   /** A pod that has a copy of two items, and was told that their pod has ended. */
   function heir({ isWhole }: { readonly isWhole: boolean }) {
-    const records = keptBy(lasting().turn(0, add(1), add(2)));
+    const records = keptBy(replicated().tick(0, add(1), add(2)));
     const tickets = records.flatMap(({ item }) => item?.ticket ?? []);
-    const here = lasting("memory");
+    const here = replicated("memory");
     const value = create(RecordsSchema, { copy: 4, records: [...records], isWhole });
     const request = { case: "records", value } as const;
-    here.turn(0, { type: "pods", pods });
-    here.turn(1, { type: "podRequest", peer: owner, call: 1, request, memory: "ok" });
-    here.turn(2, { type: "primaryLost", nodeId: owner.nodeId });
+    here.tick(0, { type: "pods", pods });
+    here.tick(1, { type: "podRequest", peer: owner, call: 1, request, memory: "ok" });
+    here.tick(2, { type: "primaryLost", nodeId: owner.nodeId });
     const asked = here
-      .turn(3, { type: "podsEnded", nodeIds: [owner.nodeId] })
+      .tick(3, { type: "podsEnded", nodeIds: [owner.nodeId] })
       .flatMap((effect) => (effect.type === "sendRequest" ? effect : []));
     const answer = (claimed: { isOlder?: boolean; tickets?: string[] }) => {
       const call = asked[0]?.call ?? 0;
       const said = { case: "claimed", value: create(ClaimedSchema, claimed) } as const;
-      return here.turn(4, { type: "podResponse", call, response: said });
+      return here.tick(4, { type: "podResponse", call, response: said });
     };
     return { ...here, asked, answer, tickets, records };
   }
@@ -241,34 +241,34 @@ describe("the copy of a queue whose pod has ended", () => {
 });
 
 test("a pod cannot give away more than some queues hold", () => {
-  const [told] = keptBy(lasting().turn(0, add(1)));
+  const [told] = keptBy(replicated().tick(0, add(1)));
   const bounds = {
     queue: { maxItems: 1 },
     retention: { maxItems: 1 },
     deadLetter: { maxItems: 0 },
   };
-  const { turn } = lasting("memory", bounds);
+  const { tick } = replicated("memory", bounds);
   const peer = { nodeId: "web-1", incarnation: 3 };
   const answers = Array.from({ length: 10 }, (_, index) => {
     const record = { ...told, sequence: BigInt(index + 1) };
     const value = create(RecordsSchema, { copy: 1, records: [record], isWhole: true });
     const request = { case: "records", value } as const;
-    const [answer] = turn(index, { type: "podRequest", peer, call: index, request, memory: "ok" });
+    const [answer] = tick(index, { type: "podRequest", peer, call: index, request, memory: "ok" });
     return answer?.type === "sendResponse" ? answer.response.case : undefined;
   });
   expect(answers).toEqual([...Array.from({ length: 9 }, () => "kept"), "refused"]);
 });
 
 test("a pod that gives its queue again and again gets one list of leases, not copies", () => {
-  const { turn } = lasting("memory");
+  const { tick } = replicated("memory");
   const peer = { nodeId: "web-1", incarnation: 3 };
-  const records = keptBy(lasting().turn(0, add(1)));
+  const records = keptBy(replicated().tick(0, add(1)));
   const asked = { type: "podRequest", peer, memory: "ok" } as const;
   const whole = create(RecordsSchema, { copy: 1, records: [...records], isWhole: true });
-  turn(0, { ...asked, call: 1, request: { case: "records", value: whole } });
+  tick(0, { ...asked, call: 1, request: { case: "records", value: whole } });
   const request = { case: "give", value: create(GiveSchema, { copy: 1 }) } as const;
   const lists = [2, 3]
-    .flatMap((call) => turn(call, { ...asked, call, request }))
+    .flatMap((call) => tick(call, { ...asked, call, request }))
     .flatMap((it) =>
       it.type === "sendResponse" && it.response.case === "taken" ? it.response : [],
     )
@@ -277,8 +277,8 @@ test("a pod that gives its queue again and again gets one list of leases, not co
 });
 
 test("a pod that gives under ever new starts leaves only its last list of leases", () => {
-  const { turn } = lasting("memory");
-  const [told] = keptBy(lasting().turn(0, add(1)));
+  const { tick } = replicated("memory");
+  const [told] = keptBy(replicated().tick(0, add(1)));
   const item = told?.item && { ...told.item, state: "leased" };
   const records = create(RecordsSchema, {
     copy: 1,
@@ -290,8 +290,8 @@ test("a pod that gives under ever new starts leaves only its last list of leases
   const movedLeases = (incarnation: number): number | undefined => {
     const peer = { nodeId: "web-1", incarnation };
     const asked = { type: "podRequest", peer, call: 1, memory: "ok" } as const;
-    turn(0, { ...asked, request: { case: "records", value: records } });
-    const effects = turn(0, { ...asked, request: { case: "give", value: give } });
+    tick(0, { ...asked, request: { case: "records", value: records } });
+    const effects = tick(0, { ...asked, request: { case: "give", value: give } });
     const answer = effects.find((it) => it.type === "sendResponse")?.response;
     return answer?.case === "taken" ? answer.value.leases.length : undefined;
   };
@@ -301,22 +301,22 @@ test("a pod that gives under ever new starts leaves only its last list of leases
 });
 
 test("with durability Copy nothing is said before another pod has it", () => {
-  const { whole, turn } = lasting("copy");
+  const { whole, tick } = replicated("copy");
   const web = { nodeId: "web-1", incarnation: 3 };
-  const offer = turn(0, { type: "pods", pods: [web] }).find(({ type }) => type === "sendRequest");
+  const offer = tick(0, { type: "pods", pods: [web] }).find(({ type }) => type === "sendRequest");
   if (offer?.type !== "sendRequest") throw new Error("nobody was asked");
   const said = { isWilling: true, runningMs: 1, isEnding: false };
   const value = { $typeName: "spillway.queues.v1.Offered", ...said } as const;
-  turn(1, { type: "podResponse", call: offer.call, response: { case: "offered", value } });
+  tick(1, { type: "podResponse", call: offer.call, response: { case: "offered", value } });
   expect(whole.isRedundant).toBe(true);
-  const added = turn(2, add(1));
+  const added = tick(2, add(1));
   expect(added).toMatchObject([{ type: "sendRequest", request: { case: "records" } }]);
   const call = added[0]?.type === "sendRequest" ? added[0].call : 0;
   const kept = { case: "kept", value: { $typeName: "spillway.queues.v1.Kept" } } as const;
-  expect(turn(3, { type: "podResponse", call, response: kept })).toMatchObject([{ type: "reply" }]);
+  expect(tick(3, { type: "podResponse", call, response: kept })).toMatchObject([{ type: "reply" }]);
 });
 
-/** The answer to the first thing that a turn asked. */
+/** The answer to the first thing that a tick asked. */
 function answerTo(
   effects: readonly ReplicatedQueueEffect[],
   response: ReplicationResponse,
@@ -328,11 +328,11 @@ function answerTo(
 const willing = { case: "offered", value: create(OfferedSchema, { isWilling: true }) } as const;
 
 test("a pod that is ending does not wait for a silent pod when another one is willing", () => {
-  const { whole, turn } = lasting("memory");
+  const { whole, tick } = replicated("memory");
   const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
-  turn(1, answerTo(turn(0, add(1), { type: "pods", pods }, { type: "stopping" }), willing));
+  tick(1, answerTo(tick(0, add(1), { type: "pods", pods }, { type: "stopping" }), willing));
   expect(whole.nextDeadlineMs()).toBeLessThan(1_000);
-  turn(whole.nextDeadlineMs());
+  tick(whole.nextDeadlineMs());
   expect(whole.hasSuccessor).toBe(true);
 });
 
@@ -343,15 +343,15 @@ describe("a pod that loses each copy", () => {
   const refused = { case: "refused", value: create(RefusedSchema) } as const;
 
   function afterThreeLosses() {
-    const { turn } = lasting("copy");
-    let said = turn(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
+    const { tick } = replicated("copy");
+    let said = tick(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
     for (const nowMs of [1, 2, 3]) {
-      said = turn(nowMs, answerTo(asked(said, "offer"), willing));
-      said = turn(nowMs, answerTo(asked(said, "records"), refused));
+      said = tick(nowMs, answerTo(asked(said, "offer"), willing));
+      said = tick(nowMs, answerTo(asked(said, "records"), refused));
       expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "refused" });
     }
-    expect(asked([...said, ...turn(1_000)], "offer")).toEqual([]);
-    return turn;
+    expect(asked([...said, ...tick(1_000)], "offer")).toEqual([]);
+    return tick;
   }
 
   test("gets none for a while if there is another pod", () => {
@@ -361,12 +361,12 @@ describe("a pod that loses each copy", () => {
   });
 
   test("gets a second chance within seconds if there is no other, and a third after a restart", () => {
-    const turn = afterThreeLosses();
-    const records = turn(6_001, answerTo(asked(turn(6_000), "offer"), willing));
-    turn(6_002, answerTo(asked(records, "records"), refused));
-    expect(asked(turn(20_000), "offer")).toEqual([]);
+    const tick = afterThreeLosses();
+    const records = tick(6_001, answerTo(asked(tick(6_000), "offer"), willing));
+    tick(6_002, answerTo(asked(records, "records"), refused));
+    expect(asked(tick(20_000), "offer")).toEqual([]);
     const pods = [{ nodeId: "web-1", incarnation: 2 }];
-    expect(asked(turn(25_000, { type: "pods", pods }), "offer")).toHaveLength(1);
+    expect(asked(tick(25_000, { type: "pods", pods }), "offer")).toHaveLength(1);
   });
 
   test("is asked again at once if this one is ending", () => {
@@ -375,36 +375,36 @@ describe("a pod that loses each copy", () => {
 });
 
 test("one pause that delays several messages keeps the backup, and two in a row lose it", () => {
-  const { whole, turn } = lasting("copy");
+  const { whole, tick } = replicated("copy");
   const kept = { case: "kept", value: create(KeptSchema) } as const;
-  turn(1, answerTo(turn(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
-  const answers = [turn(2, add(1)), turn(3, add(2))].map((sent) => answerTo(sent, kept));
-  turn(1_200, ...answers);
+  tick(1, answerTo(tick(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
+  const answers = [tick(2, add(1)), tick(3, add(2))].map((sent) => answerTo(sent, kept));
+  tick(1_200, ...answers);
   expect(whole.isRedundant).toBe(true);
-  const said = turn(2_400, answerTo(turn(1_200, add(3)), kept));
+  const said = tick(2_400, answerTo(tick(1_200, add(3)), kept));
   expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "slow" });
   expect(whole.isRedundant).toBe(false);
 });
 
 test("a pod that is about to drop items tells nobody that it has them", () => {
-  const { turn } = lasting("copy");
+  const { tick } = replicated("copy");
   const peer = { nodeId: "web-1", incarnation: 3 };
-  turn(1, answerTo(turn(0, { type: "pods", pods: [peer] }), willing));
+  tick(1, answerTo(tick(0, { type: "pods", pods: [peer] }), willing));
   const value = create(RefusedSchema, { code: "TAKEN_OVER" });
-  turn(3, answerTo(turn(2, add(1)), { case: "refused", value }));
+  tick(3, answerTo(tick(2, add(1)), { case: "refused", value }));
   const request = { case: "claim", value: create(ClaimSchema) } as const;
-  expect(turn(4, { type: "podRequest", peer, call: 1, request, memory: "ok" })).toMatchObject([
+  expect(tick(4, { type: "podRequest", peer, call: 1, request, memory: "ok" })).toMatchObject([
     { type: "sendResponse", response: { case: "refused" } },
   ]);
 });
 
 test("a copy goes to another machine where there is one", () => {
-  const { whole, turn } = lasting("copy");
+  const { whole, tick } = replicated("copy");
   const pods = [
     { nodeId: "near", isSameHost: true },
     { nodeId: "far", isSameHost: false },
   ];
-  const offers = turn(0, { type: "pods", pods });
+  const offers = tick(0, { type: "pods", pods });
   // The one on the same machine started last.
   const answers = offers.flatMap((effect): ReplicatedQueueInput[] => {
     if (effect.type !== "sendRequest") return [];
@@ -413,18 +413,18 @@ test("a copy goes to another machine where there is one", () => {
     return [{ type: "podResponse", call: effect.call, response: { case: "offered", value } }];
   });
   expect(answers.length).toBe(2);
-  turn(1, ...answers);
+  tick(1, ...answers);
   expect(whole.backup?.nodeId).toBe("far");
 });
 
 test("a pod that starts again and again fills no list of those that keep its queue", () => {
-  const { whole, turn } = lasting("memory");
+  const { whole, tick } = replicated("memory");
   const value = create(RecordsSchema, { copy: 1, isWhole: true });
   const asked = (incarnation: number): ReplicatedQueueInput => ({
     ...{ type: "podRequest", peer: { nodeId: "web-1", incarnation }, call: 1, memory: "ok" },
     request: { case: "records", value },
   });
-  for (let start = 1; start <= 50; start += 1) turn(start, asked(start));
-  turn(50, { type: "primaryLost", nodeId: "web-1" });
+  for (let start = 1; start <= 50; start += 1) tick(start, asked(start));
+  tick(50, { type: "primaryLost", nodeId: "web-1" });
   expect(whole.lostPods().length).toBe(10);
 });

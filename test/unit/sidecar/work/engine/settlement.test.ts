@@ -177,7 +177,7 @@ describe("a stale token changes nothing", () => {
   test("renewing a lease that is gone is answered", () => {
     const { rig, worker } = leased(true);
     rig.pass(15_000);
-    const [answer] = sentTo(worker.renew(), worker.link);
+    const [answer] = sentTo(worker.renew(), worker.channel);
     expect(answer).toMatchObject({ case: "settled", value: { status: LEASE_LOST } });
   });
 });
@@ -243,8 +243,8 @@ describe("each verb is idempotent", () => {
 describe("results", () => {
   test("an invalid result is a failed attempt and says so", () => {
     const results = { check: () => "field width is missing" };
-    const judgeContracts = () => ({ difference: undefined, isVerified: true });
-    const rig = new DemandRig({}, { results, judgeContracts });
+    const compareContracts = () => ({ difference: undefined, isVerified: true });
+    const rig = new DemandRig({}, { results, compareContracts });
     const worker = rig.open("worker-0");
     worker.hello({ contract: { ...rigContract, contractHash: new Uint8Array(32).fill(2) } });
     worker.credit(1);
