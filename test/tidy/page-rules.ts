@@ -173,18 +173,18 @@ export function pathFindings(page: SourceFile, known: Known): Finding[] {
   return findings;
 }
 
-/** Every room that exists has a row in the table of ARCHITECTURE.md that says what it holds. */
+/** Every module that exists has a row in the table of ARCHITECTURE.md that says what it holds. */
 export function mapFindings(text: string, present: readonly string[]): Finding[] {
   const path = "ARCHITECTURE.md";
-  const table = /^## Rooms\n([^]*?)(?=^## |$(?![^]))/m.exec(text)?.[1] ?? "";
+  const table = /^## Modules\n([^]*?)(?=^## |$(?![^]))/m.exec(text)?.[1] ?? "";
   const rows = [...table.matchAll(/^\| `([^`]+)` \| +[^| ]/gm)].map((row) => row[1] ?? "");
   const remedy = "write its row: the folder, what it holds, what is never there";
   const missing = present
-    .filter((room) => !rows.includes(room))
-    .map((room) => ({ path, message: `rooms: ${room} is missing`, remedy }));
+    .filter((module) => !rows.includes(module))
+    .map((module) => ({ path, message: `modules: ${module} is missing`, remedy }));
   const gone = rows
-    .filter((room) => !present.includes(room))
-    .map((room) => ({ path, message: `rooms: there is no ${room}`, remedy: "take it out" }));
+    .filter((module) => !present.includes(module))
+    .map((module) => ({ path, message: `modules: there is no ${module}`, remedy: "take it out" }));
   return [...missing, ...gone];
 }
 

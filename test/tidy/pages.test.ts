@@ -16,7 +16,7 @@ import {
   tableFindings,
   yamlFindings,
 } from "./page-rules.ts";
-import { roomOf, rooms } from "./rooms.ts";
+import { moduleOf, modules } from "./modules.ts";
 import { asLines, paths, readFiles, type SourceFile, top } from "./tree.ts";
 
 const pages = readFiles(/\.md$/);
@@ -49,8 +49,8 @@ function knownHere(): Known {
     Record<string, string>
   >;
   return {
-    // A room without a folder of its own (`sidecar/main`) is named like one.
-    paths: new Set([...paths, ...rooms.map((room) => room.name)]),
+    // A module without a folder of its own (`sidecar/main`) is named like one.
+    paths: new Set([...paths, ...modules.map((module) => module.name)]),
     scripts: new Set(Object.keys(manifest.scripts)),
     programs: new Set([
       ...readdirSync(join(top, "node_modules/.bin")),
@@ -99,11 +99,11 @@ describe("pages", () => {
     expect(asLines(pages.flatMap(tableFindings))).toEqual([]);
   });
 
-  test("map every room in ARCHITECTURE.md", () => {
-    const present = rooms.filter((room) =>
-      paths.some((path) => path.endsWith(".ts") && roomOf(path) === room),
+  test("map every module in ARCHITECTURE.md", () => {
+    const present = modules.filter((module) =>
+      paths.some((path) => path.endsWith(".ts") && moduleOf(path) === module),
     );
-    const names = present.map((room) => room.name);
+    const names = present.map((module) => module.name);
     expect(asLines(mapFindings(read("ARCHITECTURE.md") ?? "", names))).toEqual([]);
   });
 
@@ -183,8 +183,8 @@ describe("rules of pages can fail", () => {
     expect(wrong("```text\n\n| drawn |\n```")).toBe(0);
   });
 
-  test("rooms", () => {
-    const page = (rows: string): string => `## Rooms\n\n${rows}\n\n## Next\n\n| \`a\` | b |\n`;
+  test("modules", () => {
+    const page = (rows: string): string => `## Modules\n\n${rows}\n\n## Next\n\n| \`a\` | b |\n`;
     const row = "| `sidecar/work` | queues | payloads |";
     expect(mapFindings(page(row), ["sidecar/work"])).toEqual([]);
     expect(mapFindings(page(row), [])).toHaveLength(1);

@@ -235,16 +235,21 @@ export function optionFieldFindings(file: SourceFile): Finding[] {
 }
 
 /** `export *` and default exports. */
-export function doorFindings(file: SourceFile): Finding[] {
+export function exportFindings(file: SourceFile): Finding[] {
   const findings: Finding[] = [];
   for (const statement of syntaxOf(file).statements) {
     const line = lineOf(statement);
     if (ts.isExportDeclaration(statement) && statement.exportClause === undefined) {
-      const remedy = "name what leaves the room, so that the contract is one screen";
-      findings.push({ path: file.path, line, message: "door: export *", remedy });
+      const remedy = "name what leaves the module, so that the contract is one screen";
+      findings.push({ path: file.path, line, message: "entry point: export *", remedy });
     }
     if (ts.isExportAssignment(statement) || /^export default\b/.test(statement.getText())) {
-      findings.push({ path: file.path, line, message: "door: default export", remedy: "name it" });
+      findings.push({
+        path: file.path,
+        line,
+        message: "entry point: default export",
+        remedy: "name it",
+      });
     }
   }
   return findings;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  doorFindings,
+  exportFindings,
   escapeFindings,
   exportsOf,
   functionLengths,
@@ -9,7 +9,7 @@ import {
   optionFieldFindings,
   pureFindings,
 } from "./source-rules.ts";
-import { roomOf } from "./rooms.ts";
+import { moduleOf } from "./modules.ts";
 import { asLines, handWritten, readFiles, type SourceFile, shippedSource } from "./tree.ts";
 
 const all = readFiles(handWritten);
@@ -50,15 +50,15 @@ describe("source files", () => {
     expect(asLines(files.flatMap((file) => escapeFindings(file, mayCast(file.path))))).toEqual([]);
   });
 
-  test("decide without clock and waiting in PURE rooms", () => {
-    const files = shipped.filter(({ path }) => roomOf(path)?.pure === true);
+  test("decide without clock and waiting in PURE modules", () => {
+    const files = shipped.filter(({ path }) => moduleOf(path)?.pure === true);
     expect(files.length).toBeGreaterThan(0);
     expect(asLines(files.flatMap(pureFindings))).toEqual([]);
   });
 
   test("name every export, never `export *` or default", () => {
     const files = all.filter(({ path }) => !isConfig(path));
-    expect(asLines(files.flatMap(doorFindings))).toEqual([]);
+    expect(asLines(files.flatMap(exportFindings))).toEqual([]);
   });
 
   test("document everything that the SDK exports", () => {
@@ -113,7 +113,7 @@ describe("source rules can fail", () => {
     expect(escapeFindings(snippet("const a = 1 as number;"), true)).toEqual([]);
   });
 
-  test("the clock and async in a PURE room", () => {
+  test("the clock and async in a PURE module", () => {
     const text =
       "const a = new Date(); const b = new Date; async function c() {} const d = async () => a;";
     const messages = pureFindings(snippet(text)).map(({ message }) => message);
@@ -128,8 +128,8 @@ describe("source rules can fail", () => {
 
   test("export * and default", () => {
     const text = 'export * from "./a.ts";\nexport default 1;\nexport default function f() {}';
-    expect(doorFindings(snippet(text))).toHaveLength(3);
-    expect(doorFindings(snippet('export { a } from "./a.ts";'))).toEqual([]);
+    expect(exportFindings(snippet(text))).toHaveLength(3);
+    expect(exportFindings(snippet('export { a } from "./a.ts";'))).toEqual([]);
   });
 
   test("a bare export and a bare option field", () => {

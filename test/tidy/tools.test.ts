@@ -1,7 +1,7 @@
 /** The linter and the compilers over the whole tree, as `npm run check` runs them. */
 import { describe, expect, test } from "vitest";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { roomOf, rooms } from "./rooms.ts";
+import { moduleOf, modules } from "./modules.ts";
 import { runTool } from "./run-tool.ts";
 import { paths, top } from "./tree.ts";
 import { writeTree } from "./write-tree.ts";
@@ -24,9 +24,9 @@ describe("tools", () => {
     expect(exitCode, `run npm run fix:\n${output}`).toBe(0);
   });
 
-  test("PURE rooms compile without Node's types", { timeout: wholeTreeMs }, async () => {
+  test("PURE modules compile without Node's types", { timeout: wholeTreeMs }, async () => {
     const { output, exitCode } = await runTool(compiler, ["-p", "tsconfig.pure.json"]);
-    expect(exitCode, `a PURE room uses something of Node:\n${output}`).toBe(0);
+    expect(exitCode, `a PURE module uses something of Node:\n${output}`).toBe(0);
   });
 
   test("the whole tree compiles", { timeout: wholeTreeMs }, async () => {
@@ -66,9 +66,9 @@ describe("the linter", () => {
   ];
   const decision = "export function late(nowMs: number): boolean { return nowMs > 5; }";
 
-  test("refuses clock, timers, chance and Node in every PURE room, and no decision", async () => {
-    const present = rooms.filter(
-      (room) => room.pure === true && paths.some((path) => roomOf(path) === room),
+  test("refuses clock, timers, chance and Node in every PURE module, and no decision", async () => {
+    const present = modules.filter(
+      (module) => module.pure === true && paths.some((path) => moduleOf(path) === module),
     );
     expect(present.length).toBeGreaterThan(0);
     const snippets = present.flatMap(({ name }) => [
@@ -78,7 +78,7 @@ describe("the linter", () => {
     const found = await lintSnippets(Object.fromEntries(snippets));
     for (const [path, rules] of found) {
       const restricted = rules.filter((rule) => rule.includes("no-restricted-"));
-      const hint = `${path}: its room is PURE: add it to the first override of .oxlintrc.json`;
+      const hint = `${path}: its module is PURE: add it to the first override of .oxlintrc.json`;
       expect(restricted.length > 0, hint).toBe(!path.endsWith("/decision.ts"));
     }
   });
@@ -98,12 +98,12 @@ describe("the linter", () => {
   });
 });
 
-describe("PURE rooms", () => {
+describe("PURE modules", () => {
   test("are all compiled by tsconfig.pure.json", async () => {
     const { output } = await runTool(compiler, ["-p", "tsconfig.pure.json", "--listFilesOnly"]);
     const listed = new Set(output.split("\n").map((path) => path.replace(`${top}/`, "")));
-    const expected = paths.filter((path) => path.endsWith(".ts") && roomOf(path)?.pure === true);
+    const expected = paths.filter((path) => path.endsWith(".ts") && moduleOf(path)?.pure === true);
     const missing = expected.filter((path) => !listed.has(path));
-    expect(missing, "add the room to include of tsconfig.pure.json").toEqual([]);
+    expect(missing, "add the module to include of tsconfig.pure.json").toEqual([]);
   });
 });

@@ -42,7 +42,7 @@ async function takeFunctions(): Promise<string[]> {
   return (await Promise.all(answers)).join("").split("\n").filter(Boolean);
 }
 
-/** The sidecar and the operator count by their rooms, `runtime/` and the like as one folder. */
+/** The sidecar and the operator count by their modules, `runtime/` and the like as one folder. */
 function folderOf(file: string): string {
   return /^(sidecar|operator)\/[^/]+(?=\/)|^[^/]+/.exec(file)?.[0] ?? file;
 }

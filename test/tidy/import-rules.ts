@@ -1,45 +1,45 @@
 /**
- * Rules of dependency-cruiser, made from the table of rooms. Names of rules say what they guard;
+ * Rules of dependency-cruiser, made from the table of modules. Names of rules say what they guard;
  * their comments say what to do instead.
  */
 import type { IForbiddenRuleType } from "dependency-cruiser";
-import { type Room, roomNamed, rooms, shippedTrees } from "./rooms.ts";
+import { type Module, moduleNamed, modules, shippedTrees } from "./modules.ts";
 
 const shipped = `^(${shippedTrees.join("|")})/`;
 const ours = "^(cli|operator|proto|resources|runtime|sidecar|test|tools|examples)/";
 
-/** The arrows of one room: other rooms, packages, and for a PURE room no built-in of Node. */
-function rulesOf(room: Room): IForbiddenRuleType[] {
-  // A room inside it has rules of its own.
-  const inner = rooms.filter(({ name }) => name.startsWith(`${room.name}/`));
-  const from = { path: room.files, pathNot: inner.map(({ files }) => files) };
-  const allowed = room.rooms.map((name) => roomNamed(name)?.files ?? `^${name}$`);
-  const packages = room.packages.map((name) => `node_modules/${name}/`);
+/** What one module may import. A PURE module may import no built-in of Node. */
+function rulesOf(module: Module): IForbiddenRuleType[] {
+  // A module inside it has rules of its own.
+  const inner = modules.filter(({ name }) => name.startsWith(`${module.name}/`));
+  const from = { path: module.files, pathNot: inner.map(({ files }) => files) };
+  const allowed = module.imports.map((name) => moduleNamed(name)?.files ?? `^${name}$`);
+  const packages = module.packages.map((name) => `node_modules/${name}/`);
   const rules: IForbiddenRuleType[] = [
     {
-      name: `arrow from ${room.name}`,
+      name: `imports of ${module.name}`,
       severity: "error",
       comment:
-        `${room.name} may import only: ${room.rooms.join(", ") || "nothing"}. Move the code to the ` +
-        "room that may know both, or let the importing side own a port (ports.ts)",
+        `${module.name} may import only: ${module.imports.join(", ") || "nothing"}. ` +
+        "Move the code to a module that may know both, or define an interface in ports.ts",
       from,
-      to: { path: ours, pathNot: [room.files, ...allowed] },
+      to: { path: ours, pathNot: [module.files, ...allowed] },
     },
     {
-      name: `packages of ${room.name}`,
+      name: `packages of ${module.name}`,
       severity: "error",
       comment:
-        `${room.name} may import only these packages: ${room.packages.join(", ") || "none"}. ` +
-        "Use the room that wraps the package, or add it in test/tidy/rooms.ts with its reason",
+        `${module.name} may import only these packages: ${module.packages.join(", ") || "none"}. ` +
+        "Use the module that wraps the package, or add it in test/tidy/modules.ts with its reason",
       from,
       to: { path: "node_modules/", pathNot: packages },
     },
   ];
-  if (room.pure === true) {
+  if (module.pure === true) {
     rules.push({
-      name: `built-ins in ${room.name}`,
+      name: `built-ins in ${module.name}`,
       severity: "error",
-      comment: "a PURE room imports nothing of Node: take the value as an argument",
+      comment: "a PURE module imports nothing of Node: take the value as an argument",
       from,
       to: { dependencyTypes: ["core"] },
     });
@@ -59,13 +59,13 @@ const enteredByFile = [
 ];
 
 /**
- * A folder with an index.ts has one door: others come in by it, or take a port. One without is
- * entered by file.
+ * A folder with an index.ts is imported through that file or its ports.ts. The files of other
+ * folders are imported directly.
  */
-function doorOf(folder: string): IForbiddenRuleType {
+function entryPointRule(folder: string): IForbiddenRuleType {
   const free = enteredByFile.map((name) => `^${name}/`);
   return {
-    name: `door of ${folder}`,
+    name: `entry point of ${folder}`,
     severity: "error",
     comment: `import from ${folder}/index.ts; export there what is meant for others`,
     from: { path: `^(${shippedTrees.join("|")}|examples)/`, pathNot: `^${folder}/` },
@@ -73,11 +73,11 @@ function doorOf(folder: string): IForbiddenRuleType {
   };
 }
 
-/** Every rule of imports. @param doors folders with an index.ts. */
-export function arrowRules(doors: readonly string[]): readonly IForbiddenRuleType[] {
+/** Every rule of imports. @param indexed folders with an index.ts. */
+export function importRules(indexed: readonly string[]): readonly IForbiddenRuleType[] {
   return [
-    ...rooms.flatMap(rulesOf),
-    ...doors.filter((folder) => !enteredByFile.includes(folder)).map(doorOf),
+    ...modules.flatMap(rulesOf),
+    ...indexed.filter((folder) => !enteredByFile.includes(folder)).map(entryPointRule),
     {
       name: "no cycles",
       severity: "error",
@@ -88,7 +88,7 @@ export function arrowRules(doors: readonly string[]): readonly IForbiddenRuleTyp
     {
       name: "nothing imports test or tools",
       severity: "error",
-      comment: "what is outside test/ and tools/ ships: move what is needed into a room",
+      comment: "what is outside test/ and tools/ ships: move what is needed into a module",
       from: { path: `^(${shippedTrees.join("|")}|examples)/` },
       to: { path: "^(test|tools)/" },
     },
@@ -111,9 +111,10 @@ export function arrowRules(doors: readonly string[]): readonly IForbiddenRuleTyp
       to: { couldNotResolve: true },
     },
     {
-      name: "one door per room",
+      name: "no import of the own index",
       severity: "error",
-      comment: "tests apart, another room's index.ts is not imported from inside the room itself",
+      comment:
+        "tests apart, another module's index.ts is not imported from inside the module itself",
       from: {
         path: "^(cli|operator|resources|runtime|sidecar)/(.+)/[^/]+$",
         pathNot: "/index\\.ts$",

@@ -1,57 +1,60 @@
 /**
- * The rooms of the house and the arrows between them: who may import whom. A folder imports only
- * from those below it. This table is the source of the import check (arrow-rules.ts) and is held
- * against ARCHITECTURE.md by pages.test.ts.
+ * The modules of the source tree, and what each may import. The import check (import-rules.ts) is
+ * made from this table, and pages.test.ts compares it with ARCHITECTURE.md.
  */
 
-/** One room: a folder, or the files at the top of one. */
-export interface Room {
+/** One module: a folder, or the files at the top of one. */
+export interface Module {
   /** Folder, or the stem of the files (for `sidecar/main`). */
   readonly name: string;
   /** Decides only: no clock, random, async, log, or built-in of Node. */
   readonly pure?: true;
   /** Regular expression that matches the paths of its files. */
   readonly files: string;
-  /** Rooms that it may import besides itself, by name, and single files, by path. */
-  readonly rooms: readonly string[];
+  /** Modules that it may import besides itself, by name, and single files, by path. */
+  readonly imports: readonly string[];
   /** npm packages that it may import. */
   readonly packages: readonly string[];
 }
 
-function room(
+function ioModule(
   name: string,
-  rooms: readonly string[],
+  imports: readonly string[],
   packages: readonly string[] = [],
   files = `^${name}/`,
-): Room {
-  return { name, files, rooms, packages };
+): Module {
+  return { name, files, imports, packages };
 }
 
-function pureRoom(name: string, rooms: readonly string[], packages: readonly string[] = []): Room {
-  return { ...room(name, rooms, packages), pure: true };
+function pureModule(
+  name: string,
+  imports: readonly string[],
+  packages: readonly string[] = [],
+): Module {
+  return { ...ioModule(name, imports, packages), pure: true };
 }
 
 const messages = ["@bufbuild/protobuf"];
 const basics = ["proto/gen", "runtime/pure", "runtime"];
 
-/** The decisions of the sidecar's subjects; each belongs to the room whose folder it is in. */
-const engines: readonly Room[] = [
-  pureRoom(
+/** The decisions of the sidecar's subjects; each belongs to the module whose folder it is in. */
+const engines: readonly Module[] = [
+  pureModule(
     "sidecar/work/engine",
     ["proto/gen", "runtime/pure", "resources/settings", "sidecar/contract/work-contract.ts"],
     messages,
   ),
-  pureRoom("sidecar/sessions/table", ["runtime/pure"]),
-  pureRoom("sidecar/store/records", ["runtime/pure"]),
-  pureRoom("sidecar/ring/engine", ["runtime/pure", "sidecar/store/records"]),
-  pureRoom("sidecar/sessions/engine", [
+  pureModule("sidecar/sessions/table", ["runtime/pure"]),
+  pureModule("sidecar/store/records", ["runtime/pure"]),
+  pureModule("sidecar/ring/engine", ["runtime/pure", "sidecar/store/records"]),
+  pureModule("sidecar/sessions/engine", [
     "runtime/pure",
     "sidecar/ring/engine",
     "sidecar/store/records",
   ]),
-  pureRoom("sidecar/peers/discovery", ["proto/gen", "runtime/pure"], messages),
-  pureRoom("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
-  pureRoom(
+  pureModule("sidecar/peers/discovery", ["proto/gen", "runtime/pure"], messages),
+  pureModule("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
+  pureModule(
     "sidecar/control/protocol",
     [
       "proto/gen",
@@ -64,23 +67,23 @@ const engines: readonly Room[] = [
   ),
 ];
 
-const sidecarRooms: readonly Room[] = [
-  room("sidecar/contract", ["runtime"], messages),
-  room("sidecar/peers", basics, ["@bufbuild/protobuf", "@fails-components/webtransport"]),
-  room(
+const sidecarModules: readonly Module[] = [
+  ioModule("sidecar/contract", ["runtime"], messages),
+  ioModule("sidecar/peers", basics, ["@bufbuild/protobuf", "@fails-components/webtransport"]),
+  ioModule(
     "sidecar/http",
     ["proto/gen", "runtime", "sidecar/contract"],
     ["@bufbuild/protobuf", "fastify", "@fastify/ajv-compiler", "@fastify/swagger"],
   ),
   // Work and sessions never import each other.
-  room(
+  ioModule(
     "sidecar/work",
     [...basics, "resources/settings", "sidecar/contract", "sidecar/peers", "sidecar/http"],
     ["@bufbuild/protobuf", "fastify"],
   ),
-  room("sidecar/store", basics, ["lmdb", "iovalkey"]),
-  room("sidecar/ring", [...basics, "sidecar/peers"]),
-  room(
+  ioModule("sidecar/store", basics, ["lmdb", "iovalkey"]),
+  ioModule("sidecar/ring", [...basics, "sidecar/peers"]),
+  ioModule(
     "sidecar/sessions",
     [
       ...basics,
@@ -92,12 +95,12 @@ const sidecarRooms: readonly Room[] = [
     ],
     ["@bufbuild/protobuf", "fastify", "koffi"],
   ),
-  room(
+  ioModule(
     "sidecar/node",
     [...basics, "sidecar/peers", "sidecar/store", "sidecar/work", "sidecar/sessions"],
     messages,
   ),
-  room(
+  ioModule(
     "sidecar/sdk",
     [
       ...basics,
@@ -110,12 +113,12 @@ const sidecarRooms: readonly Room[] = [
     ],
     ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api"],
   ),
-  room(
+  ioModule(
     "sidecar/control",
     [...basics, "sidecar/node"],
     ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
   ),
-  room(
+  ioModule(
     "sidecar/process",
     [
       ...basics,
@@ -130,7 +133,7 @@ const sidecarRooms: readonly Room[] = [
     ],
     ["@bufbuild/protobuf", "fastify", "koffi", "yaml"],
   ),
-  room(
+  ioModule(
     "sidecar/main",
     [
       "runtime",
@@ -145,24 +148,24 @@ const sidecarRooms: readonly Room[] = [
   ),
 ];
 
-const operatorRooms: readonly Room[] = [
-  room(
+const operatorModules: readonly Module[] = [
+  ioModule(
     "operator/kubernetes",
     ["runtime", "runtime/pure"],
     ["@kubernetes/client-node", "undici", "prom-client"],
   ),
-  pureRoom("operator/manifests", ["resources"]),
-  pureRoom("operator/reconcile", ["resources", "runtime/pure"]),
+  pureModule("operator/manifests", ["resources"]),
+  pureModule("operator/reconcile", ["resources", "runtime/pure"]),
   // Asked by the API server about pods, where it has no MutatingAdmissionPolicy.
-  room("operator/injection/webhook", [
+  ioModule("operator/injection/webhook", [
     "runtime/pure",
     "runtime",
     "resources",
     "operator/manifests",
     "operator/injection",
   ]),
-  pureRoom("operator/injection", ["resources", "operator/manifests"]),
-  room(
+  pureModule("operator/injection", ["resources", "operator/manifests"]),
+  ioModule(
     "operator/control",
     [
       ...basics,
@@ -172,7 +175,7 @@ const operatorRooms: readonly Room[] = [
     ],
     ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
   ),
-  room(
+  ioModule(
     "operator/controller",
     [
       "proto/gen",
@@ -188,7 +191,7 @@ const operatorRooms: readonly Room[] = [
     ],
     [...messages, "lru-cache"],
   ),
-  room(
+  ioModule(
     "operator/main",
     [
       "runtime",
@@ -205,22 +208,26 @@ const operatorRooms: readonly Room[] = [
   ),
 ];
 
-/** Every room that may exist, with its arrows. A folder inside another one stands before it. */
-export const rooms: readonly Room[] = [
-  room("proto/gen", [], messages),
-  pureRoom("runtime/pure", ["proto/gen"], messages),
-  room("runtime", ["runtime/pure"], ["pino", "prom-client", "@peculiar/x509", "reflect-metadata"]),
+/** Every module that may exist, with its imports. A folder inside another one stands before it. */
+export const modules: readonly Module[] = [
+  ioModule("proto/gen", [], messages),
+  pureModule("runtime/pure", ["proto/gen"], messages),
+  ioModule(
+    "runtime",
+    ["runtime/pure"],
+    ["pino", "prom-client", "@peculiar/x509", "reflect-metadata"],
+  ),
   // For programs that should not load zod.
-  pureRoom("resources/settings", ["runtime/pure"]),
-  pureRoom(
+  pureModule("resources/settings", ["runtime/pure"]),
+  pureModule(
     "resources",
     ["runtime/pure", "proto/gen"],
     ["zod", "@bufbuild/protobuf", "fastest-levenshtein"],
   ),
   ...engines,
-  ...sidecarRooms,
-  ...operatorRooms,
-  room(
+  ...sidecarModules,
+  ...operatorModules,
+  ioModule(
     "cli",
     [
       "proto/gen",
@@ -238,7 +245,7 @@ export const rooms: readonly Room[] = [
   ),
 ];
 
-/** Trees that ship, whose files all belong to a room. */
+/** Trees that ship, whose files all belong to a module. */
 export const shippedTrees = [
   "cli",
   "operator",
@@ -249,11 +256,11 @@ export const shippedTrees = [
 ] as const;
 
 /** @returns undefined when there is none of this name. */
-export function roomNamed(name: string): Room | undefined {
-  return rooms.find((candidate) => candidate.name === name);
+export function moduleNamed(name: string): Module | undefined {
+  return modules.find((candidate) => candidate.name === name);
 }
 
-/** @returns the room a file belongs to; undefined when it is in none. */
-export function roomOf(path: string): Room | undefined {
-  return rooms.find((candidate) => new RegExp(candidate.files).test(path));
+/** @returns the module a file belongs to; undefined when it is in none. */
+export function moduleOf(path: string): Module | undefined {
+  return modules.find((candidate) => new RegExp(candidate.files).test(path));
 }

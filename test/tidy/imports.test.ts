@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { cruise } from "dependency-cruiser";
 import { beforeAll, describe, expect, test } from "vitest";
-import { arrowRules } from "./arrow-rules.ts";
-import { roomOf, rooms, shippedTrees } from "./rooms.ts";
+import { importRules } from "./import-rules.ts";
+import { moduleOf, modules, shippedTrees } from "./modules.ts";
 import { paths, top } from "./tree.ts";
 import { writeTree } from "./write-tree.ts";
 
@@ -15,13 +15,13 @@ const shipped = (path: string): boolean => shippedTrees.some((tree) => path.star
 /** @returns one line per forbidden import among these files under a folder. */
 async function brokenArrows(baseDir: string, files: readonly string[]): Promise<string[]> {
   const present = roots.filter((root) => files.some((path) => path.startsWith(`${root}/`)));
-  const doors = files.filter((path) => shipped(path) && path.endsWith("/index.ts")).map(dirname);
-  const rules = arrowRules(doors);
+  const indexed = files.filter((path) => shipped(path) && path.endsWith("/index.ts")).map(dirname);
+  const rules = importRules(indexed);
   const result = await cruise(present, {
     baseDir,
     validate: true,
     ruleSet: { forbidden: [...rules] },
-    // Type imports are arrows too; "specify" keeps them apart so that cycles can be by value only.
+    // Imports of types count too; "specify" keeps them apart so that cycles can be by value only.
     tsPreCompilationDeps: "specify",
     doNotFollow: { path: "node_modules" },
     enhancedResolveOptions: {
@@ -37,36 +37,38 @@ async function brokenArrows(baseDir: string, files: readonly string[]): Promise<
   );
 }
 
-describe("import arrows", () => {
-  test("every import follows the table of rooms, and nothing goes round", {
+describe("import rules", () => {
+  test("every import follows the table of modules, and there is no cycle", {
     timeout: 180_000,
   }, async () => {
     expect(await brokenArrows(top, paths)).toEqual([]);
   });
 
-  test("every file that ships is in a room of the table", () => {
-    const homeless = paths.filter(
-      (path) => shipped(path) && path.endsWith(".ts") && roomOf(path) === undefined,
+  test("every file that ships is in a module of the table", () => {
+    const unassigned = paths.filter(
+      (path) => shipped(path) && path.endsWith(".ts") && moduleOf(path) === undefined,
     );
-    expect(homeless, "add the room in test/tidy/rooms.ts and ARCHITECTURE.md").toEqual([]);
+    expect(unassigned, "add the module in test/tidy/modules.ts and ARCHITECTURE.md").toEqual([]);
   });
 
-  test("the table itself has no cycle and names only rooms that it has", () => {
-    const arrows = new Map(rooms.map((room) => [room.name, room.rooms]));
+  test("the table itself has no cycle and names only modules that it has", () => {
+    const imports = new Map(modules.map((module) => [module.name, module.imports]));
     const reaches = (from: string, to: string, seen = new Set<string>()): boolean =>
-      (arrows.get(from) ?? []).some((next) => {
+      (imports.get(from) ?? []).some((next) => {
         if (next === to) return true;
         if (seen.has(next)) return false;
         seen.add(next);
         return reaches(next, to, seen);
       });
-    expect(rooms.filter((room) => reaches(room.name, room.name))).toEqual([]);
-    const known = new Set([...arrows.keys(), ...paths]);
-    expect(rooms.flatMap((room) => room.rooms).filter((name) => !known.has(name))).toEqual([]);
+    expect(modules.filter((module) => reaches(module.name, module.name))).toEqual([]);
+    const known = new Set([...imports.keys(), ...paths]);
+    expect(modules.flatMap((module) => module.imports).filter((name) => !known.has(name))).toEqual(
+      [],
+    );
   });
 });
 
-describe("import arrows can fail", () => {
+describe("import rules can fail", () => {
   // dependency-cruiser remembers files by relative path: all stand in one tree, under own names.
   const files: Record<string, string> = {
     "sidecar/node/operator.ts": 'import { a } from "../../operator/reconcile/a.ts"; a();',
@@ -94,12 +96,12 @@ describe("import arrows can fail", () => {
     [
       "the sidecar never imports the operator",
       "sidecar/node/operator.ts",
-      "arrow from sidecar/node",
+      "imports of sidecar/node",
     ],
-    ["a type is an arrow too", "sidecar/peers/upwards.ts", "arrow from sidecar/peers"],
-    ["work never imports sessions", "sidecar/work/sideways.ts", "arrow from sidecar/work"],
+    ["an import of a type counts too", "sidecar/peers/upwards.ts", "imports of sidecar/peers"],
+    ["work never imports sessions", "sidecar/work/sideways.ts", "imports of sidecar/work"],
     [
-      "no built-in in a PURE room",
+      "no built-in in a PURE module",
       "sidecar/work/engine/built-in.ts",
       "built-ins in sidecar/work/engine",
     ],
@@ -109,13 +111,21 @@ describe("import arrows can fail", () => {
     ["nothing that ships imports test", "cli/up/fixture.ts", "nothing imports test or tools"],
     ["no circle of two files", "sidecar/node/left.ts", "no cycles"],
     ["no file that is not there", "sidecar/node/gone.ts", "imports resolve"],
-    ["a room is entered by its door", "sidecar/node/deep.ts", "door of sidecar/sessions/shm"],
-    ["no room imports its own door", "sidecar/sessions/shm/inside.ts", "one door per room"],
+    [
+      "a module is entered by its entry point",
+      "sidecar/node/deep.ts",
+      "entry point of sidecar/sessions/shm",
+    ],
+    [
+      "no module imports its own entry point",
+      "sidecar/sessions/shm/inside.ts",
+      "no import of the own index",
+    ],
   ];
   let lines: readonly string[] = [];
 
   beforeAll(async () => {
-    const folder = mkdtempSync(join(tmpdir(), "sw-arrows-"));
+    const folder = mkdtempSync(join(tmpdir(), "sw-imports-"));
     try {
       for (const root of roots) mkdirSync(join(folder, root), { recursive: true });
       writeTree(folder, files, ["node_modules", "package.json"]);
