@@ -63,6 +63,6 @@ export function checkRevokeSelector(which: SessionsToRevoke | undefined): Sessio
 export function checkListOptions(options: ListOptions | undefined): Required<ListOptions> {
   const { tag, values = false }: Partial<ListOptions> = options ?? {};
   if (typeof tag !== "string") throw invalid("`list` takes { tag }");
-  checkNames({ tag, values }, { tag: true, values: true });
+  checkNames(options ?? {}, { tag: true, values: true });
   return { tag, values };
 }

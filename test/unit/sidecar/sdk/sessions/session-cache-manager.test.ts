@@ -78,6 +78,11 @@ describe("sessions", () => {
     expect(await sessions.list({ tag: "ann" })).toEqual([]);
   });
 
+  test("are not listed with a misspelt option", async () => {
+    const misspelt = { tag: "ann", value: true };
+    await expect(opened().list(misspelt)).rejects.toMatchObject({ code: "INVALID_OPTION" });
+  });
+
   test("are not brought back by a touch", async () => {
     const sessions = opened();
     await sessions.set("ann", "x", { ttlMs: 1_000 });
