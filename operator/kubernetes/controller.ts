@@ -2,9 +2,9 @@
  * Runs a reconcile function for the keys of a work queue. `core/work-queue.ts` makes all decisions,
  * and this file adds promises, timers and metrics.
  */
+import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { ApiError } from "./api-error.ts";
 import type { Backoff } from "../../runtime/pure/backoff.ts";
-import type { TokenBucketOptions } from "./core/token-bucket.ts";
 import { WorkQueue, type QueueEffect, type RunOutcome } from "./core/work-queue.ts";
 import type { ResultLabel, RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
@@ -43,7 +43,7 @@ export interface ControllerOptions {
   /** The backoff of a key that fails repeatedly. @default 5 ms … 1,000 s */
   readonly backoff?: Backoff;
   /** The rate limit of retries over all keys. @default 10 a second, burst 100 */
-  readonly retryRate?: TokenBucketOptions;
+  readonly retryRate?: Rate;
 }
 
 export interface ControllerComponents {

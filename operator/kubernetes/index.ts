@@ -34,8 +34,6 @@ export type {
 export type { ElectionOptions } from "./core/lease-elector.ts";
 export type { ListWatchOptions } from "./core/list-watch.ts";
 export type { Indexes, StoreChange } from "./core/object-store.ts";
-export { TokenBucket } from "./core/token-bucket.ts";
-export type { TokenBucketOptions } from "./core/token-bucket.ts";
 export { WorkQueue } from "./core/work-queue.ts";
 export type { QueueEffect, QueueInput, RunOutcome, WorkQueueOptions } from "./core/work-queue.ts";
 export { accountUidOf, inClusterCredentials } from "./credentials.ts";

@@ -4,7 +4,7 @@
  *
  * Source: k8s.io/client-go `tools/events` (series) and `tools/record` (rate per object).
  */
-import { TokenBucket } from "./token-bucket.ts";
+import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 
 /** One occurrence of an event. Equal occurrences form a series. */
 export interface Occurrence {
@@ -61,7 +61,7 @@ export class EventSeries {
     if (known !== undefined && nowMs - known.lastMs < seriesIdleMs) {
       return this.#repeat(known, nowMs);
     }
-    if (!this.#bucketOf(regarding).tryTake(nowMs)) return { type: "dropped", why: "rate" };
+    if (!this.#bucketOf(regarding).take(nowMs).ok) return { type: "dropped", why: "rate" };
     this.#lastId += 1;
     const id = this.#lastId;
     this.#series.delete(key);

@@ -19,7 +19,7 @@
 import { backoffCeilingMs, type Backoff } from "../../../runtime/pure/backoff.ts";
 import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
-import { TokenBucket, type TokenBucketOptions } from "./token-bucket.ts";
+import { type Rate, TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 
 export interface WorkQueueOptions {
   /** The number of keys that may run at once, an integer ≥ 1. */
@@ -27,14 +27,14 @@ export interface WorkQueueOptions {
   /** The backoff of a key that fails repeatedly. @default 5 ms … 1,000 s */
   readonly backoff?: Backoff;
   /** The rate limit of retries over all keys. @default 10 a second, burst 100 */
-  readonly retryRate?: TokenBucketOptions;
+  readonly retryRate?: Rate;
 }
 
 /** client-go's default. */
 export const defaultBackoff: Backoff = { initialMs: 5, maxMs: 1_000_000 };
 
 /** client-go's default. */
-export const defaultRetryRate: TokenBucketOptions = { perSecond: 10, burst: 100 };
+export const defaultRetryRate: Rate = { perSecond: 10, burst: 100 };
 
 /** How a run ended. */
 export type RunOutcome =
@@ -105,6 +105,10 @@ export class WorkQueue {
       throw new RangeError(
         `work queue: backoff 0 < initialMs ${backoff.initialMs} ≤ maxMs ${backoff.maxMs}`,
       );
+    }
+    const { perSecond, burst } = retryRate;
+    if (!(perSecond > 0) || !(burst >= 1)) {
+      throw new RangeError(`token bucket: perSecond ${perSecond} is > 0, burst ${burst} is ≥ 1`);
     }
     this.#concurrency = concurrency;
     this.#backoff = backoff;
@@ -259,7 +263,8 @@ export class WorkQueue {
     if (outcome.type === "failed") {
       const waitMs = backoffCeilingMs(this.#backoff, entry.failures + 1);
       entry.failures += 1;
-      this.#requeue(entry, nowMs, Math.max(waitMs, this.#retries.reserve(nowMs)));
+      this.#requeue(entry, nowMs, Math.max(waitMs, this.#retries.waitMs(nowMs)));
+      this.#retries.take(nowMs, Infinity);
     } else {
       entry.failures = 0;
       if (outcome.type === "after") this.#requeue(entry, nowMs, outcome.delayMs);
