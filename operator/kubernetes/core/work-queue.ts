@@ -18,7 +18,7 @@
  */
 import { backoffCeilingMs, type Backoff } from "../../../runtime/pure/backoff.ts";
 import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
-import { DeadlineHeap } from "./deadline-heap.ts";
+import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import { type Rate, TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 
 export interface WorkQueueOptions {
@@ -78,10 +78,9 @@ interface Entry {
   requeueAtMs: number;
   /** The deadline from `addAfter`, or Infinity. */
   addAtMs: number;
+  /** Its index in the heap of deadlines, or -1. */
+  heapIndex: number;
 }
-
-/** Rebuilt when more than half of it no longer counts, but not for a handful. */
-const minHeapSize = 64;
 
 /** A rate-limited queue that never gives a key to two workers. It stores nothing but keys. */
 export class WorkQueue {
@@ -89,7 +88,14 @@ export class WorkQueue {
   readonly #backoff: Backoff;
   readonly #retries: TokenBucket;
   readonly #entries = new Map<string, Entry>();
-  readonly #deadlines = new DeadlineHeap();
+  /** The entries that have a deadline. */
+  readonly #deadlines = new IndexedHeap<Entry>({
+    before: (left, right) => deadlineOf(left) < deadlineOf(right),
+    indexOf: ({ heapIndex }) => heapIndex,
+    setIndex: (entry, index) => {
+      entry.heapIndex = index;
+    },
+  });
   /** Ready keys, in one queue for each namespace. */
   #ready = new FairQueue<Entry>();
   #running = new Set<Entry>();
@@ -166,16 +172,18 @@ export class WorkQueue {
 
   /** When the next delayed key is due. Infinity if there is none. */
   nextDeadlineMs(): number {
-    this.#dropStale();
-    return this.#deadlines.peek()?.atMs ?? Infinity;
+    const next = this.#deadlines.peek();
+    return next === undefined ? Infinity : deadlineOf(next);
   }
 
   /** Makes the keys that are due ready, and starts ready keys while workers are free. */
   advance(nowMs: number): QueueEffect[] {
     for (let next = this.#deadlines.peek(); next !== undefined; next = this.#deadlines.peek()) {
-      if (next.atMs > nowMs) break;
-      this.#deadlines.pop();
-      this.#due(next.key, nowMs);
+      if (deadlineOf(next) > nowMs) break;
+      if (next.requeueAtMs <= nowMs) next.requeueAtMs = Infinity;
+      if (next.addAtMs <= nowMs) next.addAtMs = Infinity;
+      this.#reschedule(next);
+      this.#add(next, nowMs);
     }
     return this.#phase === "open" ? this.#startReady(nowMs) : this.#maybeDrained();
   }
@@ -192,6 +200,7 @@ export class WorkQueue {
       failures: 0,
       requeueAtMs: Infinity,
       addAtMs: Infinity,
+      heapIndex: -1,
     };
     this.#entries.set(key, entry);
     return entry;
@@ -214,29 +223,13 @@ export class WorkQueue {
     const atMs = nowMs + delayMs;
     if (atMs >= entry.addAtMs) return;
     entry.addAtMs = atMs;
-    this.#wait(entry, atMs);
+    this.#reschedule(entry);
   }
 
-  #wait(entry: Entry, atMs: number): void {
-    this.#deadlines.push({ atMs, key: entry.key });
-    if (this.#deadlines.size > 2 * this.#entries.size + minHeapSize) {
-      this.#deadlines.retain((deadline) => this.#counts(deadline.key, deadline.atMs));
-    }
-  }
-
-  #counts(key: string, atMs: number): boolean {
-    const entry = this.#entries.get(key);
-    return entry !== undefined && (entry.requeueAtMs === atMs || entry.addAtMs === atMs);
-  }
-
-  #due(key: string, nowMs: number): void {
-    const entry = this.#entries.get(key);
-    if (entry === undefined) return;
-    const requeue = entry.requeueAtMs <= nowMs;
-    const add = entry.addAtMs <= nowMs;
-    if (requeue) entry.requeueAtMs = Infinity;
-    if (add) entry.addAtMs = Infinity;
-    if (requeue || add) this.#add(entry, nowMs);
+  /** Call this after each change of an entry's deadlines. */
+  #reschedule(entry: Entry): void {
+    if (deadlineOf(entry) === Infinity) this.#deadlines.remove(entry);
+    else this.#deadlines.put(entry);
   }
 
   #startReady(nowMs: number): QueueEffect[] {
@@ -249,6 +242,7 @@ export class WorkQueue {
       entry.startedAtMs = nowMs;
       // This run sees the current state, and asks for its own requeue if it needs one.
       entry.requeueAtMs = Infinity;
+      this.#reschedule(entry);
       this.#running.add(entry);
       effects.push({ type: "run", key: entry.key, waitedMs: nowMs - entry.readySinceMs });
     }
@@ -277,11 +271,11 @@ export class WorkQueue {
     if (this.#isShutDown()) return;
     // Wait at least 1 ms, or a key that always asks for 0 would starve the event loop.
     entry.requeueAtMs = nowMs + Math.max(1, delayMs);
-    this.#wait(entry, entry.requeueAtMs);
+    this.#reschedule(entry);
   }
 
   #forgetIdle(entry: Entry): void {
-    const delayed = entry.requeueAtMs !== Infinity || entry.addAtMs !== Infinity;
+    const delayed = deadlineOf(entry) !== Infinity;
     if (entry.state !== "idle" || delayed || entry.failures > 0) return;
     this.#entries.delete(entry.key);
   }
@@ -294,8 +288,8 @@ export class WorkQueue {
     if (this.#isShutDown()) return;
     this.#phase = "shutdown";
     this.#ready = new FairQueue();
-    this.#deadlines.retain(() => false);
     for (const entry of [...this.#entries.values()]) {
+      this.#deadlines.remove(entry);
       if (entry.state !== "running") this.#entries.delete(entry.key);
     }
   }
@@ -306,13 +300,10 @@ export class WorkQueue {
     this.#entries.clear();
     return [{ type: "drained" }];
   }
+}
 
-  #dropStale(): void {
-    for (let next = this.#deadlines.peek(); next !== undefined; next = this.#deadlines.peek()) {
-      if (this.#counts(next.key, next.atMs)) return;
-      this.#deadlines.pop();
-    }
-  }
+function deadlineOf({ requeueAtMs, addAtMs }: Entry): number {
+  return Math.min(requeueAtMs, addAtMs);
 }
 
 /** The namespace of `namespace/name`. Keys without one share a queue. */
