@@ -7,7 +7,6 @@
  */
 import { createMetrics, type Logger, type RootLogger, Shutdown } from "../runtime/index.ts";
 import { memoryLimitBytes } from "../runtime/memory-limit.ts";
-import { boundedHealthServer } from "./bounded-health-server.ts";
 import {
   wildcardAddress,
   type ApiServerConfig,
@@ -31,7 +30,7 @@ import {
   ApiError,
   type Credentials,
   EventRecorder,
-  type HealthServer,
+  HealthServer,
   inClusterCredentials,
   kubeconfigCredentials,
   LeaderElection,
@@ -206,7 +205,7 @@ export class Operator {
   }
 
   #createHealthServer(metrics: RuntimeMetrics): HealthServer {
-    return boundedHealthServer({
+    return new HealthServer({
       host: wildcardAddress(this.#config),
       port: this.#config.healthPort,
       readiness: {

@@ -3,7 +3,8 @@
  * `/readyz?verbose` lists the result of each check.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { MetricsSource } from "../../runtime/cached-metrics.ts";
+import { CachedMetrics, type MetricsSource } from "../../runtime/cached-metrics.ts";
+import { guardListener } from "../../runtime/listener/index.ts";
 import { isLoopback, mayBeWebPage } from "../../runtime/web-pages.ts";
 
 /** Returns why the check fails, or undefined if it passes. It must be fast. */
@@ -22,20 +23,28 @@ export interface HealthServerOptions {
   readonly metrics: readonly MetricsSource[];
 }
 
+/** The kubelet and Prometheus need only a few. */
+const maxConnections = 256;
+
+/** It responds to the kubelet whatever other clients do with their connections. */
 export class HealthServer {
-  /** Takes any number of connections; whoever makes it sets a bound before `listen`. */
-  readonly server: Server;
+  readonly #server: Server;
+  readonly #metrics: CachedMetrics;
   readonly #options: HealthServerOptions;
 
   constructor(options: HealthServerOptions) {
     this.#options = options;
-    this.server = createServer(
+    this.#metrics = new CachedMetrics(options.metrics);
+    this.#server = createServer(
       // Probes are small and quick, so no client needs to hold a connection for long.
       { requestTimeout: 5_000, headersTimeout: 5_000, maxHeaderSize: 8_192 },
       (request, response) => {
+        connections.markUsed(request.socket);
         void this.#respond(request, response);
       },
     );
+    const limits = { max: maxConnections, isPublic: true, maxInFlight: 1 };
+    const connections = guardListener(this.#server, limits);
   }
 
   /**
@@ -46,10 +55,10 @@ export class HealthServer {
   listen(): Promise<number> {
     const { host, port } = this.#options;
     return new Promise((resolve, reject) => {
-      this.server.once("error", reject);
-      this.server.listen({ host, port }, () => {
-        this.server.off("error", reject);
-        const address = this.server.address();
+      this.#server.once("error", reject);
+      this.#server.listen({ host, port }, () => {
+        this.#server.off("error", reject);
+        const address = this.#server.address();
         resolve(typeof address === "object" && address !== null ? address.port : port);
       });
     });
@@ -57,9 +66,9 @@ export class HealthServer {
 
   /** Closes all connections. Final. */
   async close(): Promise<void> {
-    this.server.closeAllConnections();
+    this.#server.closeAllConnections();
     await new Promise<void>((resolve) => {
-      this.server.close(() => {
+      this.#server.close(() => {
         resolve();
       });
     });
@@ -84,10 +93,8 @@ export class HealthServer {
   }
 
   async #sendMetrics(response: ServerResponse): Promise<void> {
-    const { metrics } = this.#options;
     try {
-      const texts = await Promise.all(metrics.map((source) => source.expose()));
-      send(response, 200, texts.join("\n"), metrics[0]?.contentType);
+      send(response, 200, await this.#metrics.expose(), this.#metrics.contentType);
     } catch {
       send(response, 500, "metrics cannot be collected\n");
     }

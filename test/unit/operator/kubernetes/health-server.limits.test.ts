@@ -1,12 +1,12 @@
 import { connect } from "node:net";
 import { request } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { boundedHealthServer } from "../../../operator/bounded-health-server.ts";
-import { eventually } from "../../support/eventually.ts";
-import { SilentCrowd } from "../../support/silent-crowd.ts";
+import { HealthServer } from "../../../../operator/kubernetes/index.ts";
+import { eventually } from "../../../support/eventually.ts";
+import { SilentCrowd } from "../../../support/silent-crowd.ts";
 
 test("connections that say nothing do not keep the kubelet's probes out", async () => {
-  const health = boundedHealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
+  const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
   const port = await health.listen();
   onTestFinished(() => health.close());
   const crowd = await SilentCrowd.open(port);
@@ -17,7 +17,7 @@ test("connections that say nothing do not keep the kubelet's probes out", async 
 test("who asks for metrics without waiting for answers has them made once, and is cut off", async () => {
   const expose = vi.fn(() => Promise.resolve("spillway_up 1"));
   const metrics = [{ contentType: "text/plain", expose }];
-  const health = boundedHealthServer({ host: "127.0.0.1", port: 0, metrics });
+  const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics });
   const port = await health.listen();
   onTestFinished(() => health.close());
   const socket = connect(port, "127.0.0.1");
@@ -34,7 +34,7 @@ test.each([
   [{ host: "localhost:17078" }, 200],
   [{ host: "[::1]:17078" }, 200],
 ])("web pages cannot read the metrics through a forwarded port: %j", async (headers, status) => {
-  const health = boundedHealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
+  const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
   const port = await health.listen();
   onTestFinished(() => health.close());
   const { statusCode, body } = await request(`http://127.0.0.1:${port}/metrics`, { headers });
