@@ -8,13 +8,14 @@ import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { DescriptorSetBytes } from "../control/index.ts";
 import { labels } from "../manifests/index.ts";
-import { ApiError } from "../kubernetes/index.ts";
+import { type ApiClient, ApiError, type ApiObject, resourceType } from "../kubernetes/index.ts";
 import {
   maxDescriptorSetBytes,
   nearestName,
   type ProtobufContract,
 } from "../../resources/index.ts";
 import { readDescriptorSet } from "../../sidecar/contract/contract-descriptors.ts";
+import { capabilities, demands } from "./cached-resource.ts";
 import type { ContractMap } from "./cluster-objects.ts";
 import type { DecodingTime } from "./quota/decoding-time.ts";
 import { maxServedBytes, type ServedSets } from "./quota/served-sets.ts";
@@ -370,4 +371,29 @@ function refused(problem: string): { readonly ok: false; readonly problem: strin
 function overLimitMessage(kind: string): string {
   const limit = `${maxServedBytes / 1_024 / 1_024} MiB`;
   return `This contract is too large: the contracts of every ${kind} in a namespace may take ${limit} together. Delete some, or let them share a ConfigMap.`;
+}
+
+interface Described extends ApiObject {
+  readonly spec?: {
+    readonly contract?: { readonly schema?: { readonly descriptorSet?: string } };
+  };
+}
+
+/**
+ * Fetches the current inline descriptor set of a resource, which is too large to be cached. It uses
+ * a list, because the operator has no permission to get resources.
+ * @throws {ApiError} `NOT_FOUND` if it has none any more. The watch will report that change.
+ */
+export async function readInlineSet(
+  client: Pick<ApiClient, "list">,
+  { kind, namespace, name }: ContractOwner,
+  signal: AbortSignal,
+): Promise<string> {
+  const type = resourceType<Described>(kind === demands.kind ? demands : capabilities);
+  const query = { namespace, fieldSelector: `metadata.name=${name}` };
+  const { items } = await client.list(type, query, { signal });
+  const found = items.find(({ metadata }) => metadata.name === name);
+  const text = found?.spec?.contract?.schema?.descriptorSet;
+  if (text !== undefined) return text;
+  throw new ApiError("NOT_FOUND", `${kind} ${namespace}/${name} holds no descriptors any more`);
 }

@@ -65,11 +65,10 @@ import {
   sessionTiers,
 } from "./cached-resource.ts";
 import { type CachedPod, contractMaps, type ContractMap } from "./cluster-objects.ts";
-import { ContractResolver, type ContractSources } from "./contract-resolver.ts";
+import { ContractResolver, type ContractSources, readInlineSet } from "./contract-resolver.ts";
 import { DownPods } from "./down-pods.ts";
 import { type ControlledObject, KindController } from "./kind-controller.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
-import { readInlineSet } from "./inline-set.ts";
 import { LossGauges } from "./loss-gauges.ts";
 import { PodQueue } from "./pod-queue.ts";
 import { podDiffers } from "./pod-view.ts";

@@ -6,7 +6,6 @@ import {
   type ReconcileResult,
 } from "../kubernetes/index.ts";
 import type { ErrorLog } from "./error-log.ts";
-import { LaterError } from "./later-error.ts";
 
 /** The same request would fail again, whatever permissions are granted. */
 const terminalCodes: ReadonlySet<ApiErrorCode> = new Set(["BAD_REQUEST", "INVALID"]);
@@ -55,4 +54,15 @@ export function withSlowRetry(
       return { requeueAfterMs: rejectedRetryMs };
     }
   };
+}
+
+/** Postpones a reconcile so that others can run. It is not a failure, and causes no backoff. */
+export class LaterError extends Error {
+  override readonly name = "LaterError";
+  readonly afterMs: number;
+
+  constructor(message: string, afterMs: number) {
+    super(message);
+    this.afterMs = afterMs;
+  }
 }

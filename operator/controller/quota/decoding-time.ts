@@ -2,7 +2,7 @@
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
-import { LaterError } from "../later-error.ts";
+import { LaterError } from "../rejections.ts";
 
 /**
  * Milliseconds of decoding: in a burst, and in each second after it. One descriptor set may take a

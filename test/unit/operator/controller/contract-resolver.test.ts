@@ -11,7 +11,7 @@ import {
   ContractResolver,
   type ContractSources,
 } from "../../../../operator/controller/contract-resolver.ts";
-import { LaterError } from "../../../../operator/controller/later-error.ts";
+import { LaterError } from "../../../../operator/controller/rejections.ts";
 import { DecodingTime } from "../../../../operator/controller/quota/decoding-time.ts";
 import { maxServedBytes, ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
 import { ApiError } from "../../../../operator/kubernetes/index.ts";
