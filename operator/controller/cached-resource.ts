@@ -37,6 +37,8 @@ import { targetOf, type TargetRef } from "./scale-client.ts";
 import { Serialized, StringPool } from "./serialized.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
+export type AnyResource = Demand | Capability | SessionTier;
+
 /** Metadata that satisfies the types of both `operator/kubernetes` and `resources`. */
 export type CachedMetadata = ObjectMeta &
   Omit<StoredMetadata, "creationTimestamp" | "deletionTimestamp">;

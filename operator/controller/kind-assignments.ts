@@ -1,9 +1,8 @@
 import type { DescriptorSetBytes, ResolvedResource, UnresolvedResource } from "../control/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
-import type { CachedSpec } from "./cached-resource.ts";
+import type { AnyResource, CachedSpec } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
 import { doesSelect } from "./pod-view.ts";
-import type { AnyResource } from "./resource-loop.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { ServedSets } from "./quota/served-sets.ts";
 

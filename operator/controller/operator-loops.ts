@@ -57,6 +57,7 @@ import type { Metrics } from "../../runtime/index.ts";
 import { Assignments } from "./assignments.ts";
 import { CapabilityLoop } from "./capability-loop.ts";
 import {
+  type AnyResource,
   type CachedCapability,
   type CachedDemand,
   type CachedTier,
@@ -75,7 +76,7 @@ import { podDiffers } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import { QuiesceOrders } from "./quiesce-orders.ts";
 import { ErrorLog } from "./error-log.ts";
-import type { LoopComponents, AnyResource } from "./resource-loop.ts";
+import type { LoopComponents } from "./resource-loop.ts";
 import { withSlowRetry } from "./rejections.ts";
 import { ScaleClient } from "./scale-client.ts";
 import { ReliefSets } from "./relief-sets.ts";

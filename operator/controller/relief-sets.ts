@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { reliefObjects, type InjectionSettings, reliefSetName } from "../injection/index.ts";
 import { annotations, fieldManagers, labels } from "../manifests/index.ts";
-import { nextRing, type Ring } from "../reconcile/index.ts";
+import { nextRing, type ReliefPod, type Ring } from "../reconcile/index.ts";
 import {
   type ApiClient,
   ApiError,
@@ -15,7 +15,6 @@ import type { StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
-import type { ClusterCache } from "./cluster-cache.ts";
 
 const statefulSets: ResourceType = resourceType({
   ...{ group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet" },
@@ -73,7 +72,11 @@ function parseRing(text: string): Ring | undefined {
 export interface ReliefSetsComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
-  readonly cluster: Pick<ClusterCache, "reliefPodsOf" | "nowMs" | "reliefSets">;
+  readonly cluster: {
+    readonly reliefSets: ScopedCache<CachedReliefSet>;
+    reliefPodsOf(tier: StoredMetadata): ReliefPod[];
+    nowMs(): number;
+  };
   /** The settings for all sidecars. Undefined until they are loaded. */
   readonly settings: () => InjectionSettings | undefined;
 }

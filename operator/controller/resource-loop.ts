@@ -5,21 +5,15 @@ import type { EventRecorder, ReconcileResult } from "../kubernetes/index.ts";
 import { annotations, reconcilePaused } from "../manifests/index.ts";
 import {
   apiVersion,
-  type Capability,
   type Contract,
-  type Demand,
   type ReadStored,
-  type SessionTier,
   type StoredMetadata,
 } from "../../resources/index.ts";
-import type { CachedMetadata, CachedSpec } from "./cached-resource.ts";
+import type { AnyResource, CachedMetadata, CachedSpec } from "./cached-resource.ts";
 import type { ContractResolver, ResolvedContract } from "./contract-resolver.ts";
 import type { KindAssignments } from "./kind-assignments.ts";
 import type { StatusWriter } from "./status-writer.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
-
-/** A resource that has a loop. */
-export type AnyResource = Demand | Capability | SessionTier;
 
 export interface LoopComponents<Resource extends AnyResource, Status extends WritableStatus> {
   readonly cluster: ClusterCache;

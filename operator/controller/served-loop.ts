@@ -5,7 +5,7 @@
 import type { Observed, Outcome, SelectedPod, WritableStatus } from "../reconcile/index.ts";
 import type { ReconcileResult, ReconcileContext } from "../kubernetes/index.ts";
 import type { Contract, DefinedKind, ReadStored, Stored } from "../../resources/index.ts";
-import { type CachedResource, readCached } from "./cached-resource.ts";
+import { type AnyResource, type CachedResource, readCached } from "./cached-resource.ts";
 import {
   requeue,
   resolveContract,
@@ -14,7 +14,6 @@ import {
   type LoopComponents,
   recordEvents,
   serve,
-  type AnyResource,
   withStatus,
 } from "./resource-loop.ts";
 

@@ -3,8 +3,8 @@ import type { Demand, DemandStatus, Selector } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import { degradedBy, notReadyBy } from "./application-conditions.ts";
 import { type ConditionValue, stableTime } from "./conditions.ts";
-import { type QueueIncarnation, withItemLosses } from "./losses.ts";
-import type { ItemCounts, Observed, QueueReport, Supply } from "./observed.ts";
+import { withItemLosses } from "./losses.ts";
+import type { ItemCounts, Observed, QueueIncarnation, QueueReport, Supply } from "./observed.ts";
 import { createReconciler } from "./served.ts";
 import {
   asExpected,

@@ -25,6 +25,7 @@ export type {
   Observed,
   ObservedPod,
   PoolReport,
+  QueueIncarnation,
   QueueReport,
   SelectedPod,
   SidecarReport,
@@ -45,4 +46,3 @@ export { releaseCandidates } from "./scaling.ts";
 export type { ObservedScaling, ScalingState, ScaleTarget } from "./scaling.ts";
 export { deepEqual, type WritableStatus } from "./status-difference.ts";
 export { type DueWrite, type StatusRates, StatusSchedule, statusRates } from "./status-schedule.ts";
-export type { QueueIncarnation } from "./losses.ts";

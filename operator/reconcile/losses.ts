@@ -38,27 +38,9 @@ import {
   type SessionTierStatus,
 } from "../../resources/index.ts";
 import { formatTime } from "./conditions.ts";
+import type { QueueIncarnation } from "./observed.ts";
 import type { Outcome, ReconcileEvent } from "./outcome.ts";
 import { removedPodGraceMs } from "./route.ts";
-
-/** The queue of one incarnation of a sidecar, as it was last reported. */
-export interface QueueIncarnation {
-  /** `POD_UID/INCARNATION`. */
-  readonly start: string;
-  readonly podUid: string;
-  readonly podName: string;
-  /** Without a connection it is `disconnected` while the pod is ready, else `PodUnreachable`. */
-  readonly state: "connected" | "disconnected" | ItemLoss["cause"];
-  /** When it disconnected or terminated. */
-  readonly sinceMs: number;
-  /** Unfinished items that would be lost with the pod. */
-  readonly unsavedItems: number;
-  readonly isOnDisk: boolean;
-  /** The uid of the pod that has a complete replica, if any has. */
-  readonly replicaAt: string | undefined;
-  /** The incarnations whose queues it took over. */
-  readonly takenOver: readonly string[];
-}
 
 /** The resource's name, and the status that the last reconcile computed. */
 interface LossContext<Status> {

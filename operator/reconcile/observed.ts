@@ -5,7 +5,7 @@
  * Every `nowMs` and `…AtMs` here is Unix time on the operator's own clock, so any two can be
  * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
-import type { QueueIncarnation } from "./losses.ts";
+import type { ItemLoss } from "../../resources/index.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -131,6 +131,25 @@ export interface SidecarReport<Part> {
   readonly acknowledged?: Acknowledged;
   /** The part of the report that is about this object. Absent until there is one. */
   readonly part?: Part;
+}
+
+/** The queue of one incarnation of a sidecar, as it was last reported. */
+export interface QueueIncarnation {
+  /** `POD_UID/INCARNATION`. */
+  readonly start: string;
+  readonly podUid: string;
+  readonly podName: string;
+  /** Without a connection it is `disconnected` while the pod is ready, else `PodUnreachable`. */
+  readonly state: "connected" | "disconnected" | ItemLoss["cause"];
+  /** When it disconnected or terminated. */
+  readonly sinceMs: number;
+  /** Unfinished items that would be lost with the pod. */
+  readonly unsavedItems: number;
+  readonly isOnDisk: boolean;
+  /** The uid of the pod that has a complete replica, if any has. */
+  readonly replicaAt: string | undefined;
+  /** The incarnations whose queues it took over. */
+  readonly takenOver: readonly string[];
 }
 
 /** A selected pod and its sidecar's report. */

@@ -1,9 +1,6 @@
 import { describe, expect, test } from "vitest";
-import {
-  type QueueIncarnation,
-  withItemLosses,
-  withSessionLoss,
-} from "../../../../operator/reconcile/losses.ts";
+import { withItemLosses, withSessionLoss } from "../../../../operator/reconcile/losses.ts";
+import type { QueueIncarnation } from "../../../../operator/reconcile/observed.ts";
 import type { DemandStatus, SessionTierStatus } from "../../../../resources/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
