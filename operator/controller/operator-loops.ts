@@ -269,7 +269,9 @@ export class OperatorLoops {
       assignments,
       createLoop: (statuses) =>
         new CapabilityLoop({
-          ...{ ...shared, assignments, statuses },
+          ...shared,
+          assignments,
+          statuses,
           scales: new ScaleClient(client, operatorNamespace),
           orders: new QuiesceOrders({ cluster, sidecars, clock: dependencies.clock }),
         }),
@@ -373,7 +375,9 @@ export class OperatorLoops {
     });
     const downPods = new DownPods({
       quota: this.#cluster.quota,
-      ...{ cluster: this.#cluster, sidecars, recorder: this.#components.recorder },
+      cluster: this.#cluster,
+      sidecars,
+      recorder: this.#components.recorder,
       clock: this.#components.dependencies.clock,
       leaderSinceMs: () => this.#leaderSinceMs,
     });
@@ -397,7 +401,10 @@ export class OperatorLoops {
 
   #warnTooManyLabels({ metadata: { namespace, name } }: CachedPod): void {
     this.#errorLog.report({
-      ...{ level: "warn", kind: "pod", code: "TOO_MANY_LABELS", fields: { namespace, name } },
+      level: "warn",
+      kind: "pod",
+      code: "TOO_MANY_LABELS",
+      fields: { namespace, name },
       message: "ignored a pod, because it has more than 16 KiB of labels. Remove some",
     });
   }

@@ -52,7 +52,8 @@ export function podDiffers(before: CachedPod | undefined, after: CachedPod): boo
   if (before === undefined) return true;
   const relevant = (pod: CachedPod): string =>
     JSON.stringify([
-      ...[observedPod(pod), assignedPod(pod)],
+      observedPod(pod),
+      assignedPod(pod),
       // The readiness of other pods is read only on demand.
       reliefTierOf(pod) !== undefined && isReady(pod),
     ]);

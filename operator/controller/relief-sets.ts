@@ -17,17 +17,18 @@ import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
 const statefulSets: ResourceType = resourceType({
-  ...{ group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet" },
+  group: "apps",
+  version: "v1",
+  plural: "statefulsets",
+  kind: "StatefulSet",
   namespaced: true,
 });
 
 const budgets: ResourceType = resourceType({
-  ...{
-    group: "policy",
-    version: "v1",
-    plural: "poddisruptionbudgets",
-    kind: "PodDisruptionBudget",
-  },
+  group: "policy",
+  version: "v1",
+  plural: "poddisruptionbudgets",
+  kind: "PodDisruptionBudget",
   namespaced: true,
 });
 

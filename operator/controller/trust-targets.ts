@@ -37,7 +37,8 @@ export function injectionTarget(
       const isSame = stored?.["trustBundle"] === bundlePem;
       if (isSame && stored["operatorVersion"] === operatorVersion) return;
       const data = { trustBundle: bundlePem, operatorVersion };
-      await client.apply(injectionMaps, { metadata: locator, ...{ data } }, applyOptions);
+      const map: InjectionMap = { metadata: locator, data };
+      await client.apply(injectionMaps, map, applyOptions);
     },
   };
 }
@@ -55,7 +56,8 @@ export function discoveryAgentTarget(client: ApiClient, namespace: string): Trus
       const stored = (await getConfigMap(client, locator))?.data;
       if (stored?.["trustBundle"] === bundlePem) return;
       const data = { trustBundle: bundlePem };
-      await client.apply(injectionMaps, { metadata: locator, ...{ data } }, applyOptions);
+      const map: InjectionMap = { metadata: locator, data };
+      await client.apply(injectionMaps, map, applyOptions);
     },
   };
 }
@@ -90,7 +92,7 @@ export function webhookTarget(client: ApiClient): TrustTarget {
       const caBundle = Buffer.from(bundlePem).toString("base64");
       if (webhooks.every(({ clientConfig }) => clientConfig?.caBundle === caBundle)) return;
       const desired = webhooks.map((it) => ({ name: it.name, clientConfig: { caBundle } }));
-      const object = { metadata: { name }, ...{ webhooks: desired } };
+      const object = { metadata: { name }, webhooks: desired };
       await client.apply(webhookConfigurations, object, applyOptions);
     },
   };

@@ -114,7 +114,9 @@ export class ApiConnection {
   async #exchange(wire: WireRequest, sink: StreamSink | undefined): Promise<WireResponse> {
     const { mayWrite, maxBytes, read, timeoutMs, signal } = wire;
     const exchange = new ApiExchange({
-      ...{ mayWrite, maxBytes, read },
+      mayWrite,
+      maxBytes,
+      read,
       sink: sink && {
         onStatus: (status) => {
           if (status === 200) deadline.stopTimer();
