@@ -93,7 +93,7 @@ function linksOf() {
   return { links: channels, accepted, announced, time };
 }
 
-describe("Links", () => {
+describe("Channels", () => {
   it("opens a channel only to a node with a connection", () => {
     const { links: channels } = linksOf();
     expect(channels.open("peer", "work", new Owner())).toBeUndefined();

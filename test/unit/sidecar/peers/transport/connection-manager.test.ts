@@ -26,7 +26,7 @@ function node(network: MemoryNetwork, time: FakeTime, nodeId: string) {
   return { transport, seen, address: { host: "m", port: nodeId === "a" ? 1 : 2 } };
 }
 
-describe("CarrierTransport", () => {
+describe("ConnectionManager", () => {
   test("whenever both dial and however slow each way is, both keep the same one", async () => {
     const delay = fc.nat(40);
     await fc.assert(

@@ -37,7 +37,7 @@ function lane() {
   return { subject, written, ticks };
 }
 
-describe("PeerLane", () => {
+describe("MuxStream", () => {
   test("everything of a turn goes out in one write, and a turn is asked for once", () => {
     const { subject, written, ticks } = lane();
     const channel = subject.openChannel();

@@ -3,7 +3,7 @@ import { CertificateRotation } from "../../../../../../sidecar/peers/transport/f
 
 const hourMs = 3_600_000;
 
-describe("CertificateLife", () => {
+describe("CertificateRotation", () => {
   test("a connection is replaced halfway, again at half of what is left, and ends in time", () => {
     const life = new CertificateRotation(24 * hourMs, 0);
     const replacedAt: number[] = [];
