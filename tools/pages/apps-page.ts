@@ -44,7 +44,7 @@ port, which \`up\` prints.
 
 ## What a replica is
 
-Each replica stands for a pod of a cluster. It has a sidecar of its own, with its own queues and its own table of sessions. A
+Each replica stands for a pod of a cluster. It has its own sidecar, with its own queues and its own table of sessions. A
 session that one replica writes is unknown to the others, unless the SessionTier has [\`relief\`](sessions.md#shared-by-several-pods).
 The \`labels\` are those of the pod: selectors of [Demands, Capabilities and SessionTiers](resources.md) match them.
 
@@ -63,12 +63,12 @@ The program runs in the folder of \`apps.yaml\`, with these variables and no oth
 Variables of your shell are not passed on: with \`SESSION_SECRET=… spillway up .\` the program has no \`SESSION_SECRET\`. Write it under
 \`env\`, or into a file that the program reads.
 
-## When a program ends
+## When a program exits
 
 A program that fails is started again after 0.1 s. The wait doubles each time, up to 5 s, and begins at 0.1 s again once a program
-has run for 10 s. With \`restart: on-failure\`, the default, a program that ends with exit code 0 is done. \`spillway status FOLDER\`
-tells which programs end again and again, with their last error line. After you change \`apps.yaml\`, restart
-\`spillway up\`. Start Python with \`-u\`, or you see its output only when it ends.
+has run for 10 s. With \`restart: on-failure\`, the default, a program that exits with code 0 is done. \`spillway status FOLDER\`
+shows which programs keep failing, with their last error line. After you change \`apps.yaml\`, restart
+\`spillway up\`. Start Python with \`-u\`, or you see its output only when it exits.
 
 ## Where the state is
 

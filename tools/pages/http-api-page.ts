@@ -204,11 +204,11 @@ function pushSection(): string {
   return `## Push
 
 If a Capability has \`deliver\`, the sidecar sends each item as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
-JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and \`traceparent\`. Your answer decides what happens to the item:
+JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and \`traceparent\`. Your response decides what happens to the item:
 
-${["| your answer | meaning |", "|---|---|", ...rows].join("\n")}
+${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 
-If the item itself is wrong, answer 410 or 422. Do not use 404, because it may also mean that the path is wrong.
+If the item itself is wrong, return 410 or 422. Do not use 404, because it may also mean that the path is wrong.
 To give a reason, send JSON such as \`{"error": {"code": "NO_RATE", "message": "no rate for CHF"}}\`.
 `;
 }
@@ -246,7 +246,7 @@ Programs in any language can use this API. It is HTTP/1.1 on the unix socket who
 [workers.md](workers.md) has complete examples. \`GET /v1/openapi.json\` has the same as this page, as OpenAPI 3.1.
 The same socket serves [gRPC](grpc.md), which is faster.
 
-- Requests and responses of a protobuf contract are JSON, or binary protobuf. Numbers with 64 bits are strings in answers. You may send them
+- Requests and responses of a protobuf contract are JSON, or binary protobuf. Numbers with 64 bits are strings in responses. You may send them
   as numbers or strings.
 - Binary protobuf is \`application/protobuf\` or \`application/x-protobuf\`. Any request body may have \`Content-Encoding: gzip\`.
   [Limits](limits.md#http) apply to its inflated size.
@@ -257,9 +257,9 @@ The same socket serves [gRPC](grpc.md), which is faster.
 - An item that no longer fits a changed contract is rejected with \`INVALID_PAYLOAD\`. Protobuf does not show every change: an
   \`int32\` looks like a \`bool\`. So give a field a new number when you change its type.
 - A retry with an idempotency key must be the same message. The order of fields and of map entries does not matter, nor does the encoding.
-- Keys may have letters of any script. In a header, send them as UTF-8 or Latin-1. HTTP drops spaces at both ends of a header.
+- Keys may have characters of any script. In a header, send them as UTF-8 or Latin-1. HTTP drops spaces at both ends of a header.
 - Errors are JSON too. [errors.md](errors.md) lists the codes.
-- Durations look like \`250ms\`, \`5s\` or \`1h30m\`. Times in answers look like \`2026-01-31T12:00:00Z\`.
+- Durations look like \`250ms\`, \`5s\` or \`1h30m\`. Times in responses look like \`2026-01-31T12:00:00Z\`.
 
 ## JSON contracts
 

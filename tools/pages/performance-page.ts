@@ -10,7 +10,7 @@ import { table } from "./page-table.ts";
 
 /** What each benchmark asks, in the order of the page. */
 const questions: Readonly<Record<string, string>> = {
-  operator: "What the operator costs, with no resource and with many, and how soon it answers.",
+  operator: "What the operator costs, with no resource and with many, and how soon it responds.",
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
   pods: "An installation on real pods: injection, sidecar and operator, items between pods, the first thumbnail.",
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
@@ -18,8 +18,8 @@ const questions: Readonly<Record<string, string>> = {
     "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
-  transport: "A message on a peer lane, with mutual TLS, beside plain TCP and gRPC.",
-  work: "An item from end to end, beside two queue servers, and what it costs that it is not lost.",
+  transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
+  work: "An item from end to end, beside two queue servers, and the cost of durability.",
 };
 
 /** Finds the report of a benchmark; undefined when none is saved. */
@@ -45,7 +45,7 @@ function section(name: string, question: string, report: BenchReport): string {
 ${question} \`npm run bench -- ${name}\`, size ${report.size}; ${machine.cpu}, ${machine.cores} cores, Node
 ${machine.node}, Linux ${machine.kernel}.
 
-${table(["goal", "value", "bound", ""], goals)}
+${table(["goal", "value", "target", ""], goals)}
 
 ${table(["case", "system", "median", "unit"], rows)}
 `;
@@ -65,14 +65,14 @@ export function performancePage(made: string, reportOf: FindReport = savedReport
 # Performance
 
 Figures of one machine on one day: run them on yours. Ratios within a run say more than absolute numbers.
-Each benchmark's method stands at the head of its folder in \`test/bench\`.
+Each benchmark describes its method in its folder in \`test/bench\`.
 
 In [Work](#work) and [Sessions](#sessions), the rows **SDK**, **Python** and **HTTP** are what a program in a pod gets: it calls a real sidecar
 through its socket. The rows **embedded** are the engine alone, called inside its own process. A program with a sidecar does not reach
 them. **CPU** is the time of all processes of a system together: programs, and sidecars or servers.
 [profiles.md](profiles.md) says where that time goes.
 
-![Each goal, as a share of its bound](images/performance.svg)
+![Each goal, as a share of its target](images/performance.svg)
 
 ${sections.join("\n")}`;
 }
@@ -90,7 +90,7 @@ export function performancePicture(reportOf: FindReport = savedReport): string {
   );
   const bars = goals.map(({ name, value, goal, met }, index) => {
     const bound = Number(goal.split(" ")[1]);
-    // 1 is the bound; less is better for all, so that one look is enough.
+    // 1 is the target; less is better for all, so that one look is enough.
     const share = Math.min(goal.startsWith("<") ? value / bound : bound / value, 2);
     const y = 30 + index * rowHeight;
     const width = ((share * barWidth) / 2).toFixed(1);
@@ -104,7 +104,7 @@ export function performancePicture(reportOf: FindReport = savedReport): string {
   const boundX = labelWidth + barWidth / 2;
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${labelWidth + barWidth + 10}" height="${height}" font-family="sans-serif" font-size="11">
 <rect width="100%" height="100%" fill="#fff"/>
-<text x="${boundX}" y="18" text-anchor="middle">the bound; a shorter bar is better</text>
+<text x="${boundX}" y="18" text-anchor="middle">the target; a shorter bar is better</text>
 ${bars.join("\n")}
 <line x1="${boundX}" x2="${boundX}" y1="24" y2="${height - 6}" stroke="#333" stroke-dasharray="3 3"/>
 </svg>

@@ -81,8 +81,8 @@ const systemOutcomes: Readonly<Record<SystemCode, string>> = {
   CANCELLED: "The producer cancelled the item.",
   DEADLINE_EXCEEDED: "The item's deadline passed before it had a result.",
   ATTEMPTS_EXHAUSTED:
-    "All attempts failed without an error from the application: the leases ended, or the workers were lost.",
-  DEMAND_REMOVED: "The Demand was removed before the item had ended.",
+    "All attempts failed without an error from the application: the leases expired, or the workers were lost.",
+  DEMAND_REMOVED: "The Demand was removed before the item had finished.",
   SHUTDOWN: "The program or sidecar with the queue stopped before the item had a result.",
 };
 
@@ -105,7 +105,7 @@ export function errorsPage(): string {
 
 Every error has a code and a sentence. Programs should compare the code, because sentences may change.
 
-## Answers of the HTTP API
+## Errors of the HTTP API
 
 An error is a JSON object (\`application/problem+json\`) with these fields: \`{type, title, status, code, detail, fieldPath?, bound?,
 value?}\`.
@@ -114,7 +114,7 @@ ${table(["code", "status", "what has happened", "what to do"], problems)}
 
 ## System outcomes
 
-An item can end without a result and without an error of the worker. Its outcome then has one of these codes. In the SDK, an item
+An item can finish without a result and without an error of the worker. Its outcome then has one of these codes. In the SDK, an item
 that was refused when it was added has such an outcome too, with a code from the table above.
 
 ${table(
@@ -124,7 +124,7 @@ ${table(
 
 ## Why an item is not moving
 
-\`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` answer with these reasons: \`{state, reasons: [{code, message, facts}]}\`.
+\`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` return these reasons: \`{state, reasons: [{code, message, facts}]}\`.
 
 ${wordTable("sidecar/work/http/reason-code.ts", "reasonCodes")}
 
@@ -206,7 +206,8 @@ export async function metricsPage(): Promise<string> {
 
 Sidecars and the operator have metrics for Prometheus at \`/metrics\`, on port 17078. To read those of one pod, run
 \`kubectl get --raw /api/v1/namespaces/NAMESPACE/pods/POD:17078/proxy/metrics\`. The chart sets up the scraping if your cluster has
-Prometheus Operator. Times are in seconds, sizes in bytes. The process metrics of \`prom-client\` are there too.
+Prometheus Operator. Times are in seconds, sizes in bytes. The process metrics of \`prom-client\` are there too. A counter with a label such as \`code\` may have no series
+until it first counts, and \`increase()\` misses that first step.
 
 The headings say which part of the program has the metrics. The operator has those under \`operator/\`, and the usual metrics of
 Kubernetes controllers, which \`operator/kubernetes/README.md\` lists. Sidecars have the others.

@@ -222,7 +222,7 @@ It may not scale parts of the cluster or itself (\`${refusingPolicies.scale}\`):
 
 ${policyTable(unscaledNamespaces.map(scaleRefusal))}
 
-It may write StatefulSets only to keep the sessions of a SessionTier (\`${refusingPolicies.reliefs}\`), and
+It may write StatefulSets only to store the sessions of a SessionTier (\`${refusingPolicies.reliefs}\`), and
 PodDisruptionBudgets only for their pods (\`${refusingPolicies.budgets}\`):
 
 ${policyTable(reliefRefusals)}
