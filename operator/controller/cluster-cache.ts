@@ -39,7 +39,7 @@ import {
   queueReport,
   type ReportContext,
   hasReported,
-  whyNotTaking,
+  whyNotDelivering,
 } from "./sidecar-reports.ts";
 
 export interface ClusterCacheComponents extends CachesComponents {
@@ -227,7 +227,7 @@ export class ClusterCache extends Caches {
     const stalled = this.#podStatesIn(splitKey(route).namespace ?? "").flatMap(
       ({ cached, state }) =>
         reportedOf(offers, state?.report?.capabilities, cached).flatMap(({ metadata }) => {
-          const why = state && whyNotTaking(state, metadata.uid);
+          const why = state && whyNotDelivering(state, metadata.uid);
           return why === undefined ? [] : [{ pod: observedPod(cached), why }];
         }),
     );

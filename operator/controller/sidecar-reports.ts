@@ -54,8 +54,8 @@ export function queueReport(
 export function poolReport(state: SidecarState, context: ReportContext): SidecarReport<PoolReport> {
   const report = state.report?.capabilities.find(({ resource }) => resource?.uid === context.uid);
   if (report === undefined) return commonFields(state, context);
-  const why = whyNotTaking(state, context.uid);
-  const part = { ...poolOf(report), ...(why === undefined ? {} : { notTaking: why }) };
+  const why = whyNotDelivering(state, context.uid);
+  const part = { ...poolOf(report), ...(why === undefined ? {} : { notDelivering: why }) };
   return { ...commonFields(state, context), part };
 }
 
@@ -63,7 +63,7 @@ export function poolReport(state: SidecarState, context: ReportContext): Sidecar
  * Why a Capability's application accepts no items, although it has joined queues and was not asked
  * to stop. Undefined if it accepts them, or if that is not known.
  */
-export function whyNotTaking({ report }: SidecarState, uid: string): string | undefined {
+export function whyNotDelivering({ report }: SidecarState, uid: string): string | undefined {
   const found = report?.capabilities.find(({ resource }) => resource?.uid === uid);
   if (report === undefined || found === undefined) return undefined;
   const { joinedNodes, quiesced, notDelivering } = found;
@@ -97,7 +97,7 @@ function queueOf(report: DemandReport, desiredProviders: number, isSettled: bool
     },
     blockedItems: Number(report.blockedItems),
     providers: connectedProviders,
-    hasCopy: copy?.isWhole === true && isSettled,
+    hasBackup: copy?.isWhole === true && isSettled,
     deficit: Math.max(0, desiredProviders - connectedProviders.length),
     ...(oldestReady === undefined ? {} : { oldestReadyMs: durationMs(oldestReady) }),
   };

@@ -159,7 +159,7 @@ function computeConditions(
 ) {
   const rolling = rollingOut(surveyed);
   const stalled = surveyed.applied.flatMap(({ selected: { pod }, report }) => {
-    const why = report.part?.notTaking;
+    const why = report.part?.notDelivering;
     return why === undefined ? [] : [{ pod, why }];
   });
   const unserved = stalled.length < surveyed.applied.length ? undefined : notReadyBy(stalled);

@@ -136,7 +136,7 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
 
 /** The condition `Redundant`: whether each queue has a replica on another pod. */
 function redundancy({ active, fresh }: Survey<QueueReport>): ConditionValue {
-  const without = fresh.filter(({ report }) => report?.part?.hasCopy !== true);
+  const without = fresh.filter(({ report }) => report?.part?.hasBackup !== true);
   if (without.length === 0 && fresh.length === active.length) return replicated;
   const why =
     active.length < 2

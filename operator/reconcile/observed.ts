@@ -46,7 +46,7 @@ export interface QueueReport {
   /** How many providers are missing to reach `desiredProviders`. */
   readonly deficit: number;
   /** Another pod has a replica of the queue. */
-  readonly hasCopy: boolean;
+  readonly hasBackup: boolean;
 }
 
 /** A sidecar's report about one Capability. */
@@ -56,7 +56,7 @@ export interface PoolReport {
   /** The number of items that its application is working on. */
   readonly running: number;
   /** Why its application accepts no items, as a clause. Absent if it accepts them. */
-  readonly notTaking?: string;
+  readonly notDelivering?: string;
 }
 
 /** A provider whose application accepts no items. */

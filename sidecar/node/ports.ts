@@ -51,7 +51,7 @@ export interface NodeStatus {
   readonly multicast: MulticastStatus;
   /** Absent while the listener is not open. */
   readonly peerAddress?: BoundPeerAddress;
-  readonly openSessions: number;
+  readonly openConnections: number;
   readonly roundTrip: LatencyStatus;
   readonly draining: boolean;
   /** Unreachable nodes whose queues have replicas on this node. */

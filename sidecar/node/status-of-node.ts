@@ -20,7 +20,7 @@ export interface StatusInputs {
 
 /** Walks the node's providers, channels and neighbours. */
 export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
-  const sessions = node.neighbourhood.connections();
+  const connections = node.neighbourhood.connections();
   return {
     demands: [...node.demands.hosts.values()].map(demandStatus),
     capabilities: [...node.capabilities.hosts.values()].map(capabilityStatus),
@@ -31,8 +31,8 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
       inputs.nowMs,
     ),
     peerAddress: inputs.peerAddress,
-    openSessions: sessions.length,
-    roundTrip: latencyOf(sessions.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),
+    openConnections: connections.length,
+    roundTrip: latencyOf(connections.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),
     draining: inputs.draining,
     lostNodes: [...new Set([...node.demands.hosts.values()].flatMap((host) => host.lostPods()))],
     missingNodes: node.sharing.directory.unconfirmed(),
@@ -44,7 +44,7 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
 export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
   const unsaved = new Map<string, number>();
   for (const { name, exposure, backup } of node.demands.hosts.values()) {
-    const isSaved = exposure.isOnDisk || backup?.isWhole === true;
+    const isSaved = exposure.isOnDisk || backup?.isComplete === true;
     if (!isSaved && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
   }
   return unsaved;
@@ -61,7 +61,7 @@ function demandStatus(host: DemandHost): DemandStatus {
     counts,
     blockedItems,
     oldestReadyMs,
-    ...(backup !== undefined && { copy: backup }),
+    ...(backup !== undefined && { backup }),
     ...host.exposure,
     queuedBytes: pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
@@ -71,7 +71,7 @@ function demandStatus(host: DemandHost): DemandStatus {
 
 function capabilityStatus(host: CapabilityHost): CapabilityStatus {
   const snapshot = host.snapshot();
-  const { name, running, slots, unsettled, idleMs, demands, hasObstacle } = snapshot;
+  const { name, running, slots, unsettled, idleMs, demands, isNotReady } = snapshot;
   const joined = demands.filter(({ state }) => state === "joined");
   return {
     name,
@@ -82,7 +82,7 @@ function capabilityStatus(host: CapabilityHost): CapabilityStatus {
     idleMs,
     joinedNodes: [...new Set(joined.map(({ nodeId }) => nodeId))],
     notDelivering: snapshot.notDelivering ?? "",
-    hasObstacle,
+    isNotReady,
   };
 }
 

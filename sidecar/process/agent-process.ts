@@ -150,7 +150,7 @@ export class DiscoveryAgent implements ControlledNode {
         heard: 0,
         known: 0,
       },
-      openSessions: 0,
+      openConnections: 0,
       roundTrip: { count: 0, p50Us: 0, p99Us: 0 },
       draining: false,
       certificateNotAfterMs: this.#certificateNotAfterMs,

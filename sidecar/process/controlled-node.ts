@@ -143,7 +143,7 @@ export class LateControlledNode implements ControlledNode {
         heard: 0,
         known: 0,
       },
-      openSessions: 0,
+      openConnections: 0,
       roundTrip: noLatency,
       draining: false,
       certificateNotAfterMs: 0,

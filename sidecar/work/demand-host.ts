@@ -230,7 +230,9 @@ export class DemandHost implements ChannelHandler {
     return {
       ...demandViewOf(snapshot, this.contract.work),
       // `isRedundant` also covers a lost pod's replica that is still waiting here.
-      ...(backup !== undefined && { copy: { ...backup, isWhole: isRedundant } }),
+      ...(backup !== undefined && {
+        copy: { nodeId: backup.nodeId, items: backup.items, isWhole: isRedundant },
+      }),
       ...(isStopping && { isEnding: true }),
     };
   }
@@ -440,7 +442,7 @@ export class DemandHost implements ChannelHandler {
   close(code: SystemCode, reason: string): void {
     if (code === "SHUTDOWN") logLoss(this.name, this.#replicated, this.#components);
     this.#itemsSurvive =
-      code === "SHUTDOWN" && (this.#queue.isOnDisk || this.backup?.isWhole === true);
+      code === "SHUTDOWN" && (this.#queue.isOnDisk || this.backup?.isComplete === true);
     this.#pump.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.clear();
     this.#pump.close();

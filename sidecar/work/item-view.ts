@@ -50,7 +50,7 @@ function lastDeadViewOf({ ticket, code, ageMs }: LastDead): NonNullable<DemandVi
 
 export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): DemandView {
   const counts: CountsByState = snapshot.counts;
-  const { progress, lacksRoom, lastDead, deadDropped, droppedInMs } = snapshot;
+  const { progress, lastDead, deadDropped, droppedInMs } = snapshot;
   return {
     name: snapshot.name,
     request: contract.request,
@@ -75,7 +75,7 @@ export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): 
             runningSeconds: progress.runningMs / 1_000,
           },
         }),
-    lacksRoom,
+    lacksRoom: snapshot.fullRefusals,
     ...(lastDead === undefined ? {} : { lastDead: lastDeadViewOf(lastDead) }),
     deadDropped,
     ...(droppedInMs === undefined ? {} : { droppedInSeconds: droppedInMs / 1_000 }),

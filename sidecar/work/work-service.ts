@@ -5,7 +5,6 @@
 import type { ResolvedContract } from "../contract/contract.ts";
 import type { AddOrigin, ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
-import type { BackupStatus } from "./work-status.ts";
 import type { Result } from "../http/refusal.ts";
 
 export type { ItemState } from "./engine/index.ts";
@@ -187,7 +186,7 @@ export interface DemandView {
    */
   readonly droppedInSeconds?: number;
   /** The replica at another pod, which can take over the queue. */
-  readonly copy?: BackupStatus;
+  readonly copy?: { readonly nodeId: string; readonly items: number; readonly isWhole: boolean };
   /** The pod is shutting down, and will hand its queue over to another pod. */
   readonly isEnding?: boolean;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */

@@ -5,7 +5,7 @@ export interface BackupStatus {
   /** The number of items in the replica. */
   readonly items: number;
   /** The replica has every acknowledged change, and the items that the queue has taken over. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 /**
@@ -45,7 +45,7 @@ export interface DemandStatus extends Partial<QueueExposure> {
   /** Node ids. */
   readonly connectedProviders: readonly string[];
   /** The replica at another pod, which can take over the queue. */
-  readonly copy?: BackupStatus;
+  readonly backup?: BackupStatus;
 }
 
 export interface CapabilityStatus {
@@ -64,5 +64,5 @@ export interface CapabilityStatus {
   /** One sentence that says why the application gets no items. Empty if it can get them. */
   readonly notDelivering: string;
   /** Push delivery finds no listener, no route, or an application that is not ready. */
-  readonly hasObstacle: boolean;
+  readonly isNotReady: boolean;
 }

@@ -79,7 +79,14 @@ export function pod(name: string, change: Partial<ObservedPod> = {}): ObservedPo
 
 /** A queue in which nothing is. */
 export function queue(change: Partial<QueueReport> = {}): QueueReport {
-  return { items: items(), blockedItems: 0, providers: [], deficit: 0, hasCopy: false, ...change };
+  return {
+    items: items(),
+    blockedItems: 0,
+    providers: [],
+    deficit: 0,
+    hasBackup: false,
+    ...change,
+  };
 }
 
 /** Items by state, all 0 but for the given. */

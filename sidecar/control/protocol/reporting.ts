@@ -89,7 +89,7 @@ export class Reporting {
     const capabilities = status.capabilities.map((it) => {
       // A stream may start between two items of a busy application. An `idleMs` of 0 means that it
       // has never had one. An item that only probes whether the route exists is not work.
-      const idleMs = it.idleMs === 0 || it.hasObstacle ? Infinity : it.idleMs;
+      const idleMs = it.idleMs === 0 || it.isNotReady ? Infinity : it.idleMs;
       const pauseMs = Math.min(idleMs, nowMs - (before.get(it.name) ?? -Infinity));
       return pauseMs < controlLimits.pullPauseMs ? { ...it, notDelivering: "" } : it;
     });
@@ -127,7 +127,7 @@ export function reportOf(
     }),
     multicast: { ...status.multicast },
     ...(status.peerAddress === undefined ? {} : { peerAddress: peerAddressOf(status.peerAddress) }),
-    openSessions: status.openSessions,
+    openSessions: status.openConnections,
     roundTrip: latencyReport(status.roundTrip),
     draining: status.draining,
     lostNodes: status.lostNodes?.slice(0, controlLimits.maxLostNodes) ?? [],
@@ -137,7 +137,7 @@ export function reportOf(
 }
 
 function demandReport(demand: DemandStatus) {
-  const { counts, oldestReadyMs, connectedProviders } = demand;
+  const { counts, oldestReadyMs, connectedProviders, backup } = demand;
   return {
     counts: {
       ready: BigInt(counts.ready),
@@ -156,7 +156,11 @@ function demandReport(demand: DemandStatus) {
     isOnDisk: demand.isOnDisk ?? false,
     takenOver: demand.takenOver?.slice(-controlLimits.maxTakenOver) ?? [],
     connectedProviders: connectedProviders.slice(0, 1_000),
-    ...(demand.copy && { copy: { ...demand.copy, items: BigInt(demand.copy.items) } }),
+    copy: backup && {
+      nodeId: backup.nodeId,
+      items: BigInt(backup.items),
+      isWhole: backup.isComplete,
+    },
   };
 }
 
@@ -211,9 +215,9 @@ function urgentKey(
     return resource === undefined ? "" : `${resource.uid} ${String(resource.generation)}`;
   };
   return JSON.stringify([
-    status.demands.map(({ name, counts, blockedItems, connectedProviders, copy, takenOver }) => [
+    status.demands.map(({ name, counts, blockedItems, connectedProviders, backup, takenOver }) => [
       objectOf("Demand", name),
-      [copy?.nodeId, copy?.isWhole, takenOver?.at(-1)],
+      [backup?.nodeId, backup?.isComplete, takenOver?.at(-1)],
       Object.values(counts).map((count) => count > 0),
       counts.ready + counts.leased > blockedItems,
       connectedProviders.toSorted(),

@@ -65,7 +65,7 @@ export interface BackupState {
   /** The number of items that have been sent to it. */
   readonly items: number;
   /** It has every change that a reply has reported, and all items that the queue has taken over. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 /**
@@ -152,8 +152,8 @@ export class BackupManager {
     const backup = this.#current ?? this.#next;
     if (backup === undefined) return undefined;
     const items = Math.max(0, this.#queue.size - backup.unsentItems);
-    const isWhole = backup.isComplete && backup.committedTick >= this.#adoptedTick;
-    return { nodeId: backup.nodeId, items, isWhole };
+    const isComplete = backup.isComplete && backup.committedTick >= this.#adoptedTick;
+    return { nodeId: backup.nodeId, items, isComplete };
   }
 
   /** The effects of all ticks up to this one need not wait for any backup. */

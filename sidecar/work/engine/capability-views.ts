@@ -32,7 +32,7 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
     unsettled,
     idleMs: state.leases.size > 0 ? 0 : nowMs - (state.lastBusyMs ?? nowMs),
     quiesced: state.quiesced,
-    hasObstacle: state.notReady !== undefined,
+    isNotReady: state.notReady !== undefined,
     draining: state.draining,
     ...(notDelivering !== undefined && { notDelivering }),
     ...(lostLeases !== undefined && { lostLeases }),

@@ -17,7 +17,7 @@ const maxCodeLength = 64;
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
   const { store, options } = state;
   const oldestSinceMs = store.ready.oldestSinceMs();
-  const lacksRoom = formatFullRefusals(state, nowMs);
+  const fullRefusals = formatFullRefusals(state, nowMs);
   const lastDead = lastDeadOf(store, nowMs);
   const deadDropped = formatDeadDropped(store, nowMs);
   return {
@@ -35,7 +35,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
       .filter((provider) => provider.admitted)
       .map((provider) => providerSnapshot(state, provider)),
     progress: longestProgress(state, nowMs),
-    ...(lacksRoom !== undefined && { lacksRoom }),
+    ...(fullRefusals !== undefined && { fullRefusals }),
     ...(lastDead !== undefined && { lastDead }),
     ...(deadDropped !== undefined && { deadDropped }),
     ...(state.removed && { droppedInMs: Math.max(0, state.removedUntilMs - nowMs) }),

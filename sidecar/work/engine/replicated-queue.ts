@@ -178,7 +178,7 @@ export class ReplicatedQueue {
    * lost pods.
    */
   get isRedundant(): boolean {
-    return this.backup?.isWhole === true && !this.#backupRole.hasOrphans;
+    return this.backup?.isComplete === true && !this.#backupRole.hasOrphans;
   }
 
   /**
@@ -196,7 +196,7 @@ export class ReplicatedQueue {
   /** The state of the backup, which may still be filling. Undefined if there is none. */
   get backup(): BackupState | undefined {
     const state = this.#backups.state();
-    return state && this.#backupRole.isAdopting ? { ...state, isWhole: false } : state;
+    return state && this.#backupRole.isAdopting ? { ...state, isComplete: false } : state;
   }
 
   /** The number of unfinished items that are neither handed over nor on a persistent disk. */

@@ -78,7 +78,7 @@ export interface DemandSnapshot {
   /** The progress of the longest-running item that has reported any. */
   readonly progress: ItemProgress | undefined;
   /** A description of recent refusals for lack of capacity, if there were any. */
-  readonly lacksRoom?: string;
+  readonly fullRefusals?: string;
   /** The most recent dead item, if it died recently. */
   readonly lastDead?: LastDead;
   /** A description of dead items that a size limit has recently evicted, if there were any. */
@@ -164,7 +164,7 @@ export interface CapabilitySnapshot {
   /** One sentence that says why the application gets no items. Absent if it can get them. */
   readonly notDelivering?: string;
   /** Push delivery finds no listener, no route, or an application that is not ready. */
-  readonly hasObstacle: boolean;
+  readonly isNotReady: boolean;
   /** A description of leases that recently expired without a result, if there were any. */
   readonly lostLeases?: string;
   /** A description of results that were recently refused, if there were any. */

@@ -61,7 +61,7 @@ describe("what a sidecar says", () => {
         blockedItems: 1,
         providers: ["p1"],
         deficit: 2,
-        hasCopy: false,
+        hasBackup: false,
         oldestReadyMs: 1_500,
       },
     });
@@ -69,9 +69,9 @@ describe("what a sidecar says", () => {
 
   test("of a copy counts once nothing waits of lost pods", () => {
     const demands = [{ resource: { uid }, copy: { isWhole: true } }];
-    for (const [lostNodes, hasCopy] of [[[], true] as const, [["web-2"], false] as const]) {
+    for (const [lostNodes, hasBackup] of [[[], true] as const, [["web-2"], false] as const]) {
       const report = create(ReportSchema, { demands, lostNodes: [...lostNodes] });
-      expect(queueReport(state({ report }), of, 1).part?.hasCopy).toBe(hasCopy);
+      expect(queueReport(state({ report }), of, 1).part?.hasBackup).toBe(hasBackup);
     }
   });
 
@@ -81,10 +81,10 @@ describe("what a sidecar says", () => {
     ["one that ends", {}, { draining: true }, undefined],
     ["one without any queue", { joinedNodes: [] }, {}, undefined],
     ["one that takes them", { notDelivering: "" }, {}, undefined],
-  ])("of %s becomes what hinders it, if anything does", (_what, change, pod, notTaking) => {
+  ])("of %s becomes what hinders it, if anything does", (_what, change, pod, notDelivering) => {
     const usual = { resource: { uid }, joinedNodes: ["n1"], notDelivering: "not listening" };
     const report = create(ReportSchema, { capabilities: [{ ...usual, ...change }], ...pod });
-    expect(poolReport(state({ report }), of).part?.notTaking).toBe(notTaking);
+    expect(poolReport(state({ report }), of).part?.notDelivering).toBe(notDelivering);
   });
 
   test("of another object is not said of this one", () => {

@@ -94,7 +94,7 @@ describe("the conditions of a Capability", () => {
   });
 
   test("a pod whose application takes no items does not make it ready", () => {
-    const crashed = reporting("a", pool({ notTaking: "the application does not pull" }));
+    const crashed = reporting("a", pool({ notDelivering: "the application does not pull" }));
     const judged = (pods: ObservedCapability["pods"]) =>
       reconcileCapability(storedCapability(), observed({ pods }), nowMs).status;
     const alone = judged([crashed]);

@@ -20,7 +20,7 @@ function redundancy(durability: "Copy" | "Memory", pods: Pods): string | undefin
   return found === undefined ? undefined : `${found.status}/${found.reason}`;
 }
 
-const [safe, alone] = [queue({ hasCopy: true }), queue()];
+const [safe, alone] = [queue({ hasBackup: true }), queue()];
 
 test("a Demand is redundant when another pod has a copy of each queue", () => {
   const both = [reporting("a", safe), reporting("b", safe)];

@@ -83,7 +83,7 @@ describe("a look at a node", () => {
     const { cluster, provider } = await pair();
     await cluster.time.elapse(10_000);
     const status = nodeStatus(provider.node, facts());
-    expect(status.openSessions).toBe(1);
+    expect(status.openConnections).toBe(1);
     expect(status.roundTrip.count).toBe(1);
     expect(status.roundTrip.p99Us).toBeGreaterThan(0);
   });

@@ -120,7 +120,7 @@ describe("reports", () => {
   });
 
   it("tell of a missing route, although an item tries it every few seconds", () => {
-    const status = { notDelivering: "path /nowhere is not found", hasObstacle: true, idleMs: 100 };
+    const status = { notDelivering: "path /nowhere is not found", isNotReady: true, idleMs: 100 };
     const reporting = new Reporting({ intervalMs: 250, minIntervalMs: 0 }, 0);
     const seen = nodeStatus({ capabilities: [capabilityStatus(status)] });
     const report = reporting.report(seen, resourceOf, none, 1_000);

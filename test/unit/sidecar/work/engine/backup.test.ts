@@ -130,7 +130,7 @@ function lossesByMoment(
     const { backup, isRedundant } = pods.queue("a");
     // The operator decides by the second expression.
     const isSafe =
-      isRedundant || (backup?.isWhole === true && pods.queue("a").lostPods().length === 0);
+      isRedundant || (backup?.isComplete === true && pods.queue("a").lostPods().length === 0);
     return { isSafe, lost: pods.lose("a") };
   });
 }

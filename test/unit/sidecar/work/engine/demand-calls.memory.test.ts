@@ -11,7 +11,7 @@ test("it refuses a large item, names the memory, and takes the item when there i
   const detail = expect.stringContaining("spillway.dev/memory-limit");
   expect(rig.tryAdd({}, large)).toMatchObject({ refusal: { code: "QUEUE_FULL", detail } });
   rig.handle(memory(false));
-  expect(rig.queue.snapshot(rig.nowMs).lacksRoom).toEqual(detail);
+  expect(rig.queue.snapshot(rig.nowMs).fullRefusals).toEqual(detail);
   expect(rig.tryAdd({}, large)).toMatchObject({ kind: "added" });
 });
 

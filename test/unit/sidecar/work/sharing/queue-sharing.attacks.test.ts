@@ -102,7 +102,10 @@ test("hundreds of items that failed with long texts have a copy", async () => {
   }
   await cluster.after(web.node.stopping(), 1_000);
   await cluster.time.elapse(5_000);
-  expect(web.node.demands.hosts.get("echo")?.backup).toMatchObject({ items: 300, isWhole: true });
+  expect(web.node.demands.hosts.get("echo")?.backup).toMatchObject({
+    items: 300,
+    isComplete: true,
+  });
 });
 
 describe("a pod that has the copy of another one's queue, and holds it up", () => {

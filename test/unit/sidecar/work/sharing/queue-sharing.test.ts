@@ -84,17 +84,17 @@ test("a copy for another pod goes when its keeper needs the memory, and is made 
   await cluster.after(first.node.stopping(), 1_000);
   await cluster.time.elapse(3_000);
   const copy = () => first.node.demands.hosts.get("echo")?.backup;
-  expect(copy()).toMatchObject({ items: 1, isWhole: true });
+  expect(copy()).toMatchObject({ items: 1, isComplete: true });
 
   await elapseAt("high");
-  expect(copy()).toMatchObject({ items: 1, isWhole: true });
+  expect(copy()).toMatchObject({ items: 1, isComplete: true });
   await elapseAt("critical");
   expect(copy()).toBeUndefined();
   await elapseAt("high");
   expect(copy()).toBeUndefined();
 
   await elapseAt("ok");
-  expect(copy()).toMatchObject({ items: 1, isWhole: true });
+  expect(copy()).toMatchObject({ items: 1, isComplete: true });
 });
 
 test("a copy of a queue is at another pod, though the operator names this one too", async () => {
