@@ -5,7 +5,14 @@ import type { WorkService } from "../work/work-service.ts";
 import type { TierResource, TierState } from "../sessions/tier-state.ts";
 import type { WorkResources } from "../work/work-resource.ts";
 import type { MulticastStatus } from "../peers/multicast-status.ts";
-import type { CapabilityStatus, DemandStatus } from "../work/work-status.ts";
+import type {
+  BackupState,
+  CapabilitySnapshot,
+  DemandSnapshot,
+  QueueExposure,
+} from "../work/engine/index.ts";
+
+export type { CapabilitySnapshot };
 
 /** Everything behind the API of one sidecar. */
 export interface NodeService {
@@ -43,9 +50,14 @@ export interface BoundPeerAddress {
   readonly port: number;
 }
 
+export interface DemandStatus extends DemandSnapshot, QueueExposure {
+  /** The replica at another pod, which can take over the queue. */
+  readonly backup: BackupState | undefined;
+}
+
 export interface NodeStatus {
   readonly demands: readonly DemandStatus[];
-  readonly capabilities: readonly CapabilityStatus[];
+  readonly capabilities: readonly CapabilitySnapshot[];
   /** Leaves out tiers whose table is still being created. */
   readonly tiers: readonly TierState[];
   readonly multicast: MulticastStatus;

@@ -1,9 +1,6 @@
 /** Samples the status of a node's queues, capabilities and connections, for reports. */
 import type { TierState } from "../sessions/tier-state.ts";
-import type { CapabilityStatus, DemandStatus } from "../work/work-status.ts";
 import type { BoundPeerAddress, LatencyStatus, NodeStatus } from "./ports.ts";
-import type { CapabilityHost } from "../work/capability-host.ts";
-import type { DemandHost } from "../work/demand-host.ts";
 import type { Hosts, MulticastProbe } from "../peers/multicast-probe.ts";
 import type { Node } from "../work/node.ts";
 
@@ -22,8 +19,12 @@ export interface StatusInputs {
 export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
   const connections = node.neighbourhood.connections();
   return {
-    demands: [...node.demands.hosts.values()].map(demandStatus),
-    capabilities: [...node.capabilities.hosts.values()].map(capabilityStatus),
+    demands: [...node.demands.hosts.values()].map((host) => ({
+      ...host.snapshot(),
+      ...host.exposure,
+      backup: host.backup,
+    })),
+    capabilities: [...node.capabilities.hosts.values()].map((host) => host.snapshot()),
     tiers: inputs.tiers,
     multicast: inputs.multicast.status(
       node.neighbourhood.neighbours(),
@@ -48,42 +49,6 @@ export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
     if (!isSaved && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
   }
   return unsaved;
-}
-
-function demandStatus(host: DemandHost): DemandStatus {
-  const { name, counts, blockedItems, oldestReadyMs, pendingItems, pendingBytes, providers } =
-    host.snapshot();
-  const { maxItems, maxBytes } = host.queueLimits;
-  const fill = Math.max(pendingItems / maxItems, pendingBytes / maxBytes);
-  const { backup } = host;
-  return {
-    name,
-    counts,
-    blockedItems,
-    oldestReadyMs,
-    ...(backup !== undefined && { backup }),
-    ...host.exposure,
-    queuedBytes: pendingBytes,
-    fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
-    connectedProviders: [...new Set(providers.map(({ nodeId }) => nodeId))],
-  };
-}
-
-function capabilityStatus(host: CapabilityHost): CapabilityStatus {
-  const snapshot = host.snapshot();
-  const { name, running, slots, unsettled, idleMs, demands, isNotReady } = snapshot;
-  const joined = demands.filter(({ state }) => state === "joined");
-  return {
-    name,
-    running,
-    slots,
-    credit: joined.reduce((sum, { credit }) => sum + credit, 0),
-    unsettled,
-    idleMs,
-    joinedNodes: [...new Set(joined.map(({ nodeId }) => nodeId))],
-    notDelivering: snapshot.notDelivering ?? "",
-    isNotReady,
-  };
 }
 
 function latencyOf(timesMs: readonly number[]): LatencyStatus {

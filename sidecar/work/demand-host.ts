@@ -15,6 +15,7 @@ import {
   contractTagOf,
   type ReplicationResponse,
   type ReplicationRequest,
+  type BackupState,
   type DeadSelection,
   DemandQueue,
   type DemandReply,
@@ -25,6 +26,7 @@ import {
   type ReplicatedQueueInput,
   ReplicatedQueue,
   type OtherPod,
+  type QueueExposure,
   type SystemCode,
   type TicketParts,
   type Tickets,
@@ -43,7 +45,6 @@ import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
-import type { BackupStatus, QueueExposure } from "./work-status.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, isSamePrepared } from "./work-options.ts";
 
@@ -237,7 +238,7 @@ export class DemandHost implements ChannelHandler {
     };
   }
 
-  /** Counters and sizes, for metrics. */
+  /** Counters and sizes, for metrics and reports. */
   snapshot(): DemandSnapshot {
     return this.#queue.snapshot(this.#components.clock.nowMs());
   }
@@ -338,7 +339,7 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** The replica of the queue at another pod, if there is one. */
-  get backup(): BackupStatus | undefined {
+  get backup(): BackupState | undefined {
     return this.#replicated.backup;
   }
 

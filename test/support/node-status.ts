@@ -4,29 +4,38 @@ import {
   MulticastReachability,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { TierState } from "../../sidecar/sessions/tier-state.ts";
-import type { CapabilityStatus, DemandStatus } from "../../sidecar/work/work-status.ts";
-import type { NodeStatus } from "../../sidecar/node/ports.ts";
+import type { CapabilitySnapshot, DemandStatus, NodeStatus } from "../../sidecar/node/ports.ts";
 
 const noItems = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 
-/** A demand `jobs` with these items. */
+/** A demand `jobs` with these items. It has only the fields that reports read. */
 export function demandStatus(
   counts: Partial<DemandStatus["counts"]> = {},
   connectedProviders: readonly string[] = [],
 ): DemandStatus {
-  return {
+  const reported: Partial<DemandStatus> = {
     name: "jobs",
     counts: { ...noItems, ...counts },
     blockedItems: 0,
     oldestReadyMs: 0,
-    queuedBytes: 0,
+    pendingBytes: 0,
     fillPermille: 0,
-    connectedProviders,
+    providers: connectedProviders.map((nodeId) => ({
+      nodeId,
+      capability: "work",
+      leased: 0,
+      credit: 0,
+    })),
+    unsavedItems: 0,
+    isOnDisk: false,
+    takenOver: [],
+    backup: undefined,
   };
+  return reported as DemandStatus;
 }
 
 /** A capability `work` that rests with credit out. */
-export function capabilityStatus(over: Partial<CapabilityStatus> = {}): CapabilityStatus {
+export function capabilityStatus(over: Partial<CapabilitySnapshot> = {}): CapabilitySnapshot {
   return {
     name: "work",
     running: 0,
@@ -36,7 +45,11 @@ export function capabilityStatus(over: Partial<CapabilityStatus> = {}): Capabili
     joinedNodes: [],
     isNotReady: false,
     idleMs: (over.running ?? 0) > 0 ? 0 : 1_000,
-    notDelivering: "",
+    demands: [],
+    waitingPulls: 0,
+    presences: 0,
+    quiesced: false,
+    draining: false,
     ...over,
   };
 }

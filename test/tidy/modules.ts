@@ -56,13 +56,7 @@ const engines: readonly Module[] = [
   pureModule("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
   pureModule(
     "sidecar/control/protocol",
-    [
-      "proto/gen",
-      "runtime/pure",
-      "sidecar/node/ports.ts",
-      "sidecar/sessions/tier-state.ts",
-      "sidecar/work/work-status.ts",
-    ],
+    ["proto/gen", "runtime/pure", "sidecar/node/ports.ts", "sidecar/sessions/tier-state.ts"],
     messages,
   ),
 ];

@@ -6,8 +6,7 @@ import {
   type QuiescedCapability,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { durationToMs } from "../../../runtime/pure/duration-message.ts";
-import type { CapabilityStatus } from "../../work/work-status.ts";
-import type { NodeStatus } from "../../node/ports.ts";
+import type { CapabilitySnapshot, NodeStatus } from "../../node/ports.ts";
 
 /** Returns the name of the applied capability with this uid, if there is one. */
 export type NameOf = (uid: string) => string | undefined;
@@ -77,7 +76,7 @@ export class Quiescence {
 /** A capability that is not applied does no work, so it counts as idle. */
 function confirmed(
   uid: string,
-  status: CapabilityStatus | undefined,
+  status: CapabilitySnapshot | undefined,
 ): Omit<QuiescedCapability, "$typeName" | "$unknown"> {
   const { credit = 0, running = 0, unsettled = 0 } = status ?? {};
   return { uid, credit, running, idle: credit === 0 && running === 0 && unsettled === 0 };

@@ -15,8 +15,12 @@ import { controlLimits } from "./control-limits.ts";
 import { durationFromMs } from "../../../runtime/pure/duration-message.ts";
 import { peerAddressOf } from "./messages.ts";
 import type { TierState } from "../../sessions/tier-state.ts";
-import type { CapabilityStatus, DemandStatus } from "../../work/work-status.ts";
-import type { LatencyStatus, NodeStatus } from "../../node/ports.ts";
+import type {
+  CapabilitySnapshot,
+  DemandStatus,
+  LatencyStatus,
+  NodeStatus,
+} from "../../node/ports.ts";
 
 export interface ReportIntervals {
   /** The maximum time between reports. */
@@ -91,11 +95,11 @@ export class Reporting {
       // has never had one. An item that only probes whether the route exists is not work.
       const idleMs = it.idleMs === 0 || it.isNotReady ? Infinity : it.idleMs;
       const pauseMs = Math.min(idleMs, nowMs - (before.get(it.name) ?? -Infinity));
-      return pauseMs < controlLimits.pullPauseMs ? { ...it, notDelivering: "" } : it;
+      return pauseMs < controlLimits.pullPauseMs ? { ...it, notDelivering: undefined } : it;
     });
     this.#deliveringMs = new Map(
       status.capabilities.flatMap(({ name, notDelivering }) => {
-        const atMs = notDelivering === "" ? nowMs : before.get(name);
+        const atMs = notDelivering === undefined ? nowMs : before.get(name);
         return atMs === undefined ? [] : [[name, atMs]];
       }),
     );
@@ -137,7 +141,7 @@ export function reportOf(
 }
 
 function demandReport(demand: DemandStatus) {
-  const { counts, oldestReadyMs, connectedProviders, backup } = demand;
+  const { counts, oldestReadyMs, backup } = demand;
   return {
     counts: {
       ready: BigInt(counts.ready),
@@ -150,12 +154,12 @@ function demandReport(demand: DemandStatus) {
     },
     ...(counts.ready === 0 ? {} : { oldestReady: durationFromMs(oldestReadyMs) }),
     blockedItems: BigInt(demand.blockedItems),
-    queuedBytes: BigInt(demand.queuedBytes),
+    queuedBytes: BigInt(demand.pendingBytes),
     fillPermille: demand.fillPermille,
-    unsavedItems: BigInt(demand.unsavedItems ?? 0),
-    isOnDisk: demand.isOnDisk ?? false,
-    takenOver: demand.takenOver?.slice(-controlLimits.maxTakenOver) ?? [],
-    connectedProviders: connectedProviders.slice(0, 1_000),
+    unsavedItems: BigInt(demand.unsavedItems),
+    isOnDisk: demand.isOnDisk,
+    takenOver: demand.takenOver.slice(-controlLimits.maxTakenOver),
+    connectedProviders: nodeIdsOf(demand.providers).slice(0, 1_000),
     copy: backup && {
       nodeId: backup.nodeId,
       items: BigInt(backup.items),
@@ -164,8 +168,13 @@ function demandReport(demand: DemandStatus) {
   };
 }
 
-function capabilityReport(capability: CapabilityStatus) {
-  const { running, slots, credit, joinedNodes, idleMs, notDelivering } = capability;
+/** A node that provides through several Capabilities counts once. */
+function nodeIdsOf(providers: DemandStatus["providers"]): string[] {
+  return [...new Set(providers.map(({ nodeId }) => nodeId))];
+}
+
+function capabilityReport(capability: CapabilitySnapshot) {
+  const { running, slots, credit, joinedNodes, idleMs, notDelivering = "" } = capability;
   return {
     running,
     slots,
@@ -194,7 +203,7 @@ function latencyReport({ count, p50Us, p99Us }: LatencyStatus) {
 /** The numbers that the operator quotes when this sidecar is lost: items, and stored sessions. */
 function atRiskOf({ demands, tiers }: NodeStatus): number[] {
   return [
-    ...demands.map(({ unsavedItems = 0 }) => unsavedItems),
+    ...demands.map(({ unsavedItems }) => unsavedItems),
     ...tiers.map(({ entries, wholeEpoch }) => (wholeEpoch === undefined ? 0 : entries)),
   ];
 }
@@ -215,16 +224,16 @@ function urgentKey(
     return resource === undefined ? "" : `${resource.uid} ${String(resource.generation)}`;
   };
   return JSON.stringify([
-    status.demands.map(({ name, counts, blockedItems, connectedProviders, backup, takenOver }) => [
+    status.demands.map(({ name, counts, blockedItems, providers, backup, takenOver }) => [
       objectOf("Demand", name),
-      [backup?.nodeId, backup?.isComplete, takenOver?.at(-1)],
+      [backup?.nodeId, backup?.isComplete, takenOver.at(-1)],
       Object.values(counts).map((count) => count > 0),
       counts.ready + counts.leased > blockedItems,
-      connectedProviders.toSorted(),
+      nodeIdsOf(providers).toSorted(),
     ]),
     status.capabilities.map(({ name, running, slots, credit, joinedNodes, notDelivering }) => [
       objectOf("Capability", name),
-      [running > 0, credit > 0, slots, notDelivering === ""],
+      [running > 0, credit > 0, slots, notDelivering === undefined],
       joinedNodes.toSorted(),
       quiesced.has(name),
     ]),

@@ -19,6 +19,7 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
   const demands = [...state.targets.values()].map((target) =>
     targetSnapshot(state, target, scoreOf(target), nowMs),
   );
+  const joined = demands.filter((demand) => demand.state === "joined");
   const lostLeases = formatLapses(state.lapses, nowMs);
   const notDelivering = reasonNotDelivering(state, demands, lostLeases !== undefined);
   const refusedResults = formatRefusedResults(state.refusedResults, nowMs);
@@ -27,6 +28,8 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
     running: state.leases.occupied,
     slots: state.options.concurrency,
     demands,
+    joinedNodes: [...new Set(joined.map(({ nodeId }) => nodeId))],
+    credit: joined.reduce((sum, { credit }) => sum + credit, 0),
     waitingPulls: state.pulls.size,
     presences: state.presences.size,
     unsettled,

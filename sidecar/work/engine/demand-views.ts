@@ -17,6 +17,8 @@ const maxCodeLength = 64;
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
   const { store, options } = state;
   const oldestSinceMs = store.ready.oldestSinceMs();
+  const { maxItems, maxBytes } = options.queue;
+  const fill = Math.max(store.pendingItems / maxItems, store.pendingBytes / maxBytes);
   const fullRefusals = formatFullRefusals(state, nowMs);
   const lastDead = lastDeadOf(store, nowMs);
   const deadDropped = formatDeadDropped(store, nowMs);
@@ -25,6 +27,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     counts: store.counts(),
     pendingItems: store.pendingItems,
     pendingBytes: store.pendingBytes,
+    fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
     blockedItems: store.counts().ready - (state.paused ? 0 : store.ready.grantable),
     waiters,
     oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),

@@ -9,6 +9,7 @@
  * - replicated-queue.ts: replication, hand-over and failover
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
+export type { BackupState } from "./backup-manager.ts";
 export type { NotReadyReason } from "./not-ready-reason.ts";
 export type {
   CapabilityEffect,
@@ -81,6 +82,7 @@ export type {
   LastDead,
   OutcomeEntry,
   ProviderSnapshot,
+  QueueExposure,
 } from "./snapshot.ts";
 export {
   droppedOutcome,

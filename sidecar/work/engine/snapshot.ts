@@ -64,6 +64,8 @@ export interface DemandSnapshot {
    */
   readonly pendingItems: number;
   readonly pendingBytes: number;
+  /** How full the queue is, by items or by bytes, whichever is closer to its limit. */
+  readonly fillPermille: number;
   /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
   readonly blockedItems: number;
   /** The number of adds that wait for capacity. */
@@ -90,6 +92,16 @@ export interface DemandSnapshot {
   readonly paused: boolean;
   readonly draining: boolean;
   readonly totals: DemandTotals;
+}
+
+/** What a queue would lose. Reported ahead, so that a loss is known after the process is gone. */
+export interface QueueExposure {
+  /** Unfinished items that would be lost with the pod: not on a volume claim, nor handed over. */
+  readonly unsavedItems: number;
+  /** The items are in a file, so they outlive a restart of the sidecar. */
+  readonly isOnDisk: boolean;
+  /** The queues that this one took over, oldest first, as `NODE_ID/INCARNATION`. */
+  readonly takenOver: readonly string[];
 }
 
 /**
@@ -153,6 +165,10 @@ export interface CapabilitySnapshot {
   /** The total number of slots. */
   readonly slots: number;
   readonly demands: readonly CapabilityChannelSnapshot[];
+  /** The node ids of the joined demands. */
+  readonly joinedNodes: readonly NodeId[];
+  /** How many more items the joined demands may deliver. */
+  readonly credit: number;
   readonly waitingPulls: number;
   readonly presences: number;
   /** The number of settlements that the demands have not confirmed yet. */

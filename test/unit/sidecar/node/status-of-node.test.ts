@@ -53,9 +53,9 @@ describe("a look at a node", () => {
     expect(demand).toMatchObject({
       name: "echo",
       counts: { ready: 1, leased: 1 },
-      queuedBytes: 4,
+      pendingBytes: 4,
       fillPermille: 0,
-      connectedProviders: ["provider"],
+      providers: [{ nodeId: "provider" }],
     });
   });
 

@@ -102,7 +102,7 @@ describe("reports", () => {
 
   it("tell of an application that stopped taking items, not of a gap between two pulls", () => {
     const why = "the application does not pull";
-    const told = (textAt: (nowMs: number) => string, idleMs = 0) => {
+    const told = (textAt: (nowMs: number) => string | undefined, idleMs = 0) => {
       const reporting = new Reporting({ intervalMs: 250, minIntervalMs: 0 }, 0);
       const times: number[] = [];
       for (let nowMs = 0; nowMs <= 20_000; nowMs += 250) {
@@ -113,8 +113,8 @@ describe("reports", () => {
       }
       return times;
     };
-    expect(told((nowMs) => (nowMs % 5_000 === 0 ? "" : why))).toEqual([]);
-    expect(told((nowMs) => (nowMs < 5_000 ? "" : why))[0]).toBe(14_750);
+    expect(told((nowMs) => (nowMs % 5_000 === 0 ? undefined : why))).toEqual([]);
+    expect(told((nowMs) => (nowMs < 5_000 ? undefined : why))[0]).toBe(14_750);
     expect(told(() => why)[0]).toBe(0);
     expect(told(() => why, 1)[0]).toBe(10_000);
   });
@@ -146,6 +146,16 @@ describe("reports", () => {
     });
     expect(report.capabilities[0]).toMatchObject({ running: 1, credit: 2, quiesced: true });
     expect(report.capabilities[0]?.idle).toBeUndefined();
+  });
+
+  it("carry a queue's bytes and backup, and each provider's node once", () => {
+    const backup = { nodeId: "web-1", items: 3, isComplete: true };
+    const demands = [{ ...demandStatus({}, ["p", "p"]), pendingBytes: 4, backup }];
+    expect(reportOf(nodeStatus({ demands }), resourceOf, none).demands[0]).toMatchObject({
+      queuedBytes: 4n,
+      connectedProviders: ["p"],
+      copy: { nodeId: "web-1", items: 3n, isWhole: true },
+    });
   });
 
   it("carry the figures of a table under the SessionTier that is in force", () => {
