@@ -3,7 +3,6 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import {
   type AcknowledgedResource,
   Applied,
-  type CapabilityReport,
   type DemandReport,
   MulticastFinding,
   MulticastReachability,
@@ -54,8 +53,8 @@ export function queueReport(
 export function poolReport(state: SidecarState, context: ReportContext): SidecarReport<PoolReport> {
   const report = state.report?.capabilities.find(({ resource }) => resource?.uid === context.uid);
   if (report === undefined) return commonFields(state, context);
-  const why = whyNotDelivering(state, context.uid);
-  const part = { ...poolOf(report), ...(why === undefined ? {} : { notDelivering: why }) };
+  const notDelivering = whyNotDelivering(state, context.uid);
+  const part = { connections: report.joinedNodes.length, running: report.running, notDelivering };
   return { ...commonFields(state, context), part };
 }
 
@@ -101,10 +100,6 @@ function queueOf(report: DemandReport, desiredProviders: number, isSettled: bool
     deficit: Math.max(0, desiredProviders - connectedProviders.length),
     ...(oldestReady === undefined ? {} : { oldestReadyMs: durationMs(oldestReady) }),
   };
-}
-
-function poolOf({ joinedNodes, running }: CapabilityReport): PoolReport {
-  return { connections: joinedNodes.length, running };
 }
 
 function frontOf(report: TierReport): FrontReport {

@@ -6,6 +6,7 @@
  * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
 import type { ItemLoss } from "../../resources/index.ts";
+import type { DemandStatus } from "../../resources/index.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -24,15 +25,7 @@ export interface ObservedPod {
 }
 
 /** Items by state, as a queue reports them. */
-export interface ItemCounts {
-  readonly ready: number;
-  readonly delayed: number;
-  readonly leased: number;
-  readonly done: number;
-  readonly dead: number;
-  readonly cancelled: number;
-  readonly expired: number;
-}
+export type ItemCounts = Readonly<Required<NonNullable<DemandStatus["items"]>>>;
 
 /** A sidecar's report about its queue of one Demand. */
 export interface QueueReport {

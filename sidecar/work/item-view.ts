@@ -1,11 +1,5 @@
 /** Converts the snapshots of the engines into the views of the API. */
-import type {
-  CapabilityView,
-  CountsByState,
-  DemandView,
-  ItemView,
-  ProgressView,
-} from "./work-service.ts";
+import type { CapabilityView, DemandView, ItemView, ProgressView } from "./work-service.ts";
 import {
   type CapabilitySnapshot,
   type DemandSnapshot,
@@ -49,8 +43,7 @@ function lastDeadViewOf({ ticket, code, ageMs }: LastDead): NonNullable<DemandVi
 }
 
 export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): DemandView {
-  const counts: CountsByState = snapshot.counts;
-  const { progress, lastDead, deadDropped, droppedInMs } = snapshot;
+  const { counts, progress, lastDead, deadDropped, droppedInMs } = snapshot;
   return {
     name: snapshot.name,
     request: contract.request,

@@ -3,7 +3,7 @@
  * routes convert them from and to JSON.
  */
 import type { ResolvedContract } from "../contract/contract.ts";
-import type { AddOrigin, ItemState } from "./engine/index.ts";
+import type { AddOrigin, ItemCounts, ItemState } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
 import type { Result } from "../http/refusal.ts";
 
@@ -146,8 +146,6 @@ export interface ExplanationView {
   }[];
 }
 
-export type CountsByState = { readonly [S in ItemState]: number };
-
 /** A connected provider, as its Demand sees it. */
 export interface ProviderView {
   readonly id: string;
@@ -161,7 +159,7 @@ export interface DemandView {
   readonly name: string;
   readonly request: string;
   readonly response: string;
-  readonly counts: CountsByState;
+  readonly counts: ItemCounts;
   readonly oldestReadySeconds: number;
   readonly desiredProviders: number;
   readonly maxProviders: number;

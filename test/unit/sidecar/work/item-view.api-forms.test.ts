@@ -8,7 +8,6 @@ import type { ProblemCode, Refusal } from "../../../../sidecar/http/refusal.ts";
 import type {
   AddOptions,
   ApplicationErrorView,
-  CountsByState,
   ItemState as ApiItemState,
   Settlement,
   OutcomeView,
@@ -17,7 +16,6 @@ import type {
 import type {
   AddItemOptions,
   ApplicationErrorInfo,
-  ItemCounts,
   ItemState,
   Outcome,
   PulledWork,
@@ -31,7 +29,6 @@ describe("the API's form is the engines' form", () => {
   // Equal, not only assignable to each other: a field that may be absent could be in one alone.
   test("of states, verbs, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
-    expectTypeOf<CountsByState>().toEqualTypeOf<ItemCounts>();
     expectTypeOf<Settlement>().toEqualTypeOf<LeaseAction>();
     expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
     expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorInfo>();
