@@ -3,11 +3,11 @@
  * routes convert them from and to JSON.
  */
 import type { ResolvedContract } from "../contract/contract.ts";
-import type { AddOrigin, ItemCounts, ItemState } from "./engine/index.ts";
+import type { AddOrigin, ItemCounts, ItemState, NotReadyReason } from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
 import type { Result } from "../http/refusal.ts";
 
-export type { ItemState } from "./engine/index.ts";
+export type { ItemState, NotReadyReason } from "./engine/index.ts";
 
 /** The options of one item. Durations count from the add. */
 export interface AddOptions {
@@ -349,14 +349,6 @@ export interface ProducerService {
    * apply backpressure to the workers.
    */
   countReader(item: ItemView, change: 1 | -1): void;
-}
-
-/** Why the application cannot accept pushed items. */
-export interface NotReadyReason {
-  readonly kind: "notListening" | "notReady";
-  readonly port: number;
-  /** A human-readable clause. */
-  readonly detail: string;
 }
 
 /** The provider's side of the API. */
