@@ -16,7 +16,8 @@ import { ConfigError } from "./process/config.ts";
 import { NodeError } from "./node/index.ts";
 import { signalProgram, watchParent } from "../runtime/parent-pipe.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
-import { Sidecar, type SidecarAddresses } from "./process/sidecar.ts";
+import { startFromFile } from "./process/file-source.ts";
+import type { Sidecar } from "./process/sidecar.ts";
 import { watchMemory } from "./process/watch-memory.ts";
 import { TransportError } from "./peers/transport/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
@@ -30,23 +31,15 @@ function refuse(error: unknown): never {
   process.exit(exitCode.refused);
 }
 
-/** A sidecar, however it is configured. */
-interface StartedSidecar {
-  readonly addresses: SidecarAddresses;
-  /** Completes startup. Called after the signal handlers are installed. */
-  ready(): Promise<void>;
-  end(reason: string, options: { readonly drain: boolean }): Promise<boolean>;
-}
-
 /** The first signal starts a graceful shutdown. A second one exits immediately. */
-function endOnSignals(sidecar: StartedSidecar, logger: RootLogger): void {
+function endOnSignals(sidecar: Sidecar, logger: RootLogger): void {
   let ending = false;
   const end = (signal: string): void => {
     if (ending) {
       process.exit(exitCode.failed);
     }
     ending = true;
-    void sidecar.end(signal, { drain: true }).then(async (clean) => {
+    void sidecar.stop(signal, { drain: true }).then(async (clean) => {
       await logger.flush();
       process.exit(clean ? 0 : exitCode.failed);
     });
@@ -56,32 +49,28 @@ function endOnSignals(sidecar: StartedSidecar, logger: RootLogger): void {
 }
 
 /** When the parent process ends for any reason, kills the application and shuts down. */
-function endWithParent(fd: number, sidecar: StartedSidecar, logger: RootLogger): void {
+function endWithParent(fd: number, sidecar: Sidecar, logger: RootLogger): void {
   // A socket, because reading a file would block one of libuv's four threads forever.
   watchParent(new Socket({ fd, readable: true, writable: false }), (program) => {
     logger.forComponent("sidecar:main").warn({}, "the parent process has ended. Stopping too");
     if (program !== null) signalProgram(program, "SIGKILL");
-    void sidecar.end("end of the parent", { drain: false }).finally(() => {
+    void sidecar.stop("end of the parent", { drain: false }).finally(() => {
       process.exit(exitCode.failed);
     });
   });
 }
 
-async function start(
-  args: Arguments,
-  logger: RootLogger,
-  memory: MemoryAlarm,
-): Promise<StartedSidecar> {
+async function start(args: Arguments, logger: RootLogger, memory: MemoryAlarm): Promise<Sidecar> {
   if (args.source === "file") {
-    return Sidecar.start(args.configFile, logger, memory);
+    return startFromFile(args.configFile, logger, memory);
   }
   // Imported lazily, so that a sidecar without an operator does not load the control client.
-  const { ControlledSidecar } = await import("./process/controlled-sidecar.ts");
+  const { startFromOperator } = await import("./process/operator-source.ts");
   const failed = (error: unknown): void => {
     logger.forComponent("sidecar:main").fatal({ err: error }, "the sidecar cannot start");
     void logger.flush().finally(() => process.exit(exitCode.failed));
   };
-  return ControlledSidecar.start({ ...args.options, failed, memory }, logger);
+  return startFromOperator({ ...args.options, failed, memory }, logger);
 }
 
 /**
@@ -104,7 +93,7 @@ async function main(): Promise<void> {
   }
   const logger = createLogger({ level: args.logLevel });
   const memory = watchMemory(logger.forComponent("sidecar:main"));
-  let sidecar: StartedSidecar;
+  let sidecar: Sidecar;
   try {
     sidecar = await start(args, logger, memory);
   } catch (error) {

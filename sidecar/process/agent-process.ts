@@ -19,7 +19,7 @@ import {
 } from "../control/index.ts";
 import type { ConfigOutcome, FullConfig } from "../control/protocol/index.ts";
 import type { NodeStatus } from "../node/ports.ts";
-import { unconfiguredNode } from "./late-node.ts";
+import { unconfiguredNode } from "./unconfigured-node.ts";
 import { listenerCloseTimeoutMs, Listeners, type HostPort } from "./listeners.ts";
 import { MulticastGroupMember, multicastMetrics } from "../peers/multicast/index.ts";
 import { nextIncarnation } from "../../runtime/incarnation.ts";

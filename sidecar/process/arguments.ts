@@ -1,7 +1,7 @@
 /** The command-line arguments of the sidecar. No other file of the sidecar reads them. */
 import { isIP } from "node:net";
 import { parseArgs } from "node:util";
-import type { ControlledSidecarOptions } from "./controlled-sidecar.ts";
+import type { OperatorSourceOptions } from "./operator-source.ts";
 import { packageVersion } from "../../runtime/package-version.ts";
 import { quantityBytes } from "../../resources/settings/index.ts";
 import type { LogLevel } from "../../runtime/index.ts";
@@ -16,7 +16,7 @@ interface SharedArguments {
 export type Arguments = SharedArguments &
   (
     | { readonly source: "file"; readonly configFile: string }
-    | { readonly source: "control"; readonly options: Omit<ControlledSidecarOptions, "failed"> }
+    | { readonly source: "control"; readonly options: Omit<OperatorSourceOptions, "failed"> }
   );
 
 const logLevels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error", "fatal"];
@@ -77,7 +77,7 @@ function logLevelOf(values: Values): LogLevel {
   throw new TypeError(`--log-level is one of ${logLevels.join(", ")}`);
 }
 
-function controlOptions(values: Values): Omit<ControlledSidecarOptions, "failed"> {
+function controlOptions(values: Values): Omit<OperatorSourceOptions, "failed"> {
   const podIps = podIpsOf(values);
   return {
     control: addressOf("control", required(values, "control")),
@@ -101,7 +101,7 @@ function controlOptions(values: Values): Omit<ControlledSidecarOptions, "failed"
   };
 }
 
-function appPortOf(values: Values): Pick<ControlledSidecarOptions, "appPort"> {
+function appPortOf(values: Values): Pick<OperatorSourceOptions, "appPort"> {
   if (values["http-port"] === undefined) return {};
   const port = portOf(values, "http-port");
   return { appPort: { host: "127.0.0.1", port, tokenFile: values["http-token-file"] } };
@@ -131,7 +131,7 @@ function addressOf(name: "control" | "discovery-agent", text: string): string {
 }
 
 /** The kubelet substitutes status.hostIP, so an IPv6 address may come without brackets. */
-function discoveryAgentOf(values: Values): Pick<ControlledSidecarOptions, "discoveryAgent"> {
+function discoveryAgentOf(values: Values): Pick<OperatorSourceOptions, "discoveryAgent"> {
   const text = values["discovery-agent"];
   if (text === undefined) return {};
   const at = addressOf("discovery-agent", text).lastIndexOf(":");

@@ -1,20 +1,10 @@
 /**
- * A sidecar that is configured by a file: its components, their start and shutdown, and reloading.
+ * The components of a sidecar process, and the order in which they stop. A `ConfigSource` decides
+ * which listeners open, and when the node starts and changes. There are two sources:
+ * `file-source.ts` and `operator-source.ts`.
  */
 import { writeFileSync } from "node:fs";
-import { clone, equals } from "@bufbuild/protobuf";
-import {
-  type NodeConfig,
-  NodeConfigSchema,
-} from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { apiMetrics } from "../http/metrics.ts";
-import { readNodeConfig, watchNodeConfig } from "./config.ts";
-import { Deliveries } from "../work/http/deliveries.ts";
-import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
-import { listenerCloseTimeoutMs, Listeners, type HostPort } from "./listeners.ts";
-import { type RunningNode, startNode } from "../node/index.ts";
-import { Resources } from "./resources.ts";
-import { maintainUnsavedFile } from "./unsaved-file.ts";
+import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import {
   createMetrics,
   Health,
@@ -26,7 +16,18 @@ import {
   Shutdown,
 } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
-import { errorMessage } from "../../runtime/error-message.ts";
+import { apiMetrics } from "../http/metrics.ts";
+import {
+  type NodeResources,
+  type RunningNode,
+  startNode,
+  type StartNodeComponents,
+} from "../node/index.ts";
+import type { NodeService } from "../node/ports.ts";
+import { Deliveries } from "../work/http/deliveries.ts";
+import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
+import { type HostPort, listenerCloseTimeoutMs, Listeners } from "./listeners.ts";
+import { unconfiguredNode } from "./unconfigured-node.ts";
 
 /** The addresses of a sidecar's open listeners. This is the content of its ready file. */
 export interface SidecarAddresses {
@@ -36,184 +37,164 @@ export interface SidecarAddresses {
   readonly ops?: HostPort;
 }
 
-interface SidecarParts {
-  readonly configFile: string;
-  readonly config: NodeConfig;
-  readonly logger: Logger;
-  readonly node: RunningNode;
-  readonly resources: Resources;
-  readonly deliveries: Deliveries;
-  readonly health: Health;
-  readonly shutdown: Shutdown;
-  readonly addresses: SidecarAddresses;
+export interface SidecarOptions {
+  /** The root logger, from which each component derives its own. */
+  readonly logger: RootLogger;
+  /** Without it, the node never considers memory to be short. */
+  readonly memory?: MemoryAlarm | undefined;
+  /** The file that `writeReadyFile` writes, or "" for none. */
+  readonly readyFile: string;
+  /** Pushes items only to ports that this process's user listens on. @default false */
+  readonly ownProgramsOnly?: boolean;
 }
 
+/** Where a sidecar gets its configuration from. */
+export interface ConfigSource {
+  /** The first part of startup. An error here means that the sidecar refuses to start. */
+  start(): Promise<void>;
+  /** The rest of startup, which runs after the signal handlers are installed. */
+  ready(): Promise<void>;
+}
+
+/** What a source adds to the components that every node gets. */
+export type NodeExtras = Omit<StartNodeComponents, "logger" | "metrics" | "health" | "memory">;
+
 export class Sidecar {
-  readonly addresses: SidecarAddresses;
-  readonly #readyFile: string;
-  readonly #parts: SidecarParts;
-  #config: NodeConfig;
+  readonly logger: Logger;
+  readonly metrics = createMetrics({ processMetrics: true });
+  readonly health = new Health();
+  readonly shutdown: Shutdown;
+  /** They may open before the node has started, and return NOT_CONFIGURED until it has. */
+  readonly listeners: Listeners;
+  readonly #options: SidecarOptions;
+  readonly #deliveries: Deliveries;
+  readonly #source: ConfigSource;
+  #node: RunningNode | undefined;
+  #addresses: SidecarAddresses = {};
 
-  private constructor(parts: SidecarParts) {
-    this.addresses = parts.addresses;
-    this.#readyFile = parts.config.listeners?.readyFile ?? "";
-    this.#parts = parts;
-    this.#config = parts.config;
-  }
-
-  /**
-   * Reads the configuration and starts everything that it names.
-   * @throws {ConfigError} if the file is invalid.
-   * @throws {NodeError} if the identity or a contract is invalid.
-   * @throws {ApiError | TransportError} if a listener cannot be opened.
-   */
-  static async start(
-    configFile: string,
-    rootLogger: RootLogger,
-    memory: MemoryAlarm,
-  ): Promise<Sidecar> {
-    const config = readNodeConfig(configFile);
-    const logger = rootLogger.forComponent("sidecar:main");
-    const metrics = createMetrics({ processMetrics: true });
-    const health = new Health();
-    const shutdown = new Shutdown({ timers: realTimers, logger });
-    const resources = new Resources(config.sharedMemoryFolder);
-    const taken = resources.update(config);
-    tellRefusals(health, taken.refusals);
-    const node = await startNode(config, taken.resources, {
-      logger: rootLogger,
-      memory,
-      metrics,
-      health,
-    });
-    shutdown.add({
-      name: "node",
-      timeoutMs: listenerCloseTimeoutMs,
-      end: () => node.close("the sidecar ends"),
-    });
-    const api = rootLogger.forComponent("sidecar:api");
+  private constructor(options: SidecarOptions, createSource: (sidecar: Sidecar) => ConfigSource) {
+    const { metrics, health } = this;
+    this.#options = options;
+    this.logger = options.logger.forComponent("sidecar:main");
+    this.shutdown = new Shutdown({ timers: realTimers, logger: this.logger });
+    this.onShutdown("node", async () => this.#node?.close("the sidecar ends"));
+    const unconfigured = unconfiguredNode(health);
+    const node = nodeProxy(() => this.#node?.service ?? unconfigured);
+    const logger = options.logger.forComponent("sidecar:api");
     const apiHandles = metrics.register(apiMetrics);
-    const { service } = node;
-    const deliveries = new Deliveries({
-      node: service,
-      logger: api,
+    this.#deliveries = new Deliveries({
+      node,
+      logger,
       metrics: apiHandles,
       timers: realTimers,
       wallClock: realWallClock,
       random: realRandom,
-      ...(config.ownProgramsOnly && { isTrusted: isAcceptedByOwnUser }),
+      ...(options.ownProgramsOnly === true && { isTrusted: isAcceptedByOwnUser }),
     });
-    deliveries.configure(taken.resources.capabilities);
-    const shared = { logger: api, apiMetrics: apiHandles, metrics, health, shutdown };
-    const listeners = new Listeners({ node: service, ...shared });
-    const { admin, opsSocket = "", appSocket = "" } = config.listeners ?? {};
-    let addresses: SidecarAddresses = { peer: plain(node.peerAddress) };
-    if (admin !== undefined) {
-      addresses = { ...addresses, admin: await listeners.openAdmin(plain(admin)) };
-    }
-    if (opsSocket !== "") await listeners.openOpsSocket(opsSocket);
-    if (appSocket !== "") {
-      await listeners.openApp(appSocket);
-      addresses = { ...addresses, appSocket };
-    }
-    return new Sidecar({
-      configFile,
-      config,
-      logger,
+    this.listeners = new Listeners({
       node,
-      resources,
-      deliveries,
+      logger,
+      apiMetrics: apiHandles,
+      metrics,
       health,
-      shutdown,
-      addresses,
+      shutdown: this.shutdown,
     });
+    this.#source = createSource(this);
   }
 
-  /** Starts watching the configuration file, and writes the ready file. */
-  async ready(): Promise<void> {
-    const stop = watchNodeConfig(this.#parts.configFile, () => {
-      this.#reload();
-    });
-    process.on("SIGHUP", () => {
-      this.#reload();
-    });
-    this.#parts.shutdown.add({ name: "configuration watch", timeoutMs: 100, end: stop });
-    // The file may have changed between reading it and watching it.
-    if (this.#isChanged()) this.#reload();
-    this.#keepUnsavedFile();
-    if (this.#readyFile === "") return;
-    writeFileSync(this.#readyFile, JSON.stringify(this.addresses), { mode: 0o600 });
+  /** Creates the components and starts the source. Errors of the source are rethrown. */
+  static async start(
+    options: SidecarOptions,
+    createSource: (sidecar: Sidecar) => ConfigSource,
+  ): Promise<Sidecar> {
+    const sidecar = new Sidecar(options, createSource);
+    await sidecar.#source.start();
+    return sidecar;
+  }
+
+  /** Undefined until `startNode` has succeeded. */
+  get node(): RunningNode | undefined {
+    return this.#node;
+  }
+
+  get addresses(): SidecarAddresses {
+    return this.#addresses;
+  }
+
+  /** Completes startup. Call it after the signal handlers are installed. */
+  ready(): Promise<void> {
+    return this.#source.ready();
   }
 
   /**
-   * Shuts down gracefully: drains, and then closes the listeners and the node.
+   * Starts the node with its first configuration. Call it only once.
+   * @param onStarted Runs before the push deliveries start to take items.
+   */
+  async startNode(
+    config: NodeConfig,
+    resources: NodeResources,
+    extras: NodeExtras = {},
+    onStarted?: (node: RunningNode) => void,
+  ): Promise<void> {
+    const { logger, memory } = this.#options;
+    const { metrics, health } = this;
+    const components = { ...extras, logger, metrics, health, memory };
+    const node = await startNode(config, resources, components);
+    this.#node = node;
+    const { host, port } = node.peerAddress;
+    this.addAddresses({ peer: { host, port } });
+    onStarted?.(node);
+    this.#deliveries.configure(resources.capabilities);
+  }
+
+  /** Applies a later configuration to the running node. */
+  configure(config: NodeConfig, resources: NodeResources): void {
+    this.#node?.configure(resources, config);
+    this.#deliveries.configure(resources.capabilities);
+  }
+
+  addAddresses(opened: SidecarAddresses): void {
+    this.#addresses = { ...this.#addresses, ...opened };
+  }
+
+  writeReadyFile(): void {
+    const { readyFile } = this.#options;
+    if (readyFile === "") return;
+    writeFileSync(readyFile, JSON.stringify(this.#addresses), { mode: 0o600 });
+  }
+
+  /** Adds a shutdown step, which runs before those added earlier. */
+  onShutdown(name: string, end: () => Promise<void>): void {
+    this.shutdown.add({ name, timeoutMs: listenerCloseTimeoutMs, end });
+  }
+
+  /**
+   * Shuts down gracefully: drains, stops the push deliveries, and then closes everything else in
+   * the reverse order of starting. The node is closed last.
    * @returns whether every step succeeded in time.
    */
-  async end(reason: string, options: { readonly drain: boolean }): Promise<boolean> {
-    const { logger, node, deliveries, shutdown } = this.#parts;
-    logger.info({ reason }, "ending");
-    if (options.drain) {
-      await node.drain();
-    }
-    await deliveries.close(0);
-    return shutdown.run();
-  }
-
-  #keepUnsavedFile(): void {
-    const { config, node, logger, shutdown } = this.#parts;
-    const path = config.listeners?.unsavedFile ?? "";
-    if (path === "") return;
-    const end = maintainUnsavedFile(path, node, { timers: realTimers, logger });
-    shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
-  }
-
-  /** Whether the file differs from the applied configuration, or has become invalid. */
-  #isChanged(): boolean {
-    try {
-      return !equals(NodeConfigSchema, readNodeConfig(this.#parts.configFile), this.#config);
-    } catch {
-      return true;
-    }
-  }
-
-  /** An invalid configuration changes nothing, and is reported by readiness until it is fixed. */
-  #reload(): void {
-    const { configFile, logger, node, resources, health, deliveries } = this.#parts;
-    try {
-      const config = readNodeConfig(configFile);
-      const taken = resources.update(config);
-      node.configure(taken.resources, config);
-      deliveries.configure(taken.resources.capabilities);
-      tellRefusals(health, taken.refusals);
-      const needsRestart = !equals(NodeConfigSchema, fixedPart(config), fixedPart(this.#config));
-      this.#config = needsRestart ? this.#config : config;
-      health.set(
-        "configuration",
-        needsRestart ? "a change of the configuration needs a restart" : undefined,
-      );
-      logger.info({ needsRestart }, "configuration taken");
-    } catch (error) {
-      const message = errorMessage(error);
-      health.set("configuration", `the changed configuration is invalid: ${message}`);
-      logger.error({ err: error }, "the changed configuration is invalid. Keeping the old one");
-    }
+  async stop(reason: string, options: { readonly drain: boolean }): Promise<boolean> {
+    this.logger.info({ reason }, "ending");
+    if (options.drain) await this.#node?.drain();
+    await this.#deliveries.close(0);
+    return this.shutdown.run();
   }
 }
 
-function tellRefusals(health: Health, refusals: readonly string[]): void {
-  const reason = refusals.length === 0 ? undefined : `not used: ${refusals.join("; ")}`;
-  health.set("resources", reason);
-}
-
-/** The settings that only take effect after a restart. */
-function fixedPart(config: NodeConfig): NodeConfig {
-  const fixed = clone(NodeConfigSchema, config);
-  fixed.resources = [];
-  fixed.descriptorSets = [];
-  if (fixed.discovery !== undefined) fixed.discovery.staticPeers = [];
-  return fixed;
-}
-
-function plain({ host, port }: HostPort): HostPort {
-  return { host, port };
+/** A proxy that forwards every call to whichever node `current` returns at that time. */
+function nodeProxy(current: () => NodeService): NodeService {
+  return {
+    get configured() {
+      return current().configured;
+    },
+    get work() {
+      return current().work;
+    },
+    get sessions() {
+      return current().sessions;
+    },
+    peers: () => current().peers(),
+    readiness: () => current().readiness(),
+    drain: () => current().drain(),
+  };
 }

@@ -4,9 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import {
-  ControlledSidecar,
-  type ControlledSidecarOptions,
-} from "../../sidecar/process/controlled-sidecar.ts";
+  startFromOperator,
+  type OperatorSourceOptions,
+} from "../../sidecar/process/operator-source.ts";
+import type { Sidecar } from "../../sidecar/process/sidecar.ts";
 import { createLogger } from "../../runtime/index.ts";
 import type { FakeOperator, ToldConfig } from "./fake-operator.ts";
 import { echoDescriptorSet } from "./node-cluster.ts";
@@ -21,7 +22,7 @@ export class ControlledPod {
   /** As old as the pod. */
   readonly #trustBundlePem: string;
   readonly #operator: { readonly address: string };
-  #sidecar: ControlledSidecar | undefined;
+  #sidecar: Sidecar | undefined;
 
   constructor(nodeId: string, operator: Pick<FakeOperator, "address" | "trustBundlePem">) {
     this.nodeId = nodeId;
@@ -31,7 +32,7 @@ export class ControlledPod {
     onTestFinished(() => this.stop());
   }
 
-  get sidecar(): ControlledSidecar {
+  get sidecar(): Sidecar {
     if (this.#sidecar === undefined) throw new Error(`${this.nodeId} does not run`);
     return this.#sidecar;
   }
@@ -47,9 +48,9 @@ export class ControlledPod {
   }
 
   /** Starts the sidecar; the rest of its start is `sidecar.ready()`. */
-  async start(over: Partial<ControlledSidecarOptions> = {}): Promise<ControlledSidecar> {
+  async start(over: Partial<OperatorSourceOptions> = {}): Promise<Sidecar> {
     const free = { host: "127.0.0.1", port: 0 };
-    this.#sidecar = await ControlledSidecar.start(
+    this.#sidecar = await startFromOperator(
       {
         ...{ control: this.#operator.address, stateBytes: 268_435_456 },
         tokenFile: this.#file("token"),
@@ -78,7 +79,7 @@ export class ControlledPod {
   async stop(): Promise<void> {
     const sidecar = this.#sidecar;
     this.#sidecar = undefined;
-    await sidecar?.end("the test ends it", { drain: false });
+    await sidecar?.stop("the test ends it", { drain: false });
   }
 
   /** Calls the application's interface. */

@@ -1,25 +1,6 @@
-/** Stand-ins for the node, for listeners that open before it has started. */
 import type { NodeService } from "../node/ports.ts";
 import { notConfigured, type Result } from "../http/refusal.ts";
 import type { Health } from "../../runtime/index.ts";
-
-/** A proxy that forwards every call to whichever node `current` returns at that time. */
-export function lateNode(current: () => NodeService): NodeService {
-  return {
-    get configured() {
-      return current().configured;
-    },
-    get work() {
-      return current().work;
-    },
-    get sessions() {
-      return current().sessions;
-    },
-    peers: () => current().peers(),
-    readiness: () => current().readiness(),
-    drain: () => current().drain(),
-  };
-}
 
 /** A node without a configuration, which refuses every call. */
 export function unconfiguredNode(health: Health): NodeService {
