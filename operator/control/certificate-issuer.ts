@@ -1,11 +1,15 @@
 import { create } from "@bufbuild/protobuf";
-import { CertificateWantedSchema } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import {
+  CertificateWantedSchema,
+  type Refusal,
+  RefusalCode,
+} from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { HubInput } from "./hub-messages.ts";
-import { certificatePending, tooManyCertificates } from "./certificate-refusals.ts";
 import type { PodRecord } from "./pod-record.ts";
 import type { AttachmentRegistry } from "./attachment-registry.ts";
 import type { Attachment } from "./attachment.ts";
+import { refusal } from "./refusal.ts";
 
 /**
  * Handles the certificate requests of sidecars. A request waits until the pod is assigned, because
@@ -83,4 +87,17 @@ export class CertificateIssuer {
       atMs += 1_000 / controlLimits.renewalsPerSecond;
     }
   }
+}
+
+function certificatePending(): Refusal {
+  const message = "The previous certificate request has no answer yet. Wait for it.";
+  return refusal(RefusalCode.CERTIFICATE_LIMIT, message, { retryAfterMs: 1_000 });
+}
+
+function tooManyCertificates(retryAfterMs: number): Refusal {
+  const { certificateBurst, certificateEveryMs } = controlLimits;
+  const message =
+    `The sidecar asks for certificates too often. Allowed are ${certificateBurst.toString()} ` +
+    `at once and one every ${certificateEveryMs.toString()} ms. Try again later.`;
+  return refusal(RefusalCode.CERTIFICATE_LIMIT, message, { retryAfterMs });
 }

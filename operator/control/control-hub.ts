@@ -57,14 +57,16 @@
  *   whose review is cached.
  */
 import { create } from "@bufbuild/protobuf";
-import { EndedNodesSchema, type Refusal } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import {
+  EndedNodesSchema,
+  type Refusal,
+  RefusalCode,
+} from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { checkHello } from "./check-message.ts";
 import { controlLimits } from "./control-limits.ts";
-import { type GenerationLag, generationLag } from "./generation-lag.ts";
 import type { HubEffect, HubInput, StreamId } from "./hub-messages.ts";
 import { type HubOptions, type ResolvedHubOptions, resolveHubOptions } from "./hub-options.ts";
-import { notLeader, stopping } from "./lead-refusals.ts";
 import { invalidMessage } from "./message-refusals.ts";
 import {
   otherPod,
@@ -86,6 +88,7 @@ import { AttachmentRegistry } from "./attachment-registry.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { type ResponseKind, Attachment } from "./attachment.ts";
 import type { SidecarState } from "./sidecar-state.ts";
+import { refusal } from "./refusal.ts";
 
 type Input<T extends HubInput["type"]> = Extract<HubInput, { type: T }>;
 
@@ -420,4 +423,52 @@ export class ControlHub {
   #idleTimeoutMs(): number {
     return controlLimits.idleTimeoutIntervals * this.#options.reportIntervalMs;
   }
+}
+
+/** @param leaderAddress `IP:PORT`, or undefined if the leader is not known. */
+function notLeader(leaderAddress: string | undefined): Refusal {
+  if (leaderAddress === undefined) {
+    const message = "This operator is not the leader, and it does not know the leader. Try again.";
+    return refusal(RefusalCode.NOT_LEADER, message, { retryAfterMs: 500 });
+  }
+  const message = `This operator is not the leader. Connect to ${leaderAddress}.`;
+  return refusal(RefusalCode.NOT_LEADER, message, { leaderAddress });
+}
+
+/**
+ * The operator is shutting down. A few sidecars may reconnect at once; many must spread out.
+ * @param streams The number of streams that end.
+ */
+function stopping(streams: number): Refusal {
+  const message = "This operator is shutting down. Connect to the new leader.";
+  const isFew = streams <= controlLimits.maxImmediateReconnects;
+  return refusal(RefusalCode.STOPPING, message, isFew ? {} : { retryAfterMs: 1_000 });
+}
+
+/** How far the attached sidecars lag behind their configuration. */
+export interface GenerationLag {
+  /** Resources whose current generation is not acknowledged, counted once per sidecar. */
+  readonly resources: number;
+  /** The largest number of generations by which any sidecar lags on any resource. */
+  readonly generations: number;
+}
+
+/** Walks all records and their resources. */
+function generationLag(records: Iterable<PodRecord>): GenerationLag {
+  let resources = 0;
+  let generations = 0;
+  for (const { assignment, state } of records) {
+    if (!state.attached) continue;
+    for (const { uid, part } of assignment.resources.values()) {
+      // A retained resource has no generation to wait for.
+      if (part.value.type !== "resource") continue;
+      const wanted = part.value.resource.generation;
+      const acknowledged = state.acknowledged?.get(uid)?.resource?.generation ?? 0n;
+      if (acknowledged >= wanted) continue;
+      resources += 1;
+      // A resource that was never acknowledged lags by one, however often it was edited.
+      generations = Math.max(generations, acknowledged === 0n ? 1 : Number(wanted - acknowledged));
+    }
+  }
+  return { resources, generations };
 }

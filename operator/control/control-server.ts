@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { createSecureServer, type Http2SecureServer, type Http2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
 import {
+  Code,
   ConnectError,
   createContextKey,
   createContextValues,
@@ -15,6 +16,7 @@ import {
   type Hello,
   type Refusal,
   RefusalCode,
+  RefusalSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { UnreadRequestSchema } from "../../proto/gen/spillway/control/v1/unread_pb.ts";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
@@ -32,7 +34,6 @@ import type { PodIdentity } from "./pod-identity.ts";
 import type { ControlPlaneHandles } from "./metrics.ts";
 import { readRequests } from "./read-requests.ts";
 import { codeName, refusal } from "./refusal.ts";
-import { refusalError } from "./refusal-error.ts";
 import { StreamWriter } from "./stream-writer.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
@@ -317,4 +318,29 @@ function operatorFailed() {
 
 function messageOf(cause: unknown): string {
   return errorMessage(cause);
+}
+
+/** The Connect code of each refusal, for clients that do not read the error's details. */
+const connectCodes: ReadonlyMap<RefusalCode, Code> = new Map([
+  [RefusalCode.TOKEN_MISSING, Code.Unauthenticated],
+  [RefusalCode.TOKEN_REFUSED, Code.Unauthenticated],
+  [RefusalCode.TOKEN_EXPIRED, Code.Unauthenticated],
+  [RefusalCode.REVIEW_LIMIT, Code.ResourceExhausted],
+  [RefusalCode.STREAM_LIMIT, Code.ResourceExhausted],
+  [RefusalCode.RATE_EXCEEDED, Code.ResourceExhausted],
+  [RefusalCode.TOO_SLOW, Code.ResourceExhausted],
+  [RefusalCode.POD_UNKNOWN, Code.NotFound],
+  [RefusalCode.POD_DELETED, Code.NotFound],
+  [RefusalCode.REPLACED, Code.Aborted],
+  [RefusalCode.MESSAGE_INVALID, Code.InvalidArgument],
+  [RefusalCode.OPERATOR_FAILED, Code.Internal],
+  [RefusalCode.SILENT, Code.DeadlineExceeded],
+]);
+
+/** Builds the error that ends a stream. The refusal is in its details. */
+function refusalError(refused: Refusal): ConnectError {
+  const code = connectCodes.get(refused.code) ?? Code.Unavailable;
+  return new ConnectError(refused.message, code, undefined, [
+    { desc: RefusalSchema, value: refused },
+  ]);
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { controlLimits } from "../../../../operator/control/control-limits.ts";
-import { ReviewLimiter } from "../../../../operator/control/review-limiter.ts";
+import { ReviewLimiter } from "../../../../operator/control/token-reviewer.ts";
 
 const ofAddress = { perSecond: 10, burst: 20 };
 
