@@ -24,8 +24,8 @@ import type { controlMetrics } from "./metrics.ts";
 import type { ControlledNode } from "./ports.ts";
 import { StateFolder } from "./state-folder.ts";
 import { StateStore } from "./state-store.ts";
-import { readToken } from "./token-file.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
+import { readFile } from "node:fs/promises";
 
 export interface ControlClientOptions {
   /** "HOST:PORT" of the operator's control listener. */
@@ -392,4 +392,29 @@ export function tokenExpiryMs(token: string): number | undefined {
   if (typeof claims !== "object" || claims === null || !("exp" in claims)) return undefined;
   const { exp } = claims;
   return typeof exp === "number" && Number.isFinite(exp) ? exp * 1_000 : undefined;
+}
+
+/** The limit on `Authenticate.token`. */
+export const maxTokenBytes = 16 * 1024;
+
+/**
+ * Reads the pod's projected ServiceAccount token. The kubelet replaces the file while the pod runs,
+ * so it is read again for each use and never cached beyond its stream.
+ * @throws {ControlError} `TOKEN_UNREADABLE`. The message names the file, never its content.
+ */
+export async function readToken(file: string): Promise<string> {
+  let text: string;
+  try {
+    text = await readFile(file, "utf8");
+  } catch (cause) {
+    const reason = errorMessage(cause);
+    throw new ControlError("TOKEN_UNREADABLE", `the token cannot be read: ${reason}`, { cause });
+  }
+  const token = text.trim();
+  if (token === "" || token.length > maxTokenBytes) {
+    const size = `${String(token.length)} characters`;
+    const bound = `1 to ${String(maxTokenBytes)}`;
+    throw new ControlError("TOKEN_UNREADABLE", `the token in ${file} has ${size}, not ${bound}`);
+  }
+  return token;
 }

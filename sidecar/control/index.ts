@@ -10,6 +10,5 @@ export {
   type ControlClientOptions,
 } from "./control-client.ts";
 export { ControlError, type ControlErrorCode } from "./control-error.ts";
-export { streamLimits } from "./limits.ts";
 export { controlMetrics } from "./metrics.ts";
 export type { ControlCredentials, ControlledNode } from "./ports.ts";

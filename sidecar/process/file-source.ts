@@ -5,12 +5,13 @@ import {
   NodeConfigSchema,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
-import { realTimers, type RootLogger } from "../../runtime/index.ts";
+import { type Logger, realTimers, type RootLogger, type Timers } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Resources } from "./resources.ts";
 import { type ConfigSource, Sidecar } from "./sidecar.ts";
-import { maintainUnsavedFile } from "./unsaved-file.ts";
+import { renameSync, writeFileSync } from "node:fs";
+import type { RunningNode } from "../node/index.ts";
 
 /**
  * Reads the configuration and starts everything that it names.
@@ -128,4 +129,40 @@ function fixedPart(config: NodeConfig): NodeConfig {
   fixed.descriptorSets = [];
   if (fixed.discovery !== undefined) fixed.discovery.staticPeers = [];
   return fixed;
+}
+
+/** The unsaved file is at most this far out of date. It is only written when a count has changed. */
+const unsavedFilePeriodMs = 250;
+
+/**
+ * Without an operator, nobody would know how many items a crash has lost. So the sidecar writes the
+ * counts to a file, which `spillway up` reads after the process has ended.
+ * @returns a function that writes the file one last time and stops updating it.
+ */
+function maintainUnsavedFile(
+  path: string,
+  node: Pick<RunningNode, "unsavedItems">,
+  { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
+): () => void {
+  let written = "{}";
+  const write = (): void => {
+    const text = JSON.stringify(Object.fromEntries(node.unsavedItems()));
+    if (text === written) return;
+    written = text;
+    try {
+      writeFileSync(`${path}.new`, text, { mode: 0o600 });
+      renameSync(`${path}.new`, path);
+    } catch (err) {
+      logger.debug({ err }, "cannot note how many items a crash would lose");
+    }
+  };
+  const tick = (): void => {
+    write();
+    cancel = timers.after(unsavedFilePeriodMs, tick);
+  };
+  let cancel = timers.after(unsavedFilePeriodMs, tick);
+  return () => {
+    cancel();
+    write();
+  };
 }

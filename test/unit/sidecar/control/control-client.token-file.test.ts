@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { maxTokenBytes, readToken } from "../../../../sidecar/control/token-file.ts";
+import { maxTokenBytes, readToken } from "../../../../sidecar/control/control-client.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 function fileOf(content: string): string {
