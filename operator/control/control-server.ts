@@ -131,7 +131,7 @@ export class ControlServer implements CertifiedListener {
     } catch (cause) {
       throw new ControlError(
         "LISTEN_FAILED",
-        `cannot listen on ${host}:${port.toString()}: ${messageOf(cause)}. Stop the program that ` +
+        `cannot listen on ${host}:${port.toString()}: ${errorMessage(cause)}. Stop the program that ` +
           "uses the port, or set another port.",
         { cause },
       );
@@ -314,10 +314,6 @@ function tokenMissing() {
 function operatorFailed() {
   const message = "An error of the operator ended this stream. Its log says why. Connect again.";
   return refusal(RefusalCode.OPERATOR_FAILED, message, { retryAfterMs: 5_000 });
-}
-
-function messageOf(cause: unknown): string {
-  return errorMessage(cause);
 }
 
 /** The Connect code of each refusal, for clients that do not read the error's details. */

@@ -109,7 +109,9 @@ export class PeerDirectory {
     const siblings: NamespaceGroups = this.#namespaces.get(namespace) ?? none;
     this.#namespaces.set(namespace, siblings);
     const group: Group = {
-      ...{ siblings, routes, demandCount: 0 },
+      siblings,
+      routes,
+      demandCount: 0,
       members: new Set<string>(),
       history: undefined,
       parts: new Map(),

@@ -54,12 +54,22 @@ export function usedReport(report: Report): Report {
   const capabilities = report.capabilities.map(
     ({ resource, running, joinedNodes, quiesced, notDelivering }) =>
       create(CapabilityReportSchema, {
-        ...{ resource, running, quiesced, notDelivering },
+        resource,
+        running,
+        quiesced,
+        notDelivering,
         joinedNodes: shared(joinedNodes),
       }),
   );
   return create(ReportSchema, {
-    ...{ demands, capabilities, tiers, draining, multicast, peerAddress, lostNodes, missingNodes },
+    demands,
+    capabilities,
+    tiers,
+    draining,
+    multicast,
+    peerAddress,
+    lostNodes,
+    missingNodes,
   });
 }
 

@@ -231,7 +231,7 @@ export class ControlClient {
       });
     } catch (error) {
       if (attempt !== this.#attempt || this.#stopped) return;
-      this.#pump.handle({ type: "ended", reason: sentence(error) });
+      this.#pump.handle({ type: "ended", reason: errorMessage(error) });
     }
   }
 
@@ -277,7 +277,7 @@ export class ControlClient {
         stream.token = token;
       }
     } catch (error) {
-      this.#components.logger.warn({ reason: sentence(error) }, "cannot read a new token");
+      this.#components.logger.warn({ reason: errorMessage(error) }, "cannot read a new token");
     }
     this.#pump.handle({ type: "token", fresh });
   }
@@ -303,7 +303,7 @@ export class ControlClient {
         this.#components.metrics.certificateExpiry.set({}, expiryEpochSeconds(certificatePem));
         if (isNew) await this.#storeIdentity(credentials, renewAfterMs ?? 0);
       } catch (error) {
-        refused = sentence(error);
+        refused = errorMessage(error);
       }
     }
     if (isNew) {
@@ -368,10 +368,6 @@ function readBundle(pem: string): string[] {
 
 function expiryEpochSeconds(certificatePem: string): number {
   return new X509Certificate(certificatePem).validToDate.getTime() / 1_000;
-}
-
-function sentence(error: unknown): string {
-  return errorMessage(error);
 }
 
 /**

@@ -83,7 +83,8 @@ function parseSharing({
   const next = nextOwners.length === 0 ? {} : { next: members(nextOwners) };
   const running = [...owners, ...nextOwners].filter(({ nodeId }) => nodeId !== "");
   return {
-    ...{ fronts, hashSeed },
+    fronts,
+    hashSeed,
     epoch: { number: Number(epoch), members: members(owners), ...next },
     nodes: new Map(running.map(({ name, nodeId }) => [name, nodeId])),
   };
