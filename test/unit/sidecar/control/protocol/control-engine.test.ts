@@ -5,7 +5,7 @@ import {
   ConfigDeltaSchema,
   RefusalCode,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { ControlSessionRig, version } from "../../../../support/control-session-rig.ts";
+import { ControlEngineRig, version } from "../../../../support/control-engine-rig.ts";
 import { capabilityStatus, nodeStatus, tierState } from "../../../../support/node-status.ts";
 import { toldResource } from "../../../../support/told-resource.ts";
 
@@ -31,7 +31,7 @@ function kept(renewInMs = 60_000) {
 
 describe("a first start", () => {
   it("says hello with nothing held, asks for a certificate, and configures once it has one", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     const { hello } = rig.last("connect");
     expect(hello.kind).toMatchObject({ case: "hello", value: { incarnation: 3n } });
@@ -50,7 +50,7 @@ describe("a first start", () => {
   });
 
   it("keeps a certificate that comes before the bundle until the bundle is there", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
     rig.say({ case: "certificate", value: { certificatePem: "LEAF", renewAfter: {} } });
@@ -63,7 +63,7 @@ describe("a first start", () => {
   });
 
   it("asks again when the certificate cannot be used, and configures nothing", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
     rig.config(1, work);
@@ -75,14 +75,14 @@ describe("a first start", () => {
   });
 
   it("tells on which machine the node runs, as the operator knows it", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ kubeNode: "machine-1" });
     expect(rig.last("kubeNode").kubeNode).toBe("machine-1");
   });
 
   it("gives up an opening that is not answered in 10 s", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.pass(9_999);
     expect(rig.all("disconnect")).toEqual([]);
@@ -95,7 +95,7 @@ describe("a first start", () => {
 
 describe("a restart with what was kept", () => {
   it("configures before the operator is heard, and names what it holds", () => {
-    const rig = new ControlSessionRig(kept());
+    const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     expect(rig.last("useCertificate")).toMatchObject({ certificatePem: undefined, identity });
     rig.used();
@@ -111,7 +111,7 @@ describe("a restart with what was kept", () => {
   });
 
   it("asks for a certificate at once when the kept one's time to be renewed has passed", () => {
-    const rig = new ControlSessionRig(kept(-1));
+    const rig = new ControlEngineRig(kept(-1));
     rig.handle({ type: "start" });
     rig.used();
     rig.welcome();
@@ -120,7 +120,7 @@ describe("a restart with what was kept", () => {
   });
 
   it("does not go on with a stream on which it is taken for another node", () => {
-    const rig = new ControlSessionRig(kept());
+    const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     rig.welcome({ nodeId: "uid-2" });
     expect(rig.session.attached).toBe(false);
@@ -132,7 +132,7 @@ describe("a restart with what was kept", () => {
 
 describe("a running stream", () => {
   it("hands out each change whole, and peers only once there is a configuration", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
     rig.say({ case: "peersDelta", value: { version: version(1), peers: [{ nodeId: "n" }] } });
@@ -146,7 +146,7 @@ describe("a running stream", () => {
   });
 
   it("asks for everything anew when a change does not fit, and what is in force stays", () => {
-    const rig = new ControlSessionRig().running(work);
+    const rig = new ControlEngineRig().running(work);
     rig.config(7, { base: version(6), removed: ["uid-work"] });
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("disconnect")).toHaveLength(1);
@@ -156,7 +156,7 @@ describe("a running stream", () => {
   });
 
   it("acknowledges a tier once its table is made, and again when that changes", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     const carts = toldResource({ kind: "SessionTier", uid: "uid-carts", name: "carts" });
     rig.running({ resources: [carts] });
     const told = () =>
@@ -176,14 +176,14 @@ describe("a running stream", () => {
   });
 
   it("drops what is old", () => {
-    const rig = new ControlSessionRig().running(work);
+    const rig = new ControlEngineRig().running(work);
     rig.config(1);
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("disconnect")).toEqual([]);
   });
 
   it("renews its certificate when it is due or wanted, and after a refusal later", () => {
-    const rig = new ControlSessionRig().running();
+    const rig = new ControlEngineRig().running();
     expect(rig.all("createRequest")).toHaveLength(1);
     rig.pass(28_800_000);
     expect(rig.all("createRequest")).toHaveLength(2);
@@ -199,7 +199,7 @@ describe("a running stream", () => {
   });
 
   it("checks by a changed bundle with the certificate that it has", () => {
-    const rig = new ControlSessionRig().running();
+    const rig = new ControlEngineRig().running();
     rig.config(2, { base: version(1), trustBundle: { pem: "CA + NEW" } });
     expect(rig.last("useCertificate")).toMatchObject({
       certificatePem: undefined,
@@ -211,7 +211,7 @@ describe("a running stream", () => {
   });
 
   it("shows a fresh token, and looks again while there is none", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
     rig.pass(79_999);
@@ -227,7 +227,7 @@ describe("a running stream", () => {
   });
 
   it("shows a token that nobody could review again, and the stream goes on", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
     rig.pass(80_000);
@@ -247,7 +247,7 @@ describe("a running stream", () => {
   });
 
   it("reports at once, and again at once when its configuration is in force", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.status = nodeStatus({ demands: [] });
     rig.running(work);
     rig.pass(250);
@@ -257,7 +257,7 @@ describe("a running stream", () => {
   });
 
   it("is quiet where it is asked to be, confirms it, and takes items again after the ttl", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.status = nodeStatus({ demands: [], capabilities: [capabilityStatus({ credit: 0 })] });
     rig.running(work);
     const ttl = { seconds: 30n };
@@ -272,7 +272,7 @@ describe("a running stream", () => {
   });
 
   it("tells a capability that came into force meanwhile to be quiet too", () => {
-    const rig = new ControlSessionRig().running();
+    const rig = new ControlEngineRig().running();
     const ttl = { seconds: 30n };
     rig.say({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
     expect([...rig.last("quiesce").capabilities]).toEqual([]);
@@ -282,10 +282,10 @@ describe("a running stream", () => {
   });
 
   it("is over when the operator says Welcome twice, or something else first", () => {
-    const twice = new ControlSessionRig().running();
+    const twice = new ControlEngineRig().running();
     twice.welcome();
     expect(twice.session.attached).toBe(false);
-    const first = new ControlSessionRig();
+    const first = new ControlEngineRig();
     first.handle({ type: "start" });
     first.config(1);
     expect(first.all("disconnect")).toHaveLength(1);
@@ -295,7 +295,7 @@ describe("a running stream", () => {
 
 describe("a stream that ends", () => {
   it("changes nothing that is in force, and is opened again", () => {
-    const rig = new ControlSessionRig().running(work);
+    const rig = new ControlEngineRig().running(work);
     rig.ended();
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("connect")).toHaveLength(1);
@@ -306,7 +306,7 @@ describe("a stream that ends", () => {
   });
 
   it("because another operator leads is opened there at once", () => {
-    const rig = new ControlSessionRig();
+    const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.ended({ code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.7:17079" });
     rig.pass(0);
@@ -317,7 +317,7 @@ describe("a stream that ends", () => {
   });
 
   it("by the sidecar's own end is not opened again", () => {
-    const rig = new ControlSessionRig().running();
+    const rig = new ControlEngineRig().running();
     rig.handle({ type: "stop" });
     rig.ended();
     rig.pass(100_000);
@@ -326,7 +326,7 @@ describe("a stream that ends", () => {
   });
 
   it("twice is one end", () => {
-    const rig = new ControlSessionRig().running();
+    const rig = new ControlEngineRig().running();
     rig.ended();
     rig.ended();
     expect(rig.all("log").filter(({ event }) => event === "lost")).toHaveLength(1);

@@ -1,4 +1,4 @@
-/** A ControlSession under a hand-moved clock, and an operator that is played by hand. */
+/** A ControlEngine under a hand-moved clock, and an operator that is played by hand. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   AcknowledgedResourceSchema,
@@ -24,7 +24,7 @@ type EffectOf<T extends ControlEffect["type"]> = Extract<ControlEffect, { readon
 type Answer = NonNullable<MessageInitShape<typeof AttachResponseSchema>["kind"]>;
 
 /** Time stands still unless `pass` is called. */
-export class ControlSessionRig {
+export class ControlEngineRig {
   readonly session: ControlEngine;
   nowMs = 1_000;
   /** What each look finds. */
