@@ -131,8 +131,8 @@ export class ControlServer implements CertifiedListener {
     } catch (cause) {
       throw new ControlError(
         "LISTEN_FAILED",
-        `cannot listen on ${host}:${port.toString()}: ${errorMessage(cause)}. Stop the program that ` +
-          "uses the port, or set another port.",
+        `cannot listen on ${host}:${port.toString()}: ${errorMessage(cause)}. Stop the ` +
+          "program that uses the port, or set another port.",
         { cause },
       );
     }

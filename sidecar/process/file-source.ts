@@ -131,7 +131,7 @@ function fixedPart(config: NodeConfig): NodeConfig {
   return fixed;
 }
 
-/** The unsaved file is at most this far out of date. It is only written when a count has changed. */
+/** The unsaved file is at most this far out of date. It is only written on a change. */
 const unsavedFilePeriodMs = 250;
 
 /**

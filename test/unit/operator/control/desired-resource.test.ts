@@ -15,7 +15,7 @@ import { readable, storedDemand } from "../../../support/reconcile-rig.ts";
 function take(held: ConfigCache, told: readonly ResponseKind[]): void {
   for (const it of told) {
     if (it.case === "descriptorSet") held.addDescriptorSet(it.value);
-    else if (it.case === "configDelta") expect(held.applyConfig(it.value)).toBe("taken");
+    else if (it.case === "configDelta") expect(held.applyConfig(it.value)).toBe("applied");
   }
 }
 

@@ -28,7 +28,7 @@ class Pair {
   read(): (string | undefined)[] {
     return this.#rig.takeAll(this.#stream).map(({ case: kind, value }) => {
       if (kind === "descriptorSet") expect(this.#held.addDescriptorSet(value)).toBe(true);
-      if (kind === "configDelta") expect(this.#held.applyConfig(value)).toBe("taken");
+      if (kind === "configDelta") expect(this.#held.applyConfig(value)).toBe("applied");
       return kind;
     });
   }
