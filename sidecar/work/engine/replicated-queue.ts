@@ -9,8 +9,8 @@
  *
  * **Replication.** Each changed item is sent as a complete record. The primary picks a backup
  * (backup-manager.ts) and fills its replica (backup.ts). From then on, the effects of a tick are
- * held until the backup and the log have committed that tick's changes (uncommitted-effects.ts).
- * Grants and renewals are not replicated as changes. The backup only stores the records
+ * held until the backup and the log have committed that tick's changes (uncommitted-effects.ts). A
+ * renewal is not a change, and a grant only with `Disk`. The backup only stores the records
  * (replica-store.ts). On a takeover it merges them into its own queue (backup-role.ts), where items
  * retain their tickets but get new sequences and higher delivery numbers.
  *
