@@ -12,7 +12,6 @@ import { type Failure, failureText, rerunCommand, type SuiteRecord } from "./sui
 /** npm's name of the script that runs. */
 const script = process.env["npm_lifecycle_event"];
 
-/** See the head of the file. */
 export class SuiteReporter implements Reporter {
   readonly #begun = new Set<TestModule>();
   readonly #ended: TestModule[] = [];

@@ -44,7 +44,6 @@ const patchTypes = {
   json: "application/json-patch+json",
 } as const;
 
-/** See the head of the file. */
 export class ApiClient {
   readonly #server: string;
   readonly #agent: Agent;

@@ -112,7 +112,6 @@ interface ClusterParts {
   readonly apiServer: ServerProcess;
 }
 
-/** See the head of the file. */
 export class Cluster {
   /** May do everything. */
   readonly admin: User;

@@ -140,7 +140,8 @@ test.for(deletionRefusals)("the operator may not delete $name", options, async (
   const namespace = `refused-${differs}`;
   await cluster.addNamespace(namespace);
   const pod = await createPod(api, {
-    ...{ namespace, name: "other" },
+    namespace,
+    name: "other",
     ...(differs !== "label" && { labels }),
     ...(differs === "claim" && { claimName: "sessions" }),
   });

@@ -51,7 +51,7 @@ export function deploymentOf(name: string, pod: Json, replicas = 1): object {
 }
 
 /**
- * See the head of the file. Namespaces: `labelled` opts in, `restricted` too and is under Pod
+ * Namespaces: `labelled` opts in, `restricted` too and is under Pod
  * Security `restricted`, `plain` does not opt in.
  */
 export class InjectingCluster {

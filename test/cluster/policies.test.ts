@@ -297,7 +297,11 @@ describe("of StatefulSets the operator may make", () => {
   });
 
   const room = {
-    ...{ memory: "160Mi", storage: undefined, isExternal: false, pods: 3, ring: "1 3 3 3" },
+    memory: "160Mi",
+    storage: undefined,
+    isExternal: false,
+    pods: 3,
+    ring: "1 3 3 3",
   };
 
   /** As the operator makes it, under another name each time. */
@@ -351,14 +355,15 @@ describe("of StatefulSets the operator may make", () => {
     });
     await applyWith({
       ...injectionSettings,
-      ...{ image: "other:2", imagePullPolicy: "Always", logLevel: "debug", cpuRequest: "0.5" },
-      ...{
-        control: "other:1",
-        peerPort: "2",
-        adminPort: "3",
-        opsPort: "4",
-        discoveryAgentPort: "5",
-      },
+      image: "other:2",
+      imagePullPolicy: "Always",
+      logLevel: "debug",
+      cpuRequest: "0.5",
+      control: "other:1",
+      peerPort: "2",
+      adminPort: "3",
+      opsPort: "4",
+      discoveryAgentPort: "5",
     });
     await cluster.admin.kubectl(["rollout", "restart", "statefulset", name, "-n", namespace]);
     await cluster.admin.api.merge(path, added("sandbox"));

@@ -26,7 +26,6 @@ const withParent = ["/usr/bin/setpriv", "--pdeathsig", "KILL", "--"] as const;
 /** How long the kernel takes at most to stop a process, ms. */
 const freezeMs = 5_000;
 
-/** See the head of the file. */
 export class ServerProcess {
   readonly #options: ServerProcessOptions;
   #child: ChildProcess | undefined;

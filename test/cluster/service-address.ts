@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** See the head of the file. */
 export class ServiceAddress {
   readonly #server: Server;
   #targets: readonly string[];

@@ -26,7 +26,6 @@ export interface KubectlOutcome {
   readonly stderr: string;
 }
 
-/** See the head of the file. */
 export class User {
   readonly name: string;
   readonly api: ApiClient;

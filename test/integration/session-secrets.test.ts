@@ -43,7 +43,9 @@ test("no log, metric, status or error tells a session's id, value or tag", async
   const sockets = ["web-0", "web-1"].map((name) => up.program(name).sidecar.socketPath);
   const path = `/v1/tiers/sessions/sessions/${encodeURIComponent(secrets.id)}`;
   const put = (body: string, headers: Record<string, string> = {}): SocketCall => ({
-    ...{ method: "PUT", path, body },
+    method: "PUT",
+    path,
+    body,
     headers: {
       "content-type": "application/octet-stream",
       "spillway-tags": secrets.tag,

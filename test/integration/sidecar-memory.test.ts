@@ -36,7 +36,10 @@ async function startSidecar({ kind, names, staticPeers = [], before = "true" }: 
   const spec = JSON.stringify({ contract: { request: "echo.v1.Ask", response: "echo.v1.Answer" } });
   const [nodeId, anyPort] = [kind.toLowerCase(), { host: "127.0.0.1", port: 0 }];
   const config = {
-    ...{ clusterId: "test", namespace: "test", nodeId, identity: { noCa: true } },
+    clusterId: "test",
+    namespace: "test",
+    nodeId,
+    identity: { noCa: true },
     listeners: { peer: anyPort, admin: anyPort, appSocket, readyFile, opsSocket: `${appSocket}2` },
     discovery: { staticPeers },
     resources: names.map((name) => ({ kind, name, spec, descriptorSet })),
@@ -45,7 +48,8 @@ async function startSidecar({ kind, names, staticPeers = [], before = "true" }: 
   writeFileSync(join(folder, "config"), JSON.stringify(config));
   const main = [process.execPath, join(repository, "dist/sidecar/main.js"), "--config", "config"];
   const child = spawn("sh", ["-c", `${before} && exec "$@"`, "sh", ...main], {
-    ...{ cwd: folder, stdio: "ignore" },
+    cwd: folder,
+    stdio: "ignore",
   });
   const ended = once(child, "exit");
   onTestFinished(async () => {

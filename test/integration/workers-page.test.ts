@@ -48,7 +48,9 @@ async function startPage(): Promise<RunningFolder> {
       { name: "worker", labels: { app: "worker" }, command: ["python3", "worker.py"] },
       { name: "batcher", labels: { app: "batcher" }, command: ["python3", "batcher.py"] },
       {
-        ...{ name: "web-worker", labels: { app: "web-worker" }, port: pushPort },
+        name: "web-worker",
+        labels: { app: "web-worker" },
+        port: pushPort,
         command: ["python3", "web_worker.py"],
       },
     ],
@@ -78,7 +80,10 @@ function callsOf(running: RunningFolder): Call {
     const socketPath = programs.find(({ name }) => name === program)?.sidecar.socketPath ?? "";
     const headers = { "content-type": "application/json", prefer: "wait=60" };
     const answer = await socketCall(socketPath, {
-      ...{ method: "POST", path: `/v1/${path}`, headers, body },
+      method: "POST",
+      path: `/v1/${path}`,
+      headers,
+      body,
     });
     return JSON.parse(answer.text);
   };

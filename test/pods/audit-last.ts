@@ -1,7 +1,6 @@
 /** The order of the files: by name, and last the one that looks at what the others had done. */
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** See the head of the file. */
 export class AuditLast extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const place = ({ moduleId }: TestSpecification): string =>

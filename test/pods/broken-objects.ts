@@ -29,8 +29,15 @@ const workers = {
 
 /** Items that are added to the queues, once their first figures were read. */
 export const addedItems: Readonly<Record<string, number>> = {
-  ...{ unserved: 1, "too-few": 3, overloaded: 3, "wrong-path": 1, "too-slow": 3, failing: 3 },
-  ...{ "given-up": 3, overflowing: 4, filling: 9 },
+  unserved: 1,
+  "too-few": 3,
+  overloaded: 3,
+  "wrong-path": 1,
+  "too-slow": 3,
+  failing: 3,
+  "given-up": 3,
+  overflowing: 4,
+  filling: 9,
 };
 
 type Part = Readonly<Record<string, unknown>>;

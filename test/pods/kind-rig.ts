@@ -22,7 +22,6 @@ export function isKindCluster(kubeconfig: string): boolean {
   return context === `kind-${cluster}`;
 }
 
-/** See the head of the file. */
 export class KindRig implements Rig {
   readonly kubeconfig: string;
   readonly toolsFolder = "";

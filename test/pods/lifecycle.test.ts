@@ -53,7 +53,9 @@ beforeAll(async () => {
   applyRoute(namespace);
   const annotations = { "spillway.dev/http-port": "8099" };
   const asking = programPod(asks.name, {
-    ...{ run: ["facts.ts", "stay"], labels: ends.asks, annotations },
+    run: ["facts.ts", "stay"],
+    labels: ends.asks,
+    annotations,
     graceSeconds: 5,
   });
   apply(namespace, [asking, provider("does-0")]);

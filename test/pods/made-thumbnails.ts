@@ -13,7 +13,6 @@ const lookEveryMs = 1_000;
 /** A worker's line for a thumbnail: its ticket and the attempt. Source: examples, worker.ts. */
 const madeLine = /^(\S+ attempt \d+): \d+ wide in/;
 
-/** See the head of the file. */
 export class MadeThumbnails {
   readonly #namespace: string;
   readonly #made = new Set<string>();

@@ -164,7 +164,8 @@ export class NamespaceRig implements Rig {
 
 /** As in kind, a claim gets its disk on the node that the scheduler chose for its pod. */
 const diskClass = {
-  ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass" },
+  apiVersion: "storage.k8s.io/v1",
+  kind: "StorageClass",
   metadata: {
     name: "folders",
     annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
@@ -177,10 +178,13 @@ const diskClass = {
 function diskAt(path: string, node: string): object {
   const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
   return {
-    ...{ apiVersion: "v1", kind: "PersistentVolume" },
+    apiVersion: "v1",
+    kind: "PersistentVolume",
     metadata: { name: path.slice(1).replaceAll("/", "-") },
     spec: {
-      ...{ capacity: { storage: "1Gi" }, accessModes: ["ReadWriteOnce"], local: { path } },
+      capacity: { storage: "1Gi" },
+      accessModes: ["ReadWriteOnce"],
+      local: { path },
       storageClassName: diskClass.metadata.name,
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
     },

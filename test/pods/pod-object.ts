@@ -14,7 +14,6 @@ export interface ContainerStatus {
   };
 }
 
-/** See the head of the file. */
 export interface PodObject {
   readonly metadata: {
     readonly name: string;

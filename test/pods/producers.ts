@@ -8,7 +8,9 @@ import { ends } from "./route.ts";
 export function asksDeployment(replicas: number, graceSeconds = 90): object {
   const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds };
   return {
-    ...{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "asks" } },
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "asks" },
     spec: { replicas, selector: { matchLabels: ends.asks }, template: podTemplate(pod) },
   };
 }

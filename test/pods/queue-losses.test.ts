@@ -17,7 +17,9 @@ const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 /** One pod on each node, with a claim. */
 function statefulSet(): object {
   const { metadata, spec } = podTemplate({
-    ...{ run: ["facts.ts", "stay"], labels: ends.asks, securityContext: { fsGroup: 65_532 } },
+    run: ["facts.ts", "stay"],
+    labels: ends.asks,
+    securityContext: { fsGroup: 65_532 },
     annotations: { "spillway.dev/state-volume": "queue" },
   });
   const selector = { matchLabels: ends.asks };
@@ -25,9 +27,13 @@ function statefulSet(): object {
   const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: apart } };
   const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "256Mi" } } };
   return {
-    ...{ apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name: "asks" } },
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { name: "asks" },
     spec: {
-      ...{ replicas: 2, selector, template: { metadata, spec: { ...spec, affinity } } },
+      replicas: 2,
+      selector,
+      template: { metadata, spec: { ...spec, affinity } },
       volumeClaimTemplates: [{ metadata: { name: "queue" }, spec: claim }],
     },
   };

@@ -19,12 +19,16 @@ const producers = new Producers(namespace);
 
 /** Workers that a rollout replaces. */
 const workers = {
-  ...{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "does" } },
+  apiVersion: "apps/v1",
+  kind: "Deployment",
+  metadata: { name: "does" },
   spec: {
     replicas: 2,
     selector: { matchLabels: ends.does },
     template: podTemplate({
-      ...{ run: ["provider.ts"], labels: ends.does, graceSeconds: 30 },
+      run: ["provider.ts"],
+      labels: ends.does,
+      graceSeconds: 30,
       env: { CAPABILITY: "does", WORK_MS: "20", END_MS: "1000" },
     }),
   },

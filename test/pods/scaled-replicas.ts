@@ -8,7 +8,6 @@ import { shellEnvironment } from "./pod-cluster.ts";
 
 const againAfterMs = 1_000;
 
-/** See the head of the file. */
 export class ScaledReplicas {
   readonly #args: readonly string[];
   readonly #seen: number[] = [];

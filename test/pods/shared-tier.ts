@@ -18,20 +18,23 @@ export interface FrontOptions {
 /** A pod in which loads can run. */
 export function frontPod(name: string, { hasWeb = false, onlyOf = "all" }: FrontOptions = {}) {
   const container = {
-    ...{ name: "app-0", image: programImage },
+    name: "app-0",
+    image: programImage,
     args: hasWeb ? ["/app/web.js"] : ["-e", "setInterval(() => {}, 1e6)"],
     volumeMounts: [{ name: "programs", mountPath: "/programs" }],
     env: [{ name: "PORT", value: "8080" }],
     resources: { requests: { cpu: "5m", memory: "48Mi" }, limits: { memory: "768Mi" } },
     securityContext: {
-      ...{ allowPrivilegeEscalation: false, readOnlyRootFilesystem: true },
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
       capabilities: { drop: ["ALL"] },
     },
   };
   const annotations = { "spillway.dev/cpu-request": "20m" };
   const spec = {
     securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
-    ...{ terminationGracePeriodSeconds: 2, containers: [container] },
+    terminationGracePeriodSeconds: 2,
+    containers: [container],
     volumes: [{ name: "programs", configMap: { name: "programs" } }],
   };
   const metadata = { name, labels: { tier: onlyOf }, annotations };
@@ -75,7 +78,8 @@ export class SharedTier {
     const spec = {
       front: { selector: { matchExpressions } },
       table: { entryCount: 500, entrySizeBytes: 4_096 },
-      ...{ ttl: { idle }, relief: { ...relief, pods } },
+      ttl: { idle },
+      relief: { ...relief, pods },
     };
     const kind = { apiVersion: "spillway.dev/v1alpha1", kind: "SessionTier" };
     apply(this.#namespace, [{ ...kind, metadata: { name: this.name }, spec }]);
@@ -89,7 +93,9 @@ export class SharedTier {
   async ready(others: readonly string[] = []): Promise<void> {
     const wait = ["wait", "pod", ...this.reliefs, ...others, "--for=condition=Ready"];
     await eventually(() => kubectlAside(["-n", this.#namespace, ...wait]), {
-      ...{ timeoutMs: 240_000, intervalMs: 1_000, what: "pods that are ready" },
+      timeoutMs: 240_000,
+      intervalMs: 1_000,
+      what: "pods that are ready",
     });
   }
 

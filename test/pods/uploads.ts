@@ -37,7 +37,6 @@ export interface UploadCounts {
 
 const maxShown = 10;
 
-/** See the head of the file. */
 export class Uploads {
   readonly #options: UploadsOptions;
   readonly #random: SeededRandom;

@@ -14,7 +14,6 @@ export interface ConnectProxyOptions {
   readonly names?: readonly string[];
 }
 
-/** See the head of the file. */
 export class ConnectProxy {
   /** `HOST:PORT` of every connection that it made. */
   readonly made: string[] = [];

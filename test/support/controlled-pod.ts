@@ -52,7 +52,8 @@ export class ControlledPod {
     const free = { host: "127.0.0.1", port: 0 };
     this.#sidecar = await startFromOperator(
       {
-        ...{ control: this.#operator.address, stateBytes: 268_435_456 },
+        control: this.#operator.address,
+        stateBytes: 268_435_456,
         tokenFile: this.#file("token"),
         trustBundlePem: this.#trustBundlePem,
         stateFolder: this.stateFolder,

@@ -47,7 +47,6 @@ interface Watcher {
   readonly response: ServerResponse;
 }
 
-/** See the head of the file. */
 export class FakeApiServer {
   /** What came, in order. */
   readonly requests: SeenRequest[] = [];

@@ -29,7 +29,6 @@ const paths = [
   /^\/api\/v1\/namespaces\/([^/]+)\/pods\/([^/]+)\/portforward\?ports=(\d+)/,
 ];
 
-/** See the head of the file. */
 export class FakeKubelet {
   /** `NAMESPACE/POD` → the port of 127.0.0.1 where its operations listener is. */
   readonly opsPorts = new Map<string, number>();

@@ -121,7 +121,9 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
     demands: demands.map((it) => {
       const { name, maxProviders, paused, kept, durability } = it;
       const written = {
-        ...{ maxProviders, paused, retention: { maxItems: kept } },
+        maxProviders,
+        paused,
+        retention: { maxItems: kept },
         ...(durability && { queue: { durability } }),
       };
       const settings = settingsOf(demandSettings, written);
@@ -139,7 +141,9 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
 /** As the operator tells them of each other: each hears of itself too. */
 export function knowEachOther(...nodes: readonly ClusterNode[]): void {
   const peers = nodes.map(({ nodeId, announced, incarnation }) => ({
-    ...{ nodeId, incarnation, demands: announced() },
+    nodeId,
+    incarnation,
+    demands: announced(),
     endpoints: [{ host: nodeId, port }],
   }));
   for (const { node } of nodes) node.configureControlPeers(peers);

@@ -19,7 +19,6 @@ const own = {
 const annotated = (annotations: Readonly<Record<string, string>>): Json =>
   plainPod({}, { annotations });
 
-/** See the head of the file. */
 export const podShapes: readonly { readonly name: string; readonly pod: Json }[] = [
   { name: "the least pod", pod: plainPod() },
   ...[1, 2].map((count) => ({

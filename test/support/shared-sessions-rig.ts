@@ -31,7 +31,7 @@ interface Pod {
   readonly health: Health;
 }
 
-/** See the head of the file. Pods are `web-0`, `web-1`, and `relief-0` … */
+/** Pods are `web-0`, `web-1`, and `relief-0` … */
 export class SharedSessionsRig {
   readonly cluster = new NodeCluster();
   readonly #folder: string;
@@ -94,7 +94,8 @@ export class SharedSessionsRig {
       nodeId,
       stateFolder: join(this.#folder, state),
       neighbourhood: node.node.neighbourhood,
-      ...{ clock: time, random },
+      clock: time,
+      random,
       wallClock: { nowEpochMs: () => Date.now() + (this.#aheadMs[nodeId] ?? 0) },
     };
     const folder = join(this.#memory, nodeId);

@@ -24,7 +24,6 @@ interface TierAnswer {
   readonly body?: object | string;
 }
 
-/** See the head of the file. */
 export interface TierSidecar {
   readonly socketPath: string;
   /** Every call, in order. */

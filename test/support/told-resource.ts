@@ -34,7 +34,10 @@ export function toldResource({
 }: ToldResource): Resource {
   const contract = kind === "SessionTier" ? {} : { contract: { request, response } };
   return create(ResourceSchema, {
-    ...{ uid, kind, name, descriptorSet },
+    uid,
+    kind,
+    name,
+    descriptorSet,
     generation: BigInt(generation),
     spec: JSON.stringify({ ...contract, ...spec }),
   });

@@ -27,7 +27,6 @@ export interface UpProcessOptions {
 /** Two in one runtime folder end together: each waits until nothing is left there. */
 const livingUps = new Set<UpProcess>();
 
-/** See the head of the file. */
 export class UpProcess {
   readonly child: ChildProcess;
   readonly runtimeFolder: string;

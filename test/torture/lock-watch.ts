@@ -3,7 +3,6 @@ import { closeSync, openSync } from "node:fs";
 import { layoutOf, readHeader, TableMemory } from "../../sidecar/sessions/table/index.ts";
 import { isByteLocked, mapFile, type Mapping } from "../../sidecar/sessions/shm/libc.ts";
 
-/** See the head of the file. */
 export class LockWatch {
   /** Locks of sets, and that of the revoked tags. */
   readonly #count: number;

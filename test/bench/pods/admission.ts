@@ -29,7 +29,6 @@ export interface AdmissionOptions {
 const warmUp = 30;
 const inForceTimeoutMs = 60_000;
 
-/** See the head of the file. */
 export async function measureAdmission(options: AdmissionOptions): Promise<AdmissionFigures> {
   const api = adminClient();
   const create = async (namespace: string): Promise<ApiObject> => {

@@ -25,10 +25,15 @@ export async function measureItems(
   const does = { namespace, name: "does" };
   apply(namespace, [
     programPod(asks.name, {
-      ...{ run: ["facts.ts", "stay"], labels: ends.asks, node: first, graceSeconds: 2 },
+      run: ["facts.ts", "stay"],
+      labels: ends.asks,
+      node: first,
+      graceSeconds: 2,
     }),
     programPod(does.name, {
-      ...{ run: ["provider.ts"], labels: ends.does, graceSeconds: 2 },
+      run: ["provider.ts"],
+      labels: ends.does,
+      graceSeconds: 2,
       node: places === "one node" ? first : second,
     }),
   ]);

@@ -24,7 +24,6 @@ const code = `
   }));
 `;
 
-/** See the head of the file. */
 export function processFigures(pod: PodName, container: string): ProcessFigures {
   return JSON.parse(runInside(pod, container, code)) as ProcessFigures;
 }

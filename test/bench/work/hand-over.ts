@@ -43,7 +43,9 @@ async function endOne(running: RunningFolder): Promise<number> {
   if (ending === undefined || other === undefined) throw new Error("two sidecars should run");
   const image = Buffer.alloc(requestBytes, 1).toString("base64");
   const call = {
-    ...{ method: "POST", path: "/v1/demands/thumbnails/items", body: JSON.stringify({ image }) },
+    method: "POST",
+    path: "/v1/demands/thumbnails/items",
+    body: JSON.stringify({ image }),
     headers: { "content-type": "application/json" },
   };
   let left = itemCount;

@@ -31,7 +31,6 @@ export type NodeOptions = Partial<Omit<TransportOptions, "local">> & {
   readonly claims?: Partial<HarnessNode>;
 };
 
-/** See the head of the file. */
 export class Cluster {
   readonly harness: TransportHarness;
   readonly nodes: TestNode[] = [];

@@ -13,15 +13,20 @@ test("no handshake with a sidecar of this user", async () => {
   const { certificatePem: cert, privateKeyPem: key } = await cluster.leaf("a");
   const node = await startNode(
     create(NodeConfigSchema, {
-      ...{ clusterId: cluster.clusterId, namespace: "test", nodeId: "a", ownProgramsOnly: true },
+      clusterId: cluster.clusterId,
+      namespace: "test",
+      nodeId: "a",
+      ownProgramsOnly: true,
       listeners: { peer: { host: "127.0.0.1", port: 0 } },
     }),
     { demands: [], capabilities: [], descriptorSets: [], tiers: [] },
     {
-      ...{ logger: createLogger({ level: "error" }), metrics: createMetrics() },
+      logger: createLogger({ level: "error" }),
+      metrics: createMetrics(),
       health: new Health(),
       credentials: {
-        ...{ certificate: { pem: cert }, privateKey: { pem: key } },
+        certificate: { pem: cert },
+        privateKey: { pem: key },
         authorities: [{ pem: cluster.authority.certificatePem }],
       },
     },

@@ -17,7 +17,11 @@ createServer((request, response) => {
 test("items of a sidecar that was killed go on at another replica, under their tickets", async () => {
   const port = await freePort();
   const web = {
-    ...{ name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port, replicas: 2 },
+    name: "web",
+    labels: { app: "web" },
+    command: ["node", "program.mjs"],
+    port,
+    replicas: 2,
   };
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Copy" })),

@@ -14,7 +14,9 @@ import { prepareUp, type UpPlaces } from "../../support/up-folder.ts";
 import { fakeSidecar, processesOf, UpProcess } from "../../support/up-process.ts";
 
 const rootsOf = ({ runtimeFolder }: UpPlaces) => ({
-  ...{ runtimeFolder, temporaryFolder: tmpdir(), memoryFolder: "/dev/shm" },
+  runtimeFolder,
+  temporaryFolder: tmpdir(),
+  memoryFolder: "/dev/shm",
 });
 
 /** Starts a folder in this process. @returns the words of the refusal. */

@@ -90,8 +90,13 @@ describe("a folder that runs", () => {
     ]);
     expect(status.tiers).toEqual([
       {
-        ...{ name: "carts", fronts: 2, entries: 6, capacity: 20_000 },
-        ...{ hits: { front: 10 }, misses: 2, evictions: 0 },
+        name: "carts",
+        fronts: 2,
+        entries: 6,
+        capacity: 20_000,
+        hits: { front: 10 },
+        misses: 2,
+        evictions: 0,
       },
     ]);
     // The two replicas of web have a tier without `relief`.

@@ -27,7 +27,6 @@ interface KnownTicket {
   begun: number;
 }
 
-/** See the head of the file. */
 export class EveryTicket implements Watcher, WorkLog {
   readonly name = "every-ticket";
   readonly #promise: Promised;
@@ -127,8 +126,11 @@ export class EveryTicket implements Watcher, WorkLog {
   /** An outcome can be there before the answer to the add. */
   #of(ticket: string): KnownTicket {
     const known = this.#tickets.get(ticket) ?? {
-      ...{ isFinished: false, isUnsaid: false },
-      ...{ told: 0, runs: 1, begun: 0 },
+      isFinished: false,
+      isUnsaid: false,
+      told: 0,
+      runs: 1,
+      begun: 0,
     };
     this.#tickets.set(ticket, known);
     return known;

@@ -54,7 +54,9 @@ export function runQueuesSimulation(seed: number): SimResult<QueuesFacts> {
   // A pod that is wrongly taken for lost shares the items of one key with its successor.
   const order = fate === "taken for lost" ? [] : [new KeyOrder()];
   const cluster = new Cluster({
-    ...{ world, random: random.fork(), log: tickets },
+    world,
+    random: random.fork(),
+    log: tickets,
     watchers: [tickets, new GoodCopy(world, maxNoticeMs), ...order],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
@@ -251,21 +253,23 @@ const durabilities: Readonly<Record<Fate, DemandOptions["queue"]["durability"]>>
 
 function producerPlace(nodeId: string, fate: Fate): Place {
   const options = queueOptions({
-    ...{ desiredProviders: 3, maxProviders: 3 },
+    desiredProviders: 3,
+    maxProviders: 3,
     lease: { durationMs: 5_000, maxRuntimeMs: 60_000 },
     retry: { maxAttempts: 4, backoff: { initialMs: 50, maxMs: 500 } },
     queue: {
-      ...{ maxItems: 200, maxBytes: 100_000, overflow: "refuse", maxWaiters: 10 },
+      maxItems: 200,
+      maxBytes: 100_000,
+      overflow: "refuse",
+      maxWaiters: 10,
       durability: durabilities[fate],
     },
   });
   const quick = Array.from({ length: 20 }, () => "quick" as const);
   return {
-    ...{
-      nodeId,
-      workers: [],
-      spec: { demands: [{ name: "thumbs", options }], capability: undefined },
-    },
+    nodeId,
+    workers: [],
+    spec: { demands: [{ name: "thumbs", options }], capability: undefined },
     mixture: [...quick, "slow", "slow", "slow", "failing", "rejected", "hopeless", "released"],
   };
 }

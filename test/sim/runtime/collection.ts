@@ -16,7 +16,6 @@ export interface Change {
   readonly object: Thing;
 }
 
-/** See the head of the file. */
 export class Collection {
   readonly #things = new Map<string, Thing>();
   readonly #log: Change[] = [];

@@ -49,7 +49,6 @@ interface Candidate {
 
 const timeoutMs = 4_000;
 
-/** See the head of the file. */
 export class ElectionWorld {
   /** What the checkers found. */
   readonly violations: string[] = [];

@@ -21,7 +21,6 @@ interface Stream {
 
 const names = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
-/** See the head of the file. */
 export class ListWatchWorld {
   /** What the checkers found. */
   readonly violations: string[] = [];

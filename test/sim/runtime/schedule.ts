@@ -6,7 +6,6 @@ interface Planned {
   readonly happen: () => void;
 }
 
-/** See the head of the file. */
 export class Schedule {
   #planned: Planned[] = [];
   #nowMs = 0;

@@ -8,7 +8,6 @@ import type { SimNode } from "./sim-node.ts";
 
 type RestoredItem = Extract<ReplicatedQueueInput, { readonly type: "restored" }>["items"][number];
 
-/** See the head of the file. */
 export class Disks {
   readonly #disks = new Map<string, Map<string, RestoredItem>>();
   /** Tickets by the numbers that a start has for them. */

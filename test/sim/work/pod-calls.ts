@@ -30,7 +30,6 @@ interface OpenCall extends PodCall {
   readonly end: (answer: ReplicationResponse | undefined) => void;
 }
 
-/** See the head of the file. */
 export class PodCalls {
   readonly #world: World;
   readonly #random: SeededRandom;

@@ -135,7 +135,9 @@ test("contract prints what kubectl takes", async () => {
   const { code, stdout } = await run("contract", folder);
   expect(code).toBe(0);
   expect(parse(stdout)).toMatchObject({
-    ...{ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "images" } },
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "images" },
     binaryData: { "images.binpb": expect.stringMatching(/^[A-Za-z0-9+/]+=*$/) },
   });
 });

@@ -78,8 +78,14 @@ function observed(over: Partial<ObservedNamespace>): ObservedNamespace {
 }
 
 const liveDemand = {
-  ...{ name: "thumbs", ...route, counts: { ...none, ready: 4 }, oldestReadySeconds: 3 },
-  ...{ desiredProviders: 2, maxProviders: 5, providers: [], paused: false },
+  name: "thumbs",
+  ...route,
+  counts: { ...none, ready: 4 },
+  oldestReadySeconds: 3,
+  desiredProviders: 2,
+  maxProviders: 5,
+  providers: [],
+  paused: false,
 };
 
 const busyDemand = {
@@ -107,7 +113,10 @@ test("sums of the sidecars that answered, with the conditions of the resource", 
     }),
   );
   expect(status.pods[0]).toEqual({
-    ...{ name: "web-0", nodeId: "uid-web-0", phase: "Running", ready: true },
+    name: "web-0",
+    nodeId: "uid-web-0",
+    phase: "Running",
+    ready: true,
     sidecarAnswers: true,
   });
   expect(status.demands).toMatchObject([
@@ -205,7 +214,10 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
       pods: [pod("web-0")],
       demands: [
         demand({
-          ...{ conditions: well, items, queues: 2, connectedProviders: 3 },
+          conditions: well,
+          items,
+          queues: 2,
+          connectedProviders: 3,
           oldestReadySince: "2026-11-21T11:59:30Z",
         }),
       ],
@@ -215,8 +227,13 @@ test("the operator's last numbers where nobody may be asked, and why", () => {
   );
   expect(status.demands).toMatchObject([
     {
-      ...{ counts: { ...none, ready: 7, dead: 1 }, oldestReadySeconds: 30, live: false },
-      ...{ desiredProviders: 2, maxProviders: 5, connectedProviders: 3, providers: [] },
+      counts: { ...none, ready: 7, dead: 1 },
+      oldestReadySeconds: 30,
+      live: false,
+      desiredProviders: 2,
+      maxProviders: 5,
+      connectedProviders: 3,
+      providers: [],
     },
   ]);
   expect(status.problems).toEqual([withFacts("old", "ann may not", "Ask.")]);

@@ -80,7 +80,9 @@ test("a Demand whose pods all belong to Jobs is told: its queue ends with them",
   const found = [{ ...object, spec: { selector: { matchLabels: { app: "web" } } } }];
   const pod = (name: string, owner: string) => ({
     metadata: {
-      ...{ name, namespace: "shop", labels: { app: "web" } },
+      name,
+      namespace: "shop",
+      labels: { app: "web" },
       ownerReferences: [{ apiVersion: "v1", kind: owner, name: "x", uid: "1" }],
     },
     status: { phase: "Running" },

@@ -15,7 +15,8 @@ function pod(name: string, handles: readonly string[], scope = "this pod only") 
   const told: unknown[] = [];
   const sessions = handles.map((handle) => ({ handle, ...times }));
   const place: SidecarEndpoint = {
-    ...{ name, nodeId: name },
+    name,
+    nodeId: name,
     request: async ({ method, path, body = "" }): Promise<OpsResult> => {
       if (method === "GET") return { ok: true, status: 200, body: { sessions, scope } };
       expect(path).toBe("/v1/tiers/web/revocations");
@@ -56,7 +57,8 @@ test("a handle that no session of the user has is refused", async () => {
 test("a pod that does not answer is named, and the others are asked", async () => {
   const { place } = pod("web-0", ["one"]);
   const gone: SidecarEndpoint = {
-    ...{ name: "web-1", nodeId: "web-1" },
+    name: "web-1",
+    nodeId: "web-1",
     request: async () => ({ ok: false, reason: "the pod is gone" }),
   };
   const answer = await endSessions([gone, place], { ...request, which: "all" });

@@ -8,7 +8,7 @@ import {
 const asked = { tier: "web", id: "s1" };
 
 function pod(name: string, answer: OpsResult): SidecarEndpoint {
-  return { ...{ name, nodeId: name }, request: async () => answer };
+  return { name, nodeId: name, request: async () => answer };
 }
 
 function told(isThere: boolean, message: string): OpsResult {
@@ -16,7 +16,8 @@ function told(isThere: boolean, message: string): OpsResult {
 }
 
 const unknownTier: OpsResult = {
-  ...{ ok: true, status: 404 },
+  ok: true,
+  status: 404,
   body: { status: 404, code: "UNKNOWN_TIER", title: "t", detail: "There is none." },
 };
 

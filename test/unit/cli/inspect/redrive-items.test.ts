@@ -26,7 +26,8 @@ function answered(redriven: number, left: number): OpsResult {
 
 const silent: OpsResult = { ok: false, reason: "nobody there" };
 const elsewhere: OpsResult = {
-  ...{ ok: true, status: 404 },
+  ok: true,
+  status: 404,
   body: { code: "UNKNOWN_DEMAND", detail: "This pod has no demand thumbs." },
 };
 

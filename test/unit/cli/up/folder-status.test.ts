@@ -49,8 +49,14 @@ function observed(name: string, parts: Parts, over: object = {}): ObservedProgra
 
 function demand(over: object = {}): object {
   return {
-    ...{ name: "thumbs", ...route, counts: none, oldestReadySeconds: 0, paused: false },
-    ...{ desiredProviders: 1, maxProviders: 5, providers: [{ id: "p", leased: 0, credit: 1 }] },
+    name: "thumbs",
+    ...route,
+    counts: none,
+    oldestReadySeconds: 0,
+    paused: false,
+    desiredProviders: 1,
+    maxProviders: 5,
+    providers: [{ id: "p", leased: 0, credit: 1 }],
     ...over,
   };
 }
@@ -96,8 +102,12 @@ test("a capability names the demands it has joined, not those it asks", () => {
 });
 
 const table = {
-  ...{ name: "carts", entries: 3, capacity: 10 },
-  ...{ misses: 1, evictions: 2, recentEvictions: 0 },
+  name: "carts",
+  entries: 3,
+  capacity: 10,
+  misses: 1,
+  evictions: 2,
+  recentEvictions: 0,
 };
 
 test("a tier without relief that several programs use is told of, as in a cluster", () => {
@@ -118,8 +128,13 @@ test("tables of one tier are summed, and those that do not serve are no fronts",
   ]);
   expect(status.tiers).toEqual([
     {
-      ...{ name: "carts", fronts: 2, entries: 6, capacity: 30 },
-      ...{ hits: { front: 6 }, misses: 3, evictions: 6 },
+      name: "carts",
+      fronts: 2,
+      entries: 6,
+      capacity: 30,
+      hits: { front: 6 },
+      misses: 3,
+      evictions: 6,
     },
   ]);
 });
@@ -204,7 +219,8 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
       observed("a", {
         demands: [
           demand({
-            ...{ droppedInSeconds: 500, providers: [] },
+            droppedInSeconds: 500,
+            providers: [],
             lastDead: { ticket: "t", code: "E", ageSeconds: 1 },
             counts: { ready: 1, leased: 2, delayed: 3, done: 10, dead: 4 },
           }),
@@ -264,7 +280,8 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
       observed("a", {
         capabilities: [
           {
-            ...{ ...capability, notDelivering: "no demand is joined: field 2." },
+            ...capability,
+            notDelivering: "no demand is joined: field 2.",
             demands: [{ demand: "thumbs", node: "b", state: "incompatible", reason: "field 2." }],
           },
         ],

@@ -24,7 +24,12 @@ function runOf(uid = process.getuid?.() ?? 0, programs: RunRecord["programs"] = 
   const state = stateFolderCandidates(nameFolder(folder), roots)[1] ?? "";
   mkdirSync(state, { mode: 0o700 });
   writeRunRecord(state, {
-    ...{ runId: "r", bootId: bootId(), folder, programs, warnings: [], notInEffect: [] },
+    runId: "r",
+    bootId: bootId(),
+    folder,
+    programs,
+    warnings: [],
+    notInEffect: [],
     up: self,
   });
   return { folder, roots, state };

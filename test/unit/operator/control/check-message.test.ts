@@ -106,13 +106,22 @@ const duration = fc.record({
 const report: fc.Arbitrary<ReportInit> = fc
   .record({
     counts: fc.record({
-      ...{ ready: uint64, leased: uint64, delayed: uint64, done: uint64 },
-      ...{ dead: uint64, cancelled: uint64, expired: uint64 },
+      ready: uint64,
+      leased: uint64,
+      delayed: uint64,
+      done: uint64,
+      dead: uint64,
+      cancelled: uint64,
+      expired: uint64,
     }),
     oldestReady: duration,
     pool: fc.record({ running: uint32, slots: uint32, credit: uint32, idle: duration }),
     table: fc.record({
-      ...{ entries: uint64, capacity: uint64, hits: uint64, misses: uint64, evictions: uint64 },
+      entries: uint64,
+      capacity: uint64,
+      hits: uint64,
+      misses: uint64,
+      evictions: uint64,
     }),
     multicast: fc.record({ heard: uint32, known: uint32 }),
   })

@@ -257,7 +257,10 @@ function longestResources() {
   const contract = { ...messages, schema: { descriptorSet: "aGk=" } };
   const most = { maxItems: 999_999, maxBytes: "17179869183", maxAge: "719h59m59s999ms" };
   const demand = {
-    ...{ contract, desiredProviders: 1_000, maxProviders: 1_000, paused: false },
+    contract,
+    desiredProviders: 1_000,
+    maxProviders: 1_000,
+    paused: false,
     lease: {
       duration: "59m59s999ms",
       maxRuntime: "23h59m59s999ms",

@@ -40,8 +40,15 @@ test("the longest lists that a sidecar may send are read as they are", async () 
     {
       case: "report",
       value: {
-        ...{ demands: each, capabilities: each, tiers: each, multicast: {}, peerAddress: {} },
-        ...{ openSessions: 1, roundTrip: {}, draining: true, certificateNotAfterMs: 1n },
+        demands: each,
+        capabilities: each,
+        tiers: each,
+        multicast: {},
+        peerAddress: {},
+        openSessions: 1,
+        roundTrip: {},
+        draining: true,
+        certificateNotAfterMs: 1n,
       },
     },
     { case: "quiesceConfirmation", value: { sequence: 1n, capabilities: all(256, { uid: "u" }) } },

@@ -36,7 +36,10 @@ describe("the size of a message", () => {
     fc.assert(
       fc.property(resources, uids, key, (changed, removed, announcementKey) => {
         const value = create(ConfigDeltaSchema, {
-          ...{ version, resources: changed, removed, announcementKey },
+          version,
+          resources: changed,
+          removed,
+          announcementKey,
         });
         const kind = { case: "configDelta", value } as const;
         expect(responseBytes(kind)).toBe(encoded(kind));

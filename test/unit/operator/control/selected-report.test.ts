@@ -16,7 +16,9 @@ test("latencies and bounds of queues are not kept", () => {
   const pool = { resource, running: 1, joinedNodes: ["a"], notDelivering: "no" };
   const used = { demands: [queue], capabilities: [pool], multicast: { known: 1 }, draining: true };
   const report = create(ReportSchema, {
-    ...{ ...used, roundTrip: latency, openSessions: 4 },
+    ...used,
+    roundTrip: latency,
+    openSessions: 4,
     demands: [{ ...queue, waiting: latency, running: latency, queuedBytes: 9n }],
     capabilities: [{ ...pool, slots: 4, credit: 3, idle: { seconds: 1n } }],
   });

@@ -111,7 +111,9 @@ function setOfSize(sizeBytes: number, index: number): Uint8Array {
 const bomb = create(FileDescriptorSetSchema, {
   file: [
     {
-      ...{ name: "a", syntax: "proto3", package: "p".repeat(64_000) },
+      name: "a",
+      syntax: "proto3",
+      package: "p".repeat(64_000),
       messageType: Array.from({ length: 9_000 }, (_, index) => ({ name: `M${index}` })),
     },
   ],

@@ -117,7 +117,12 @@ describe("what a sidecar says", () => {
     const figures = { entries: 3n, capacity: 10n, hits: 5n, misses: 2n, evictions: 1n };
     const report = create(ReportSchema, { tiers: [{ resource: { uid }, ...figures }] });
     expect(frontReport(state({ report }), of).part).toEqual({
-      ...{ entries: 3, capacity: 10, hits: 5, misses: 2, evictions: 1, wholeEpoch: 0 },
+      entries: 3,
+      capacity: 10,
+      hits: 5,
+      misses: 2,
+      evictions: 1,
+      wholeEpoch: 0,
     });
   });
 

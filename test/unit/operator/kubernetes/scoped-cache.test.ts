@@ -23,7 +23,7 @@ afterEach(async () => {
 
 function put(namespace: string, name: string, size = 1): void {
   const collection = `/apis/example.com/v1/namespaces/${namespace}/widgets`;
-  server.put(collection, { metadata: { name }, ...{ spec: { size } } });
+  server.put(collection, { metadata: { name }, spec: { size } });
 }
 
 function cacheOf(namespaces: readonly string[]) {

@@ -46,8 +46,14 @@ test("tables are summed, and one sidecar that serves makes it Ready", () => {
   const { status, actions } = decide([reporting("a", table), behind]);
   expect(actions).toEqual([{ type: "serve" }]);
   expect(status).toMatchObject({
-    ...{ observedGeneration: 1, selectedPods: 2, fronts: 1 },
-    ...{ entries: 6, capacity: 20, hits: 10, misses: 4, evictions: 2 },
+    observedGeneration: 1,
+    selectedPods: 2,
+    fronts: 1,
+    entries: 6,
+    capacity: 20,
+    hits: 10,
+    misses: 4,
+    evictions: 2,
   });
   expect(verdicts(status)).toEqual({
     Accepted: "True/Valid",
@@ -72,7 +78,8 @@ describe("a tier whose pods share their sessions", () => {
     usesValkey = false,
   ) => {
     const reliefPods = ["r-0", "r-1", "r-2"].map((name) => ({
-      ...{ pod: name, stored: { ...stored, wholeEpoch: 1 } },
+      pod: name,
+      stored: { ...stored, wholeEpoch: 1 },
       isReady: !missing.includes(name),
     }));
     const pods = [reporting("a", table), reporting("b", table)];

@@ -24,8 +24,12 @@ beforeAll(async () => {
 /** A listener that asks for certificates, and ways to begin a handshake with it. */
 async function rig(mayBegin?: ListenerOptions["mayBegin"]) {
   const server = createServer({
-    ...{ key: honest.privateKeyPem, cert: honest.certificatePem, ca: authorityPem },
-    ...{ requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.3" },
+    key: honest.privateKeyPem,
+    cert: honest.certificatePem,
+    ca: authorityPem,
+    requestCert: true,
+    rejectUnauthorized: true,
+    minVersion: "TLSv1.3",
   });
   const connections = guardListener(server, { max: 100, mayBegin });
   server.listen(0, "127.0.0.1");

@@ -206,7 +206,9 @@ function takeTier(resources: Resources, { generation = 1, entryCount = 100 } = {
 describe("a SessionTier", () => {
   it("is taken over like the others, and needs no descriptors", () => {
     expect(takeTier(new Resources("/dev/shm/spillway"))).toEqual({
-      ...{ entryCounts: [100], told: [[Applied.IN_FORCE, ""]], inForce: [["SessionTier", 1]] },
+      entryCounts: [100],
+      told: [[Applied.IN_FORCE, ""]],
+      inForce: [["SessionTier", 1]],
     });
   });
 

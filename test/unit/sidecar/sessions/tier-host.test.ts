@@ -96,7 +96,11 @@ describe("the table of a tier", () => {
       {
         name: "web",
         refused: { code: "VOLUME_TOO_SMALL", message },
-        ...{ entries: 0, capacity: 0, hits: 0, misses: 0, evictions: 0 },
+        entries: 0,
+        capacity: 0,
+        hits: 0,
+        misses: 0,
+        evictions: 0,
       },
     ]);
     expect(await read("ann")).toBe("TABLE_UNUSABLE");

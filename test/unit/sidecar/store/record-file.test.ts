@@ -146,7 +146,7 @@ test.skipIf(process.getuid?.() !== 0)(
     const record = (text: string, expiresAtMs: number): SessionRecord => {
       const version = { low: 1, high: 1 };
       const times = { expiresAtMs, hardExpiresAtMs: expiresAtMs };
-      return { ...{ firstVersion: version, version }, ...times, value: Buffer.alloc(400, text) };
+      return { firstVersion: version, version, ...times, value: Buffer.alloc(400, text) };
     };
     let count = 0;
     while (file.growthBytes === Infinity) {
@@ -180,7 +180,8 @@ test.skipIf(process.getuid?.() !== 0)(
     const put = (index: number, sizeBytes: number): void => {
       const times = { expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
       const record = {
-        ...{ firstVersion: version, version },
+        firstVersion: version,
+        version,
         ...times,
         value: Buffer.alloc(sizeBytes),
       };
@@ -217,7 +218,10 @@ test("records and terms are there after a start, and records go 5 minutes after 
   for (let index = 0; index < 100; index += 1) {
     const expiresAtMs = index < 50 ? 1_000 : 400_000;
     const record = {
-      ...{ firstVersion: version, version, expiresAtMs, hardExpiresAtMs: expiresAtMs },
+      firstVersion: version,
+      version,
+      expiresAtMs,
+      hardExpiresAtMs: expiresAtMs,
       tags: ["tag-0001"],
       value: Buffer.alloc(1),
     };

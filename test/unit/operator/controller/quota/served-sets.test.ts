@@ -37,7 +37,9 @@ test("resources of one contract share one copy of it, until the last is gone", (
 function largeContract(comment: string) {
   const leadingComments = comment.padEnd(260_000);
   const file = {
-    ...{ name: "images.proto", package: "images.v1", syntax: "proto3" },
+    name: "images.proto",
+    package: "images.v1",
+    syntax: "proto3",
     messageType: [{ name: "Thumbnail" }, { name: "ThumbnailRequest" }],
     sourceCodeInfo: { location: [{ leadingComments }] },
   };

@@ -12,8 +12,11 @@ import { toldResource } from "../../../../support/told-resource.ts";
 const work = {
   resources: [
     toldResource({
-      ...{ kind: "Capability", uid: "uid-work", name: "work" },
-      ...{ generation: 2, descriptorSet: "set" },
+      kind: "Capability",
+      uid: "uid-work",
+      name: "work",
+      generation: 2,
+      descriptorSet: "set",
     }),
   ],
 };

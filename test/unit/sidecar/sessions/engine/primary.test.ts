@@ -18,7 +18,10 @@ function rig(maxInFlight: number) {
   const release = (ids: readonly number[]) => void lead.released.push(...ids);
   const primary = new Primary({
     election: { termOf: () => lead.term, endTerm: () => undefined, release },
-    ...{ leases, maxInFlight, maxHeldKeys: 100, lifetime: { ttlMs: 60_000, maxAgeMs: 60_000 } },
+    leases,
+    maxInFlight,
+    maxHeldKeys: 100,
+    lifetime: { ttlMs: 60_000, maxAgeMs: 60_000 },
     epochMsOf: () => 1_000,
     emit: (request) => void requests.push(request),
   });

@@ -25,8 +25,14 @@ const view = record({
 });
 const version = record({ low: fc.integer(), high: fc.nat({ max: 110_000_000 }) });
 const session = record({
-  ...{ term: number, firstVersion: version, version, expiresAtMs: number, hardExpiresAtMs: number },
-  ...{ formerExpiryMs: number, isRevoked: flag, value: optional(bytes(0, 50)) },
+  term: number,
+  firstVersion: version,
+  version,
+  expiresAtMs: number,
+  hardExpiresAtMs: number,
+  formerExpiryMs: number,
+  isRevoked: flag,
+  value: optional(bytes(0, 50)),
   tags: fc.array(text(8), { maxLength: 4 }),
   formerTags: fc.array(text(8), { maxLength: 4 }),
 });

@@ -143,10 +143,12 @@ describe("many dead items", () => {
     const sequences = new Set([2, 4, 77]);
     expect(deadItems(rig, "redrive", { limit, code: "OTHER" })).toMatchObject({ left: 0 });
     expect(deadItems(rig, "redrive", { limit, olderThanMs: 4_500 })).toMatchObject({
-      ...{ sequences: [1], left: 0 },
+      sequences: [1],
+      left: 0,
     });
     expect(deadItems(rig, "discard", { limit, sequences })).toMatchObject({
-      ...{ sequences: [2, 4], left: 0 },
+      sequences: [2, 4],
+      left: 0,
     });
   });
 

@@ -56,7 +56,9 @@ function replicated(
 }
 
 const add = (call: number): ReplicatedQueueInput => ({
-  ...{ type: "add", call, request: new Uint8Array([call]) },
+  type: "add",
+  call,
+  request: new Uint8Array([call]),
   options: { delayMs: 1_000 },
 });
 
@@ -138,8 +140,12 @@ describe("a queue on a disk", () => {
 
 test("an item that came with nearly impossible numbers and texts can be told to the next pod", () => {
   const nearly = {
-    ...{ delivery: 2 ** 31 - 1, run: 2 ** 31 - 1, acquired: 2 ** 31 - 1, failed: 2 ** 31 - 1 },
-    ...{ createdMsAgo: 1e13 - 1, readyMsAgo: 1e13 - 1 },
+    delivery: 2 ** 31 - 1,
+    run: 2 ** 31 - 1,
+    acquired: 2 ** 31 - 1,
+    failed: 2 ** 31 - 1,
+    createdMsAgo: 1e13 - 1,
+    readyMsAgo: 1e13 - 1,
   };
   const told = (record: QueueRecord) =>
     decodeRequest(encodeRequest(1, { case: "records", value: { copy: 1, records: [record] } }));
@@ -214,7 +220,9 @@ describe("the copy of a queue whose pod has ended", () => {
     const { queue, asked, answer, tickets } = heir({ isWhole: true });
     expect(asked).toMatchObject([{ to: "web-2", request: { case: "claim", value: { tickets } } }]);
     expect(answer({ tickets: tickets.slice(0, 1) })).toContainEqual({
-      ...{ type: "tookOver", from: "web-1", items: 1 },
+      type: "tookOver",
+      from: "web-1",
+      items: 1,
     });
     expect(queue.tickets()).toEqual(tickets.slice(1));
   });
@@ -421,7 +429,10 @@ test("a pod that starts again and again fills no list of those that keep its que
   const { whole, tick } = replicated("memory");
   const value = create(RecordsSchema, { copy: 1, isWhole: true });
   const asked = (incarnation: number): ReplicatedQueueInput => ({
-    ...{ type: "podRequest", peer: { nodeId: "web-1", incarnation }, call: 1, memory: "ok" },
+    type: "podRequest",
+    peer: { nodeId: "web-1", incarnation },
+    call: 1,
+    memory: "ok",
     request: { case: "records", value },
   });
   for (let start = 1; start <= 50; start += 1) tick(start, asked(start));

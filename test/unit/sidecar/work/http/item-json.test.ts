@@ -15,7 +15,11 @@ const { contract } = resolved;
 function shownResult(text: string): Record<string, unknown> {
   const result = new BinaryWriter().tag(1, WireType.LengthDelimited).string(text).finish();
   const item: ItemView = {
-    ...{ ticket: "t", demand: "d", state: "done", priority: 4, createdAtMs: 0 },
+    ticket: "t",
+    demand: "d",
+    state: "done",
+    priority: 4,
+    createdAtMs: 0,
     attempts: { acquired: 1, failed: 0 },
     outcome: { run: 1, kind: "result", result },
   };

@@ -67,8 +67,12 @@ test("the largest item that failed with the longest texts is a message that othe
   const letters = (count: number) => "漢".repeat(count);
   const error = { code: letters(64), message: letters(4_096), details: letters(16_384) };
   const item = {
-    ...{ ticket, state: "dead", request: new Uint8Array(largestPayloadBytes) },
-    ...{ submitter: letters(256), orderingKey: "😀".repeat(256), idempotencyKey: letters(256) },
+    ticket,
+    state: "dead",
+    request: new Uint8Array(largestPayloadBytes),
+    submitter: letters(256),
+    orderingKey: "😀".repeat(256),
+    idempotencyKey: letters(256),
     errors: Array.from({ length: 10 }, () => ({ code: letters(64), message: letters(960) })),
     outcome: { kind: { case: "error", value: error } },
   } as const;

@@ -19,12 +19,29 @@ const bytes = fc.oneof(fc.uint8Array(), fc.uint8Array({ minLength: 120, maxLengt
 const result = fc.record({ case: fc.constant("result" as const), value: bytes });
 
 const ordinary = {
-  ...{ ticket: text, state: text, digest: text, traceparent: text },
-  ...{ submitter: text, orderingKey: text, idempotencyKey: text },
-  ...{ priority: count, acquired: count, failed: count, run: count, delivery: count },
-  ...{ createdMsAgo: time, readyInMs: time, readyMsAgo: time, position: time, interrupted: count },
-  ...{ producerId: text, addNumber: time, receiptFor: text, contractTag: count },
-  ...{ request: bytes, outcome: fc.record({ run: count, kind: result }) },
+  ticket: text,
+  state: text,
+  digest: text,
+  traceparent: text,
+  submitter: text,
+  orderingKey: text,
+  idempotencyKey: text,
+  priority: count,
+  acquired: count,
+  failed: count,
+  run: count,
+  delivery: count,
+  createdMsAgo: time,
+  readyInMs: time,
+  readyMsAgo: time,
+  position: time,
+  interrupted: count,
+  producerId: text,
+  addNumber: time,
+  receiptFor: text,
+  contractTag: count,
+  request: bytes,
+  outcome: fc.record({ run: count, kind: result }),
 };
 const ordinaryItem = fc.record(ordinary, { requiredKeys: ["ticket"] });
 

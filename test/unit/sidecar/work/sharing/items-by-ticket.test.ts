@@ -128,7 +128,9 @@ describe("an item of another pod of the Demand", () => {
   test("is not told to a pod that only says itself that it has the Demand", async () => {
     const { cluster, first, ticket, at } = await twoPods();
     const stranger = await cluster.start("stranger", {
-      ...{ demands, capabilities, peers: ["web-0"] },
+      demands,
+      capabilities,
+      peers: ["web-0"],
     });
     await cluster.time.elapse(10_000);
     const { items } = stranger.node.sharing;
@@ -141,7 +143,9 @@ describe("an item of another pod of the Demand", () => {
     const cluster = new NodeCluster();
     const first = await cluster.start("web-0", { demands, isControlled: true });
     const stranger = await cluster.start("stranger", {
-      ...{ demands, capabilities, peers: ["web-0"] },
+      demands,
+      capabilities,
+      peers: ["web-0"],
     });
     await cluster.time.elapse(10_000);
     const ticket = await cluster.add(first, "echo");
@@ -221,7 +225,9 @@ describe("an item of another pod of the Demand", () => {
     const calls = new QueueClient(
       { nodeId: "web-0", demand: "echo" },
       {
-        ...{ clock: cluster.time, timers: cluster.time, logger: silentLogger },
+        clock: cluster.time,
+        timers: cluster.time,
+        logger: silentLogger,
         channels: worker.node.neighbourhood.channels,
       },
       { stopping: () => undefined, lost: () => undefined },

@@ -45,7 +45,10 @@ test("a pod that gives an item with an impossible delivery does not end who take
   await ask({ case: "records", value: create(RecordsSchema, { copy: 1, isWhole: true, records }) });
   // Two starts of one node: only one of them can have its item.
   const leases = [7n, 8n].map((incarnation, at) => ({
-    ...{ sequence: BigInt(at), nodeId: "worker", incarnation, capability: "echo" },
+    sequence: BigInt(at),
+    nodeId: "worker",
+    incarnation,
+    capability: "echo",
   }));
   const given = await ask({ case: "give", value: create(GiveSchema, { copy: 1, leases }) });
   expect(given).toMatchObject({ case: "taken" });
