@@ -74,7 +74,7 @@ describe("MemoryNetwork", () => {
   test("only the dialler opens streams", async () => {
     const { acceptor } = await connected();
     expect(() => acceptor.openStream()).toThrow(
-      expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
+      expect.objectContaining({ code: "ACCEPTOR_OPENS_STREAM" }),
     );
   });
 

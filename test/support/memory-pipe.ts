@@ -148,7 +148,7 @@ export class MemoryConnection implements RawConnection {
 
   openStream(): ByteStream {
     if (!this.dialled) {
-      throw new TransportError("ACCEPTOR_OPENS_LANE", "only the dialling side opens lanes");
+      throw new TransportError("ACCEPTOR_OPENS_STREAM", "only the dialling side opens streams");
     }
     const id = this.#nextStreamId++;
     const stream = new MemoryStream(this.#pipe, this, id);

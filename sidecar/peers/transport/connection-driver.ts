@@ -157,11 +157,11 @@ export class ConnectionDriver implements PeerConnection {
 
   openStream(): DataStream {
     if (!this.dialled) {
-      throw new TransportError("ACCEPTOR_OPENS_LANE", "only the dialling side opens lanes");
+      throw new TransportError("ACCEPTOR_OPENS_STREAM", "only the dialling side opens streams");
     }
     if (!this.#protocol.open) throw new TransportError("CLOSED", "the connection is not open");
     if (this.#data !== undefined) {
-      throw new TransportError("TOO_MANY_LANES", "a connection has only one data lane");
+      throw new TransportError("TOO_MANY_STREAMS", "a connection has only one data stream");
     }
     return this.#startData(this.#raw.openStream());
   }
@@ -262,13 +262,13 @@ export class ConnectionDriver implements PeerConnection {
     }
     if (!this.#protocol.open) {
       dropBytes(byteStream);
-      this.#onViolation({ code: "MALFORMED", reason: "the peer opened a data lane too early" });
+      this.#onViolation({ code: "MALFORMED", reason: "the peer opened a data stream too early" });
       return;
     }
     if (this.#data !== undefined) {
       // Each further stream would give the peer another share of the memory budgets.
       dropBytes(byteStream);
-      this.#onViolation({ code: "MALFORMED", reason: "the peer opened a second data lane" });
+      this.#onViolation({ code: "MALFORMED", reason: "the peer opened a second data stream" });
       return;
     }
     const stream = this.#startData(byteStream);
@@ -365,8 +365,8 @@ export class ConnectionDriver implements PeerConnection {
   /** Streams live as long as their connection, so the end of a stream ends the connection. */
   #onStreamEnd(): void {
     if (this.#end !== undefined) return;
-    this.#handle({ type: "lost", reason: "a lane ended before its connection" });
-    this.#raw.close("a lane ended");
+    this.#handle({ type: "lost", reason: "a stream ended before its connection" });
+    this.#raw.close("a stream ended");
   }
 }
 

@@ -107,7 +107,10 @@ export class MuxStream implements DataStream {
     const channel = this.#mux.openChannel(service);
     if (channel !== undefined) return channel;
     const limit = this.#limits.maxChannels;
-    throw new TransportError("TOO_MANY_CHANNELS", `each side may open ${limit} channels per lane`);
+    throw new TransportError(
+      "TOO_MANY_CHANNELS",
+      `each side may open ${limit} channels per stream`,
+    );
   }
 
   serviceOf(channel: number): string | undefined {

@@ -97,7 +97,7 @@ export interface PeerConnection {
   readonly stats: ConnectionStats;
   /**
    * Opens the data stream. A connection has only one.
-   * @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side, `TOO_MANY_LANES` if it
+   * @throws {TransportError} `ACCEPTOR_OPENS_STREAM` on the accepting side, `TOO_MANY_STREAMS` if it
    *   is already open, or `CLOSED` if the connection has ended.
    */
   openStream(): DataStream;

@@ -64,7 +64,7 @@ export interface RawConnection {
   readonly certificateTtlMs: number;
   /** Address and port of the peer, for logs. */
   readonly remoteAddress: string;
-  /** @throws {TransportError} `ACCEPTOR_OPENS_LANE` on the accepting side. */
+  /** @throws {TransportError} `ACCEPTOR_OPENS_STREAM` on the accepting side. */
   openStream(): ByteStream;
   /** Sets the only receiver of streams that the dialler opens. They arrive in opening order. */
   onStream(listener: (stream: ByteStream) => void): void;

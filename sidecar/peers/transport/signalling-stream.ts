@@ -56,7 +56,7 @@ export class SignallingStream {
       sink: {
         onFrame: (type, channel, body) => {
           if (channel === 0) return owner.onFrame(type, body);
-          this.#violate(malformed(`channel ${channel} is not allowed on the control lane`));
+          this.#violate(malformed(`channel ${channel} is not allowed on the signalling stream`));
           return false;
         },
       },

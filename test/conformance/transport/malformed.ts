@@ -77,7 +77,7 @@ const badOpenings: readonly [string, Uint8Array][] = [
   ],
   ["a ping before HELLO", concat(prefixed(offer.preface), frame(3, 0, new Uint8Array(4)))],
   ["an unknown frame", concat(prefixed(offer.preface), frame(99, 0))],
-  ["a data frame on the control lane", concat(prefixed(offer.preface), frame(18, 1))],
+  ["a data frame on the signalling stream", concat(prefixed(offer.preface), frame(18, 1))],
   ["a frame of no bytes", concat(prefixed(offer.preface), new Uint8Array(4))],
   ["a frame above the bound", concat(prefixed(offer.preface), Uint8Array.of(0, 0, 2, 0, 1))],
 ];

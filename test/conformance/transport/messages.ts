@@ -134,10 +134,10 @@ export function describeMessages(create: HarnessFactory): void {
     test("only the dialler opens a data stream, and only one", async ({ c }) => {
       const { dialled, accepted } = await c.pair();
       expect(() => accepted.openStream()).toThrow(
-        expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
+        expect.objectContaining({ code: "ACCEPTOR_OPENS_STREAM" }),
       );
       expect(() => dialled.openStream()).toThrow(
-        expect.objectContaining({ code: "TOO_MANY_LANES" }),
+        expect.objectContaining({ code: "TOO_MANY_STREAMS" }),
       );
     });
 

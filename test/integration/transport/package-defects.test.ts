@@ -140,7 +140,7 @@ describe("the allowance of streams", () => {
   it("never binds ours: a session has 64 lanes at most, of 65,536", async () => {
     const { near } = await ours();
     for (let index = 0; index < 64; index += 1) near.openStream();
-    expect(() => near.openStream()).toThrow(expect.objectContaining({ code: "TOO_MANY_LANES" }));
+    expect(() => near.openStream()).toThrow(expect.objectContaining({ code: "TOO_MANY_STREAMS" }));
   });
 });
 
@@ -254,7 +254,7 @@ describe("the first stream that the server opens", () => {
   it("does not exist in ours: only the dialler opens lanes", async () => {
     const { far } = await ours();
     expect(() => far.openStream()).toThrow(
-      expect.objectContaining({ code: "ACCEPTOR_OPENS_LANE" }),
+      expect.objectContaining({ code: "ACCEPTOR_OPENS_STREAM" }),
     );
   });
 });

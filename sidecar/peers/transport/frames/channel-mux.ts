@@ -238,7 +238,7 @@ export class ChannelMux implements FrameSink {
       case frameType.open:
         return this.#checked(malformed(`channel ${id} was opened twice`));
       default:
-        return this.#checked(malformed(`frame type ${type} is not known on a data lane`));
+        return this.#checked(malformed(`frame type ${type} is not known on a data stream`));
     }
   }
 
@@ -264,7 +264,7 @@ export class ChannelMux implements FrameSink {
     const own = id % 2 === this.#nextOwnId % 2;
     if (type === frameType.open) return this.#onOpen(id, own, body);
     if (type < frameType.open || type > frameType.credit) {
-      return malformed(`frame type ${type} is not known on a data lane`);
+      return malformed(`frame type ${type} is not known on a data stream`);
     }
     const wasClosed = own ? id < this.#nextOwnId : id <= this.#highestPeerId;
     return wasClosed

@@ -250,7 +250,7 @@ export class ConnectionProtocol {
       case frameType.pong:
         return this.#onPing(type, body, nowMs);
       default:
-        return this.#malformed(nowMs, `frame type ${type} is not known on the control lane`);
+        return this.#malformed(nowMs, `frame type ${type} is not known on the signalling stream`);
     }
   }
 

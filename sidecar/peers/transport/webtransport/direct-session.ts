@@ -117,18 +117,21 @@ export class DirectSession implements StreamSession {
 
   /**
    * Opens a stream. Only for the dialling side.
-   * @throws {TransportError} `CLOSED`, `TOO_MANY_LANES` or `PACKAGE_CHANGED`.
+   * @throws {TransportError} `CLOSED`, `TOO_MANY_STREAMS` or `PACKAGE_CHANGED`.
    */
   openStream(): DirectStream {
     if (this.#ended) throw new TransportError("CLOSED", "the connection has ended");
     if (this.#streams.size >= maxStreams) {
-      throw new TransportError("TOO_MANY_LANES", `a connection has at most ${maxStreams} lanes`);
+      throw new TransportError(
+        "TOO_MANY_STREAMS",
+        `a connection has at most ${maxStreams} streams`,
+      );
     }
     this.#createdId = undefined;
     this.#native.orderBidiStream({ sendGroup: null, sendOrder: 0, waitUntilAvailable: false });
     const id = this.#lastCreatedId();
     if (id === undefined) {
-      throw new TransportError("TOO_MANY_LANES", "the peer allows no more streams");
+      throw new TransportError("TOO_MANY_STREAMS", "the peer allows no more streams");
     }
     this.#nextId = id + 4;
     return this.#addStream(id);
@@ -262,7 +265,7 @@ export class DirectSession implements StreamSession {
     if (bytes.length === 0) return;
     const inWindows = stream.window.addReceived(bytes.length);
     if (!this.#window.addReceived(bytes.length) || !inWindows) {
-      this.#events.fault(`lane ${id} was sent more bytes than its window allows`);
+      this.#events.fault(`stream ${id} was sent more bytes than its window allows`);
       return;
     }
     stream.receive(bytes);
@@ -275,8 +278,8 @@ export class DirectSession implements StreamSession {
     if (this.#dialled || id !== this.#nextId || this.#streams.size >= maxStreams) {
       this.#events.fault(
         this.#dialled
-          ? `the acceptor opened stream ${id}; only the dialler opens lanes`
-          : `stream ${id} was opened, but ${this.#nextId} is next; allowed: ${maxStreams} lanes`,
+          ? `the acceptor opened stream ${id}; only the dialler opens streams`
+          : `stream ${id} was opened, but ${this.#nextId} is next; allowed: ${maxStreams} streams`,
       );
       return undefined;
     }

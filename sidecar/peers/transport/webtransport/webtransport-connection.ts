@@ -81,7 +81,7 @@ export class WebTransportConnection implements RawConnection {
 
   openStream(): ByteStream {
     if (!this.dialled) {
-      throw new TransportError("ACCEPTOR_OPENS_LANE", "only the dialling side opens lanes");
+      throw new TransportError("ACCEPTOR_OPENS_STREAM", "only the dialling side opens streams");
     }
     if (this.#state !== "open") throw new TransportError("CLOSED", "the connection has ended");
     return this.#session.openStream();

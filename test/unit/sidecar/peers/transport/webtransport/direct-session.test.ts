@@ -217,7 +217,7 @@ describe("sending", () => {
   it("opens 64 streams at most", () => {
     for (let count = 1; count < maxStreams; count += 1) rig.session.openStream();
     expect(() => rig.session.openStream()).toThrow(
-      expect.objectContaining({ code: "TOO_MANY_LANES" }),
+      expect.objectContaining({ code: "TOO_MANY_STREAMS" }),
     );
   });
 });
