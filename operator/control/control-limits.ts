@@ -1,4 +1,4 @@
-/** The limits of the operator's side of the control stream. docs/limits.md lists them. */
+/** The limits of the operator's side of the control stream. */
 export const controlLimits = {
   /** Concurrent streams on one operator. */
   maxStreams: 20_000,

@@ -13,7 +13,6 @@ import type { PeerIdentity, CloseCode } from "./transport/ports.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 
-/** Listed in docs/limits.md. */
 export const maxAnnouncedDemands = 1_000;
 
 /** 1,000 demands with the longest names take 92 KiB. */

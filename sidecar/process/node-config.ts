@@ -20,7 +20,7 @@ import {
 } from "./config-checks.ts";
 import { decodeJson } from "../contract/decode-json.ts";
 
-/** The limits of a NodeConfig. docs/limits.md lists them. */
+/** The limits of a NodeConfig. */
 export const nodeConfigLimits = {
   resources: 3_000,
   descriptorSets: 1_000,

@@ -111,7 +111,7 @@ function notify(
   if (submitter === undefined || submitter === entry.item.submitter) listener(event);
 }
 
-/** The limit of concurrent waits for all tickets of the node. It is listed in docs/limits.md. */
+/** The limit of concurrent waits for all tickets of the node. */
 export const maxOutcomeWaiters = 20_000;
 
 /**

@@ -1,4 +1,4 @@
-/** The limits and timeouts of the sidecar's side of the protocol. docs/limits.md lists them. */
+/** The limits and timeouts of the sidecar's side of the protocol. */
 export const controlLimits = {
   /** Cached descriptor sets. One more forces a reconnect and a full snapshot. */
   maxDescriptorSets: 512,

@@ -1,4 +1,4 @@
-/** The limits of connections between sidecars and their agent, listed in docs/limits.md. */
+/** The limits of connections between sidecars and their agent. */
 export const agentLimits = {
   /** The number of connections that are not authenticated yet. */
   unauthenticatedSockets: 512,

@@ -13,7 +13,6 @@
 import { assertNever, type Random } from "../../../runtime/pure/ports.ts";
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 
-/** Listed in docs/limits.md. */
 export const reconnectLimits = {
   connectTimeoutMs: 5_000,
   /** An agent that sends nothing for this long has missed three heartbeats, and counts as dead. */

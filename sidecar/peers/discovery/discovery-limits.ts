@@ -1,4 +1,3 @@
-/** Listed in docs/limits.md. */
 export const discoveryLimits = {
   /** The size of a packet with its MAC. It fits common MTUs, with space for tunnel headers. */
   packetBytes: 1_200,

@@ -12,7 +12,6 @@ import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
 import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
 
-/** Listed in docs/limits.md. */
 export const relayLimits = {
   /** The number of connected sidecars. A host runs a few hundred pods at most. */
   connections: 512,

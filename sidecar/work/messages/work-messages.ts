@@ -17,7 +17,6 @@ import { encodeHotToDemand, encodeHotToProvider } from "./work-encode.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
 
-/** docs/limits.md lists these limits. */
 export const workMessageLimits = {
   /** Leases in one Renew, Started, Hello, Admit or Settled. */
   leases: maxEntries,

@@ -1,5 +1,5 @@
 /**
- * The limits of a data stream, listed in docs/limits.md. Both sides must have the same
+ * The limits of a data stream. Both sides must have the same
  * `windowBytes` and `frameCostBytes`, so only a new framing version may change those.
  */
 export interface WireLimits {
