@@ -23,10 +23,10 @@ const thresholds = { high: 0.65, critical: 0.75 } as const;
 const steady = { everyMs: 1_000, maxTimeShare: 1 / 20 } as const;
 
 /** After growth by `step` it may use 25 % of the time, and above `urgentShare` it runs at once. */
-const growing = { step: 1 / 32, mostTime: 1 / 4, urgentShare: 0.72 } as const;
+const growing = { step: 1 / 32, maxTimeShare: 1 / 4, urgentShare: 0.72 } as const;
 
 /** The next sample is taken before memory that grows at 1 GB/s could reach the threshold. */
-const sampling = { bytesPerMs: 1_000_000, leastMs: 10, mostMs: 1_000 } as const;
+const sampling = { bytesPerMs: 1_000_000, minMs: 10, maxMs: 1_000 } as const;
 
 /** The memory usage of a process. */
 export interface MemoryUse {
@@ -88,7 +88,7 @@ export class MemoryMonitor implements MemoryAlarm {
     // Nothing is dropped because of garbage: `critical` needs a collection that did not help.
     if (this.#lastCollection.share > thresholds.critical) this.#level = "critical";
     else this.#level = overBytes > 0 ? "high" : "ok";
-    const { bytesPerMs, leastMs: minMs, mostMs: maxMs } = sampling;
+    const { bytesPerMs, minMs, maxMs } = sampling;
     const waitMs = Math.min(Math.max(-overBytes / bytesPerMs, minMs), maxMs);
     this.#components.timers.after(waitMs, () => this.#sample());
     const excessBytes = isCollected ? Math.max(0, overBytes) : 0;
@@ -99,7 +99,7 @@ export class MemoryMonitor implements MemoryAlarm {
     const { share: shareAfter, beganMs: startedAtMs, tookMs: durationMs } = this.#lastCollection;
     const elapsedMs = this.#components.clock.nowMs() - startedAtMs;
     return share > shareAfter + growing.step
-      ? share > growing.urgentShare || elapsedMs >= durationMs / growing.mostTime
+      ? share > growing.urgentShare || elapsedMs >= durationMs / growing.maxTimeShare
       : elapsedMs >= Math.max(steady.everyMs, durationMs / steady.maxTimeShare);
   }
 

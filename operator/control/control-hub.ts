@@ -259,7 +259,7 @@ export class ControlHub {
     });
     attachment.push(welcome(attachment, this.#options, expiresInMs));
     const record = this.#pods.get(identity.podUid);
-    if (record !== undefined) this.#link(attachment, record, nowMs);
+    if (record !== undefined) this.#bindToPod(attachment, record, nowMs);
     this.#registry.add(attachment);
     this.#registry.wake(attachment);
   }
@@ -283,7 +283,7 @@ export class ControlHub {
    * Joins a stream with its pod's record, whichever came first, and processes what the sidecar has
    * sent so far.
    */
-  #link(attachment: Attachment, record: PodRecord, nowMs: number): void {
+  #bindToPod(attachment: Attachment, record: PodRecord, nowMs: number): void {
     attachment.assignmentDueAtMs = Infinity;
     this.#setRoutes(record);
     record.attached(attachment, nowMs);
@@ -305,7 +305,7 @@ export class ControlHub {
     if (attachment === undefined) return;
     if (!isIdentityOf(attachment.identity, pod))
       return this.#registry.end(attachment, otherPod(), nowMs);
-    if (existing === undefined) this.#link(attachment, record, nowMs);
+    if (existing === undefined) this.#bindToPod(attachment, record, nowMs);
     else {
       this.#setRoutes(record);
       record.updateFrom(attachment, nowMs);

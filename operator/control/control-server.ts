@@ -37,7 +37,7 @@ import { codeName, refusal } from "./refusal.ts";
 import { StreamWriter } from "./stream-writer.ts";
 import type { TokenReviewer } from "./token-reviewer.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
-import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./whole-envelopes.ts";
+import { joinEnvelopes, joinUnread, UnbufferedRequest } from "./complete-envelopes.ts";
 
 export interface ControlServerComponents {
   readonly hub: ControlHub;

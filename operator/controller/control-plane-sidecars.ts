@@ -33,7 +33,7 @@ export class ControlPlaneSidecars implements Sidecars {
     this.#plane?.quiesce(podUid, capabilityUids, ttlMs);
   }
 
-  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
+  notifyDown(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
     this.#plane?.notifyNodesEnded(podUid, nodeIds, terminated);
   }
 

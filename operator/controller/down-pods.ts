@@ -15,7 +15,7 @@ const maxReported = 10_000;
 export interface DownPodsComponents {
   readonly cluster: Pick<ClusterCache, "podOf" | "removedPod" | "selecting" | "nowMs">;
   readonly quota: Pick<NamespaceQuota, "isFull">;
-  readonly sidecars: Pick<Sidecars, "stateOf" | "tellEnded">;
+  readonly sidecars: Pick<Sidecars, "stateOf" | "notifyDown">;
   readonly recorder: Pick<EventRecorder, "record">;
   readonly clock: Clock;
   readonly leaderSinceMs: () => number;
@@ -52,7 +52,7 @@ export class DownPods {
       (uid) => isSameNamespace(uid) && this.#hasTerminated(uid),
     );
     if (down.length + terminated.length === 0) return;
-    sidecars.tellEnded(podUid, down, terminated);
+    sidecars.notifyDown(podUid, down, terminated);
     for (const uid of down) this.#recordTakeover(podUid, uid);
   }
 

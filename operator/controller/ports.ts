@@ -42,7 +42,7 @@ export interface Sidecars {
    * Responds to a sidecar that has asked about lost nodes: these are certainly down.
    * @param terminated those of the report's `missingNodes` that have terminated or were deleted.
    */
-  tellEnded(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
+  notifyDown(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
   /** Undefined for a pod that was never assigned. */
   stateOf(podUid: string): SidecarState | undefined;
   /** Calls back synchronously each time the state of a pod's sidecar changes. */

@@ -267,7 +267,7 @@ function createNode(
     usesMulticast: open.usesMulticast,
     memory: components.memory,
     openStore: queueFile.open,
-    isStateKept: queueFile.isStateKept,
+    isPersistent: queueFile.isPersistent,
     announceDemands: (demands) => {
       announcer.setDemands(demands);
     },

@@ -457,7 +457,7 @@ export class LazyWriteAheadLog {
    * Whether the folder outlives this process. Only a volume that is deleted with its pod has a
    * size.
    */
-  get isStateKept(): boolean {
+  get isPersistent(): boolean {
     return this.#config.stateBytes === 0n;
   }
 

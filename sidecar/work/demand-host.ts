@@ -303,7 +303,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Whether another pod has the items now. */
   get isHandedOver(): boolean {
-    return this.#replicated.isGivenAway;
+    return this.#replicated.isHandedOver;
   }
 
   /** Whether items that this queue does not know may be at another pod. */

@@ -74,7 +74,7 @@ export interface HostComponents {
   /** Opens the write-ahead log. It is only called for a Demand with `durability: Disk`. */
   readonly openStore?: () => QueueStore;
   /** The log outlives a planned stop, for the next start. @default it is deleted with the pod */
-  readonly isStateKept?: boolean;
+  readonly isPersistent?: boolean;
 }
 
 /**

@@ -120,7 +120,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Items that were given up: a worker rejected them, or all attempts failed.",
     labels: demand,
   },
-  staleVerbs: {
+  staleSettlements: {
     kind: "counter",
     name: "spillway_demand_stale_verbs_total",
     help: "Results and other calls that came after the lease had ended. They were ignored.",
@@ -192,7 +192,7 @@ const countedTotals = [
   "failed",
   "lapsed",
   "dead",
-  "staleVerbs",
+  "staleSettlements",
   "rescued",
   "deadLettersDropped",
   "outcomesDropped",

@@ -48,7 +48,7 @@ export class NotedSidecars implements Sidecars {
     this.quiet.set(podUid, capabilityUids);
   }
 
-  tellEnded(podUid: string, nodeIds: readonly string[]): void {
+  notifyDown(podUid: string, nodeIds: readonly string[]): void {
     this.ended.set(podUid, nodeIds);
   }
 

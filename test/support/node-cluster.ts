@@ -84,7 +84,7 @@ export interface ClusterNodeSpec {
   /** Where queues with the durability `disk` go; taken at the start. */
   readonly openStore?: () => QueueStore;
   /** That disk outlives the pod; taken at the start. */
-  readonly isStateKept?: boolean;
+  readonly isPersistent?: boolean;
   /** Taken at the start. @default nobody reads its log */
   readonly logger?: Logger;
 }
@@ -191,7 +191,7 @@ export class NodeCluster {
       endsRemoved,
       ...(spec.isControlled === true && { controlPeers: [] }),
       ...(openStore && { openStore }),
-      isStateKept: spec.isStateKept,
+      isPersistent: spec.isPersistent,
       wallClock: { nowEpochMs: () => this.nowEpochMs() },
       announceDemands: (demands) => {
         announced = demands;

@@ -72,8 +72,8 @@ export class Claim {
   }
 
   isFinished(nowMs: number): boolean {
-    const isAnswered = this.#unsent.length === 0 && this.#inFlight.size === 0;
-    return this.#isSuperseded || isAnswered || nowMs >= this.#untilMs;
+    const hasAllResponses = this.#unsent.length === 0 && this.#inFlight.size === 0;
+    return this.#isSuperseded || hasAllResponses || nowMs >= this.#untilMs;
   }
 
   flush(flush: SendRequest, nowMs: number): void {

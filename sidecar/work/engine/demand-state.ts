@@ -23,7 +23,7 @@ export interface DemandCounters {
   failed: number;
   lapsed: number;
   dead: number;
-  staleVerbs: number;
+  staleSettlements: number;
   rescued: number;
   lateCompletes: number;
   malformed: number;
@@ -55,7 +55,7 @@ export class DemandState {
     failed: 0,
     lapsed: 0,
     dead: 0,
-    staleVerbs: 0,
+    staleSettlements: 0,
     rescued: 0,
     lateCompletes: 0,
     malformed: 0,
@@ -148,7 +148,7 @@ export class DemandState {
 
   /** Reports the status of a lease to its provider, at the end of the tick. */
   notifySettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
-    if (status === SettledStatus.STALE_LEASE) this.counters.staleVerbs += 1;
+    if (status === SettledStatus.STALE_LEASE) this.counters.staleSettlements += 1;
     this.#batchSettled(channelId, lease, status, state);
   }
 

@@ -45,7 +45,7 @@ export function handleHello(
   }
   if (!endOlderIncarnations(state, channel, nowMs)) return;
   const provider = state.channels.provider(channel.peer, hello.capability);
-  const kept = renewHeld(state, provider, hello, nowMs);
+  const renewed = renewHeld(state, provider, hello, nowMs);
   if (closePreviousChannel(state, provider, channel)) state.providersChanged = true;
   state.channels.attach(channel, provider);
   channel.contractTag = contractTagOf(hello);
@@ -66,7 +66,7 @@ export function handleHello(
   } else if (state.channels.admittedCount >= state.options.maxProviders) {
     sendFull(state, channel);
   } else {
-    admit(state, channel, kept);
+    admit(state, channel, renewed);
     state.providersChanged = true;
   }
 }
@@ -188,7 +188,7 @@ function renewHeld(
   nowMs: number,
 ): Lease[] {
   const held = new Set<Item>();
-  const kept: Lease[] = [];
+  const renewed: Lease[] = [];
   if (Number(hello.heldOfIncarnation) === state.components.self.incarnation) {
     for (const lease of hello.held) {
       const item = state.store.get(Number(lease.sequence));
@@ -196,7 +196,7 @@ function renewHeld(
       if (item.lease.wire.delivery !== lease.delivery) continue;
       item.lease.untilMs = nowMs + state.options.lease.durationMs;
       held.add(item);
-      kept.push(item.lease.wire);
+      renewed.push(item.lease.wire);
     }
   }
   for (const item of [...provider.leased.values()]) {
@@ -204,7 +204,7 @@ function renewHeld(
     const reason = "the provider came back without it";
     state.settler.lapse(item, reason, { options: state.options, nowMs });
   }
-  return kept;
+  return renewed;
 }
 
 /** Sends a changed lease duration to the admitted providers, so that they renew in time. */
@@ -213,12 +213,12 @@ export function sendLeaseDuration(state: DemandState): void {
     if (channel.phase === "admitted") sendAdmit(state, channel, []);
 }
 
-function admit(state: DemandState, channel: DemandChannel, kept: Lease[]): void {
+function admit(state: DemandState, channel: DemandChannel, renewed: Lease[]): void {
   state.channels.admit(channel);
-  sendAdmit(state, channel, kept);
+  sendAdmit(state, channel, renewed);
 }
 
-function sendAdmit(state: DemandState, channel: DemandChannel, kept: Lease[]): void {
+function sendAdmit(state: DemandState, channel: DemandChannel, renewed: Lease[]): void {
   const { lease } = state.options;
   state.send(
     channel.id,
@@ -229,7 +229,7 @@ function sendAdmit(state: DemandState, channel: DemandChannel, kept: Lease[]): v
         incarnation: BigInt(state.components.self.incarnation),
         leaseDurationMs: lease.durationMs,
         maxRuntimeMs: lease.maxRuntimeMs,
-        kept,
+        kept: renewed,
         providers: providersOf(state.providers()),
       },
     }),

@@ -89,7 +89,7 @@ const outcomesWaitMs = 3_000;
 export class ReplicatedQueue {
   /** For reading only. Inputs must go through this class. */
   readonly queue: DemandQueue;
-  readonly #isStateKept: boolean;
+  readonly #isPersistent: boolean;
   readonly #log: LogWriter;
   readonly #backups: BackupManager;
   readonly #backupRole: BackupRole;
@@ -129,7 +129,7 @@ export class ReplicatedQueue {
       self,
       random,
       pods,
-      isStateKept = false,
+      isPersistent = false,
     }: {
       readonly self: WorkPeer;
       readonly random: Random;
@@ -139,11 +139,11 @@ export class ReplicatedQueue {
        * The next incarnation will find the disk's contents, even after a planned stop.
        * @default false
        */
-      readonly isStateKept?: boolean;
+      readonly isPersistent?: boolean;
     },
   ) {
     this.queue = queue;
-    this.#isStateKept = isStateKept;
+    this.#isPersistent = isPersistent;
     this.#log = new LogWriter(queue);
     this.#backups = new BackupManager(queue, {
       random,
@@ -164,13 +164,13 @@ export class ReplicatedQueue {
   }
 
   /** Whether Give has been sent, so that another pod has the items or is about to. */
-  get isGivenAway(): boolean {
+  get isHandedOver(): boolean {
     return this.#giving !== undefined || this.#isHandedOver;
   }
 
   /** Whether items that this queue does not know may be at another pod. */
   get hasLostItems(): boolean {
-    return this.isGivenAway || this.#hasLostItems;
+    return this.isHandedOver || this.#hasLostItems;
   }
 
   /**
@@ -185,12 +185,12 @@ export class ReplicatedQueue {
    * Whether an item that no queue has now may still appear. It must not be reported as lost then.
    */
   get expectsItems(): boolean {
-    return this.isGivenAway || this.#backupRole.hasOrphans;
+    return this.isHandedOver || this.#backupRole.hasOrphans;
   }
 
   /** Whether the queue is on a disk that outlives the pod. */
   get #isOnPersistentDisk(): boolean {
-    return this.#isStateKept && this.queue.isOnDisk;
+    return this.#isPersistent && this.queue.isOnDisk;
   }
 
   /** The state of the backup, which may still be filling. Undefined if there is none. */
@@ -276,7 +276,7 @@ export class ReplicatedQueue {
         this.#backups.podStopping(input.nodeId);
         return;
       case "podLost":
-        if (!this.isGivenAway && this.#backups.podLost(input.nodeId, nowMs)) this.#resume(nowMs);
+        if (!this.isHandedOver && this.#backups.podLost(input.nodeId, nowMs)) this.#resume(nowMs);
         return;
       case "primaryLost":
         this.#backupRole.primaryLost(input.nodeId, nowMs);
@@ -327,7 +327,7 @@ export class ReplicatedQueue {
       write: this.#log.lastWrite,
     });
     this.#effectsAfterCommit = [];
-    if (!this.isGivenAway) {
+    if (!this.isHandedOver) {
       if (this.#needsBackup) this.#backups.findBackup(nowMs, this.#isStopping);
       else if (!this.#isStopping) this.#backups.retireAll();
       this.#backups.flush(nowMs);
@@ -350,13 +350,13 @@ export class ReplicatedQueue {
     );
     if (this.#isHandedOver) return own;
     const giveRetryAtMs = this.#giving?.call === undefined ? this.#giving?.retryAtMs : undefined;
-    const backupsMs = this.isGivenAway
+    const backupsMs = this.isHandedOver
       ? Infinity
       : this.#backups.nextDeadlineMs(this.#needsBackup, this.#isStopping);
     const waits = [outcomesWaitMs, otherPodsWaitMs]
       .map((waitsMs) => this.#programEndedAtMs + waitsMs)
       .concat(this.#providersUntilMs ?? Infinity)
-      .filter((atMs) => atMs > this.#lastTickMs && !this.#isDrained && !this.isGivenAway);
+      .filter((atMs) => atMs > this.#lastTickMs && !this.#isDrained && !this.isHandedOver);
     return Math.min(own, giveRetryAtMs ?? Infinity, backupsMs, ...waits);
   }
 
@@ -373,7 +373,7 @@ export class ReplicatedQueue {
   #finishTick(nowMs: number): readonly ReplicatedQueueEffect[] {
     if (this.#isPaused) {
       // The hand-over waits for the held replies, and they wait for these changes.
-      const write = this.isGivenAway ? undefined : this.#log.next([], nowMs);
+      const write = this.isHandedOver ? undefined : this.#log.next([], nowMs);
       if (write !== undefined) this.#effects.push(write);
       return [];
     }
@@ -401,7 +401,7 @@ export class ReplicatedQueue {
     if (this.#lookups.handleResponse(call, response, nowMs)) return;
     if (this.#backupRole.handleResponse(call, response, nowMs)) return;
     const { isLost, takenBy } = this.#backups.handleResponse(call, response, nowMs);
-    if (takenBy !== undefined && !this.isGivenAway) this.#claimOwnItems(takenBy, [takenBy], nowMs);
+    if (takenBy !== undefined && !this.isHandedOver) this.#claimOwnItems(takenBy, [takenBy], nowMs);
     if (isLost) this.#resume(nowMs);
   }
 
@@ -473,7 +473,7 @@ export class ReplicatedQueue {
       return !this.#backupRole.isNeeded || nowMs >= this.#programEndedAtMs + otherPodsWaitMs;
     }
     const isAlone = this.#backups.isAlone || nowMs >= this.#programEndedAtMs + outcomesWaitMs;
-    const resumesFromDisk = this.#log.isEnabled && this.#isStateKept;
+    const resumesFromDisk = this.#log.isEnabled && this.#isPersistent;
     return isAlone && (resumesFromDisk || this.queue.openItems === 0);
   }
 
@@ -521,7 +521,7 @@ export class ReplicatedQueue {
   ): void {
     // A pod that claims its own items may have received them from this queue.
     const isOwn = input.request.case === "claim" && input.request.value.nodeId === "";
-    const isDropping = this.#takenOver !== undefined || (this.isGivenAway && isOwn);
+    const isDropping = this.#takenOver !== undefined || (this.isHandedOver && isOwn);
     const state = { isStopping: this.#isStopping, canAdopt: !this.#isPaused, isDropping };
     const response = this.#backupRole.handleRequest(input, state, nowMs);
     if (response !== undefined)

@@ -45,7 +45,7 @@ export interface DemandTotals {
   readonly lapsed: number;
   /** Items that became dead. */
   readonly dead: number;
-  readonly staleVerbs: number;
+  readonly staleSettlements: number;
   /** Results of lapsed leases that were still accepted. */
   readonly lateCompletes: number;
   /** Unfinished items that this queue took over in a failover. */

@@ -35,7 +35,7 @@ import { itemViewOfMessage } from "../messages/item-messages.ts";
 import { explanationOf, refusalOf } from "../messages/queue-messages.ts";
 import type { ExplanationView, ItemView, ProducerService } from "../work-service.ts";
 import { maxWaitMs } from "./queue-responder.ts";
-import { awayAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
+import { unavailableAt, doubtOf, inOtherProject, inTransit } from "./queue-away.ts";
 import type { CallResult, QueueClient } from "./queue-client.ts";
 import { discoveryDelayMs, type OtherQueue, type QueueDirectory } from "./queue-directory.ts";
 
@@ -225,7 +225,7 @@ export class ItemsByTicket implements ByTicket {
     // Read again: pods may have come and gone during the search.
     const queues = directory.queuesOf(ticket.demand);
     const issuer = directory.checkIssuer(ticket.nodeId, queues);
-    if (issuer === "missing") return awayAt([ticket.nodeId]);
+    if (issuer === "missing") return unavailableAt([ticket.nodeId]);
     if (issuer === "otherProject") return inOtherProject;
     const unresponsive = queues.present.filter((nodeId) => !responded.has(nodeId));
     const isNew = !queues.hasRoster && clock.nowMs() < this.#startedMs + discoveryDelayMs;

@@ -30,7 +30,7 @@ const onUnknownClaim = away(
 );
 
 /** The refusal if these unreachable pods may have the item. */
-export function awayAt(nodeIds: readonly NodeId[]): Refusal {
+export function unavailableAt(nodeIds: readonly NodeId[]): Refusal {
   const more = nodeIds.length > maxListedPods ? ` and ${nodeIds.length - maxListedPods} more` : "";
   return away(
     `The item may be in a queue that does not respond: ${nodeIds.slice(0, maxListedPods).join(", ")}` +
@@ -46,6 +46,6 @@ export function doubtOf(
   { missing, hasRoster }: QueuesOfDemand,
 ): Refusal | undefined {
   if (host.expectsItems) return inTransit;
-  if (missing.length > 0) return awayAt(missing);
+  if (missing.length > 0) return unavailableAt(missing);
   return host.isOnDisk && !hasRoster ? onUnknownClaim : undefined;
 }

@@ -24,8 +24,8 @@ export class GoodCopy implements Watcher {
 
   afterDemand({ id, node, lasting }: ObservedDemand): void {
     this.#diedAtMs.delete(node.nodeId);
-    const { backup, isGivenAway } = lasting;
-    if (backup?.isComplete !== true || isGivenAway) return;
+    const { backup, isHandedOver } = lasting;
+    if (backup?.isComplete !== true || isHandedOver) return;
     if (this.#world.nowMs - (this.#diedAtMs.get(backup.nodeId) ?? Infinity) > this.#noticeMs) {
       throw new Violation(this.name, `${id} relies on its copy at ${backup.nodeId}, which is gone`);
     }

@@ -48,7 +48,7 @@ function rig(
     },
     sidecars: {
       stateOf: (uid) => (uid === "web-0" ? { ...state, attached: true, report } : state),
-      tellEnded: (_podUid, nodeIds, terminated) =>
+      notifyDown: (_podUid, nodeIds, terminated) =>
         told.push(...nodeIds, ...terminated.map((uid) => `terminated ${uid}`)),
     },
     recorder: { record: ({ regarding, note }) => notes.push(`${regarding.name}: ${note}`) },

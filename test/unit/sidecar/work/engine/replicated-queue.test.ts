@@ -33,14 +33,14 @@ import type { PartialDemandOptions } from "../../../../support/engine-options.ts
 function replicated(
   durability: "copy" | "disk" | "memory" = "disk",
   { queue: bounds, ...options }: PartialDemandOptions = {},
-  isStateKept = false,
+  isPersistent = false,
 ) {
   const rig = new DemandRig({ ...options, queue: { ...bounds, durability } });
   const { queue } = rig;
   const self = { nodeId: "web-0", incarnation: 7 };
   const whole = new ReplicatedQueue(queue, {
     self,
-    isStateKept,
+    isPersistent,
     random: { next: () => 0.5 },
     pods: noPods,
   });

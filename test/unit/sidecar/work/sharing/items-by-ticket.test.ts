@@ -348,7 +348,7 @@ describe("an item is not called lost", () => {
     [undefined, "QUEUE_AWAY"],
   ])("while a disk may have it: with the roster %j it is %s", async (roster, code) => {
     const onDisk = [{ name: "echo", durability: "disk" as const, roster }];
-    const spec = { demands: onDisk, openStore: emptyDisk, isStateKept: true };
+    const spec = { demands: onDisk, openStore: emptyDisk, isPersistent: true };
     const { cluster, pods } = await podsOf(1, spec);
     const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
     pods[0].node.sharing.directory.confirmTerminated(["gone"]);
@@ -357,7 +357,7 @@ describe("an item is not called lost", () => {
 
   test("by a pod without a claim, since a pod that is gone may have had one", async () => {
     const onDisk = [{ name: "echo", durability: "disk" as const }];
-    const spec = { demands: onDisk, openStore: emptyDisk, isStateKept: false };
+    const spec = { demands: onDisk, openStore: emptyDisk, isPersistent: false };
     const { cluster, pods } = await podsOf(1, spec);
     const ticket = new Tickets({ nodeId: "gone", incarnation: 1 }, new Uint8Array(16), "echo");
     pods[0].node.sharing.directory.confirmTerminated(["gone"]);

@@ -7,8 +7,8 @@ import { expect, onTestFinished, test } from "vitest";
 import {
   joinUnread,
   UnbufferedRequest,
-  wholeEnvelopes,
-} from "../../../../operator/control/whole-envelopes.ts";
+  completeEnvelopes,
+} from "../../../../operator/control/complete-envelopes.ts";
 
 const maxBytes = 50;
 
@@ -29,7 +29,7 @@ async function joined(bytes: Uint8Array, cuts: readonly number[]): Promise<Buffe
     }
   };
   const all: Buffer[] = [];
-  for await (const piece of wholeEnvelopes(pieces(), maxBytes)) all.push(Buffer.from(piece));
+  for await (const piece of completeEnvelopes(pieces(), maxBytes)) all.push(Buffer.from(piece));
   return all;
 }
 

@@ -11,7 +11,7 @@ import { ByteBuffer } from "../../runtime/pure/byte-buffer.ts";
 const headerBytes = 5;
 
 /** @param maxBytes The limit on a message. A larger one is passed on at once, to be rejected. */
-export async function* wholeEnvelopes(
+export async function* completeEnvelopes(
   chunks: AsyncIterable<Uint8Array>,
   maxBytes: number,
 ): AsyncGenerator<Uint8Array, undefined> {
@@ -37,7 +37,7 @@ export async function* wholeEnvelopes(
 /** Patches a request so that iterating over its body yields complete messages. */
 export function joinEnvelopes(request: AsyncIterable<Uint8Array>, maxBytes: number): void {
   const chunks = request[Symbol.asyncIterator].bind(request);
-  const value = () => wholeEnvelopes({ [Symbol.asyncIterator]: chunks }, maxBytes);
+  const value = () => completeEnvelopes({ [Symbol.asyncIterator]: chunks }, maxBytes);
   Object.defineProperty(request, Symbol.asyncIterator, { value });
 }
 
