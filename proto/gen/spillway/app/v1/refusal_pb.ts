@@ -13,7 +13,7 @@ export const file_spillway_app_v1_refusal: GenFile = /*@__PURE__*/
   fileDesc("Ch1zcGlsbHdheS9hcHAvdjEvcmVmdXNhbC5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIkAKB1JlZnVzYWwSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhYKDnJldHJ5X2FmdGVyX21zGAMgASgNYgZwcm90bzM");
 
 /**
- * Why the sidecar did not do what one command asked for. The stream continues.
+ * Why the sidecar refused one command. The stream stays open.
  *
  * @generated from message spillway.app.v1.Refusal
  */
@@ -26,7 +26,7 @@ export type Refusal = Message<"spillway.app.v1.Refusal"> & {
   code: string;
 
   /**
-   * What was refused and what to do, for a person.
+   * A human-readable description of what was refused and what to do.
    *
    * @generated from field: string message = 2;
    */

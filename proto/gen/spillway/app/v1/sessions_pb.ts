@@ -24,7 +24,7 @@ export const file_spillway_app_v1_sessions: GenFile = /*@__PURE__*/
  */
 export type SessionsRequest = Message<"spillway.app.v1.SessionsRequest"> & {
   /**
-   * Each gets its own event.
+   * Each command gets its own event.
    *
    * @generated from field: repeated spillway.app.v1.SessionCommand commands = 1;
    */
@@ -45,14 +45,14 @@ export const SessionsRequestSchema: GenMessage<SessionsRequest> = /*@__PURE__*/
  */
 export type SessionCommand = Message<"spillway.app.v1.SessionCommand"> & {
   /**
-   * Names the command in its event. Any number that no pending command has.
+   * Identifies the command in its event. Use any number that no pending command has.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * What is asked for.
+   * The operation.
    *
    * @generated from oneof spillway.app.v1.SessionCommand.kind
    */
@@ -117,7 +117,7 @@ export const SessionCommandSchema: GenMessage<SessionCommand> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 1);
 
 /**
- * Names the tier. If the pod has no such tier, the stream ends with `UNKNOWN_TIER`.
+ * Selects the tier. If the pod has no such tier, the stream fails with `UNKNOWN_TIER`.
  *
  * @generated from message spillway.app.v1.OpenSessions
  */
@@ -158,29 +158,30 @@ export type WriteSession = Message<"spillway.app.v1.WriteSession"> & {
   value: Uint8Array;
 
   /**
-   * The session ends after this time without use. Above 0. Absent: `ttl.idle` of the tier.
+   * The session expires after this idle time. Must be above 0. Absent: `ttl.idle` of the tier.
    *
    * @generated from field: optional uint64 ttl_ms = 3;
    */
   ttlMs?: bigint | undefined;
 
   /**
-   * The session ends after this time, even if it is in use. Above 0, and at most `ttl.absolute` of
-   * the tier. Absent: as before, and for a new session `ttl.absolute`.
+   * The session expires after this time, even if it is in use. Must be above 0, and at most
+   * `ttl.absolute` of the tier. Absent: unchanged, or `ttl.absolute` for a new session.
    *
    * @generated from field: optional uint64 max_age_ms = 4;
    */
   maxAgeMs?: bigint | undefined;
 
   /**
-   * Replaces the tags. Absent: as before, and for a new session none.
+   * Replaces the tags. Absent: unchanged, or none for a new session.
    *
    * @generated from field: spillway.app.v1.SessionTags tags = 5;
    */
   tags?: SessionTags | undefined;
 
   /**
-   * If it does not hold, the write is refused with `VERSION_CONFLICT`. Absent: always write.
+   * If the condition does not hold, the write is refused with `VERSION_CONFLICT`. Absent: the write
+   * is unconditional.
    *
    * @generated from oneof spillway.app.v1.WriteSession.condition
    */
@@ -211,7 +212,7 @@ export const WriteSessionSchema: GenMessage<WriteSession> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 3);
 
 /**
- * What a session can be listed and revoked by, such as its user.
+ * The tags by which a session can be listed and revoked, such as its user.
  *
  * @generated from message spillway.app.v1.SessionTags
  */
@@ -232,7 +233,7 @@ export const SessionTagsSchema: GenMessage<SessionTags> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 4);
 
 /**
- * Extends a session, as a use does. Its version and its maximum age stay.
+ * Extends the expiry of a session, as a use does. Its version and maximum age do not change.
  *
  * @generated from message spillway.app.v1.TouchSession
  */
@@ -245,7 +246,7 @@ export type TouchSession = Message<"spillway.app.v1.TouchSession"> & {
   id: string;
 
   /**
-   * The session ends after this time without further use. Above 0. Absent: its usual time.
+   * The session expires after this idle time. Must be above 0. Absent: its usual idle time.
    *
    * @generated from field: optional uint64 ttl_ms = 2;
    */
@@ -260,13 +261,13 @@ export const TouchSessionSchema: GenMessage<TouchSession> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 5);
 
 /**
- * Revokes sessions. A revoked id cannot be written again until its session would have ended.
+ * Revokes sessions. A revoked id cannot be written again until its session would have expired.
  *
  * @generated from message spillway.app.v1.RevokeSessions
  */
 export type RevokeSessions = Message<"spillway.app.v1.RevokeSessions"> & {
   /**
-   * Which ones.
+   * The sessions to revoke.
    *
    * @generated from oneof spillway.app.v1.RevokeSessions.which
    */
@@ -332,14 +333,14 @@ export const SessionsResponseSchema: GenMessage<SessionsResponse> = /*@__PURE__*
  */
 export type SessionEvent = Message<"spillway.app.v1.SessionEvent"> & {
   /**
-   * Of the command. 0 for `opened`.
+   * The number of the command, or 0 for `opened`.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * What came of it.
+   * The result.
    *
    * @generated from oneof spillway.app.v1.SessionEvent.kind
    */
@@ -402,7 +403,7 @@ export const SessionEventSchema: GenMessage<SessionEvent> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 8);
 
 /**
- * The window of the stream. A program that exceeds it loses its stream.
+ * The flow-control window. If a program exceeds it, the sidecar closes the stream.
  *
  * @generated from message spillway.app.v1.SessionsOpened
  */
@@ -415,7 +416,7 @@ export type SessionsOpened = Message<"spillway.app.v1.SessionsOpened"> & {
   windowCommands: number;
 
   /**
-   * How many bytes the values of pending writes may have together. One write alone may have more.
+   * The limit on the total size of the values of pending writes. A single write may exceed it.
    *
    * @generated from field: uint32 window_bytes = 2;
    */
@@ -436,7 +437,7 @@ export const SessionsOpenedSchema: GenMessage<SessionsOpened> = /*@__PURE__*/
  */
 export type SessionFound = Message<"spillway.app.v1.SessionFound"> & {
   /**
-   * As it was written.
+   * The value, as it was written.
    *
    * @generated from field: bytes value = 1;
    */
@@ -450,7 +451,7 @@ export type SessionFound = Message<"spillway.app.v1.SessionFound"> & {
   version: string;
 
   /**
-   * The time until the session ends without further use.
+   * The time until the session expires if it is not used.
    *
    * @generated from field: uint64 ttl_ms = 3;
    */
@@ -522,13 +523,13 @@ export const SessionDoneSchema: GenMessage<SessionDone> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 12);
 
 /**
- * Sessions that were revoked.
+ * The result of a revocation.
  *
  * @generated from message spillway.app.v1.SessionsRevoked
  */
 export type SessionsRevoked = Message<"spillway.app.v1.SessionsRevoked"> & {
   /**
-   * When, in ms since 1970.
+   * The time of the revocation, in ms since 1970.
    *
    * @generated from field: uint64 revoked_at_ms = 1;
    */

@@ -15,11 +15,11 @@
 // A message has at most 16 MiB in each direction, so raise your library's limit of 4 MiB. Put at
 // most 10,000 commands into one.
 //
-// If the sidecar ends a stream, the status message says why, and the trailer `spillway-code` has a
-// code of docs/errors.md. `UNAVAILABLE` means that it restarts, shuts down or has no configuration
-// yet. `NOT_FOUND` and `FAILED_PRECONDITION` last until somebody corrects a manifest. In these cases
-// open a new stream, with backoff. `INVALID_ARGUMENT` and `RESOURCE_EXHAUSTED` mean that the program
-// broke a rule of this file.
+// If the sidecar closes a stream, the status message says why, and the trailer `spillway-code` has
+// a code of docs/errors.md. `UNAVAILABLE` means that it restarts, shuts down or has no
+// configuration yet. `NOT_FOUND` and `FAILED_PRECONDITION` last until somebody corrects a manifest.
+// In these cases open a new stream, with backoff. `INVALID_ARGUMENT` and `RESOURCE_EXHAUSTED` mean
+// that the program broke a rule of this file.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -63,7 +63,7 @@ export type Contract = Message<"spillway.app.v1.Contract"> & {
   descriptorSet: Uint8Array;
 
   /**
-   * In place of the other fields: the name in `contract: { json: NAME }`. Payloads are then JSON
+   * Instead of the other fields: the name in `contract: { json: NAME }`. Payloads are then JSON
    * text in UTF-8.
    *
    * @generated from field: string json = 4;
@@ -85,14 +85,14 @@ export const ContractSchema: GenMessage<Contract> = /*@__PURE__*/
  */
 export type ApplicationError = Message<"spillway.app.v1.ApplicationError"> & {
   /**
-   * For programs, at most 64 characters.
+   * A machine-readable code of at most 64 characters.
    *
    * @generated from field: string code = 1;
    */
   code: string;
 
   /**
-   * For people, at most 4,096 characters.
+   * A human-readable message of at most 4,096 characters.
    *
    * @generated from field: string message = 2;
    */
@@ -148,7 +148,7 @@ export const ProduceRequestSchema: GenMessage<ProduceRequest> = /*@__PURE__*/
  */
 export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
   /**
-   * What is asked for.
+   * The operation.
    *
    * @generated from oneof spillway.app.v1.ProduceCommand.kind
    */
@@ -170,7 +170,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "add";
   } | {
     /**
-     * Asks for the outcome of an item that was added on an earlier stream.
+     * Requests the outcome of an item that was added on an earlier stream.
      *
      * @generated from field: spillway.app.v1.Watch watch = 3;
      */
@@ -178,7 +178,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "watch";
   } | {
     /**
-     * Cancels the item with this ticket. Its outcome says whether that came in time.
+     * Cancels the item with this ticket. Its outcome shows whether the cancellation was in time.
      *
      * @generated from field: string cancel = 4;
      */
@@ -216,15 +216,15 @@ export type OpenProducer = Message<"spillway.app.v1.OpenProducer"> & {
   demand: string;
 
   /**
-   * Absent: nothing is compared.
+   * Absent: the contract is not checked.
    *
    * @generated from field: spillway.app.v1.Contract contract = 2;
    */
   contract?: Contract | undefined;
 
   /**
-   * Random, at most 64 characters. Draw it once for each series of numbers, and keep it across
-   * reconnects. Empty: adds cannot be repeated.
+   * A random id of at most 64 characters. Generate it once for each series of numbers, and reuse it
+   * across reconnects. Empty: adds cannot be repeated.
    *
    * @generated from field: string producer_id = 3;
    */
@@ -255,8 +255,8 @@ export const OpenProducerSchema: GenMessage<OpenProducer> = /*@__PURE__*/
  */
 export type Add = Message<"spillway.app.v1.Add"> & {
   /**
-   * Names the add in events. From 1, and higher than that of every earlier add of this producer,
-   * unless it is a repeat.
+   * Identifies the add in events. Starts at 1, and must be higher than the number of every earlier
+   * add of this producer, unless this is a repeat.
    *
    * @generated from field: uint64 number = 1;
    */
@@ -270,8 +270,8 @@ export type Add = Message<"spillway.app.v1.Add"> & {
   request: Uint8Array;
 
   /**
-   * The add was sent on an earlier stream, which ended before it was answered. If the queue accepted
-   * it then, it gets the same ticket. This holds for 10 minutes.
+   * The add was sent on an earlier stream, which closed before the response. If the queue accepted
+   * the add then, it returns the same ticket. This holds for 10 minutes.
    *
    * @generated from field: bool repeat = 3;
    */
@@ -335,20 +335,20 @@ export const AddSchema: GenMessage<Add> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 5);
 
 /**
- * An item whose outcome is wanted. If the item cannot be found, the outcome says why.
+ * Requests the outcome of an item. If the item cannot be found, the outcome says why.
  *
  * @generated from message spillway.app.v1.Watch
  */
 export type Watch = Message<"spillway.app.v1.Watch"> & {
   /**
-   * Names it in events. Use the number of its add.
+   * Identifies the watch in events. Use the number of the item's add.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * From `added`.
+   * The ticket from `added`.
    *
    * @generated from field: string ticket = 2;
    */
@@ -390,7 +390,7 @@ export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
  */
 export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
   /**
-   * What has happened.
+   * The event.
    *
    * @generated from oneof spillway.app.v1.ProduceEvent.kind
    */
@@ -404,7 +404,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "opened";
   } | {
     /**
-     * The queue has the item, as durably as its Demand asks.
+     * The queue has stored the item, with the durability of its Demand.
      *
      * @generated from field: spillway.app.v1.Added added = 2;
      */
@@ -420,7 +420,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "refused";
   } | {
     /**
-     * The item has ended.
+     * The item has finished.
      *
      * @generated from field: spillway.app.v1.Outcome outcome = 4;
      */
@@ -437,7 +437,7 @@ export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 8);
 
 /**
- * The window of a producer, which is its credit. A program that exceeds it loses its stream.
+ * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
  *
  * @generated from message spillway.app.v1.ProducerOpened
  */
@@ -450,7 +450,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
   windowCommands: number;
 
   /**
-   * How many bytes the requests of pending adds may have together. One add alone may have more.
+   * The limit on the total size of the requests of pending adds. A single add may exceed it.
    *
    * @generated from field: uint32 window_bytes = 2;
    */
@@ -471,14 +471,14 @@ export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
  */
 export type Added = Message<"spillway.app.v1.Added"> & {
   /**
-   * Of the command.
+   * The number of the command.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * Names the item, also in the HTTP interface and in `spillway explain`.
+   * Identifies the item, also in the HTTP interface and in `spillway explain`.
    *
    * @generated from field: string ticket = 2;
    */
@@ -499,7 +499,7 @@ export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
  */
 export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
   /**
-   * Of the command.
+   * The number of the command.
    *
    * @generated from field: uint64 number = 1;
    */
@@ -521,27 +521,27 @@ export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 11);
 
 /**
- * How an item ended.
+ * How an item finished.
  *
  * @generated from message spillway.app.v1.Outcome
  */
 export type Outcome = Message<"spillway.app.v1.Outcome"> & {
   /**
-   * Of its `add` or `watch`. 0 for an item of an earlier producer with the same name.
+   * The number of the `add` or `watch`. 0 for an item of an earlier producer with the same name.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * Names the item.
+   * Identifies the item.
    *
    * @generated from field: string ticket = 2;
    */
   ticket: string;
 
   /**
-   * 1, and one more each time that a dead item was tried again.
+   * Starts at 1, and increases with each redrive.
    *
    * @generated from field: uint32 run = 3;
    */
@@ -555,7 +555,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
   provider: string;
 
   /**
-   * What came of it.
+   * The result or the error.
    *
    * @generated from oneof spillway.app.v1.Outcome.kind
    */
@@ -621,7 +621,7 @@ export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
  */
 export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
   /**
-   * What is asked for.
+   * The operation.
    *
    * @generated from oneof spillway.app.v1.WorkCommand.kind
    */
@@ -644,7 +644,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
     case: "credit";
   } | {
     /**
-     * Ends the work on an item.
+     * Finishes the work on an item.
      *
      * @generated from field: spillway.app.v1.Settle settle = 3;
      */
@@ -660,7 +660,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
     case: "heartbeat";
   } | {
     /**
-     * Takes back all credit, for good.
+     * Withdraws all credit permanently.
      *
      * @generated from field: spillway.app.v1.Drain drain = 5;
      */
@@ -690,7 +690,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
   capability: string;
 
   /**
-   * Absent: nothing is compared.
+   * Absent: the contract is not checked.
    *
    * @generated from field: spillway.app.v1.Contract contract = 2;
    */
@@ -705,20 +705,20 @@ export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 15);
 
 /**
- * What came of an attempt.
+ * The settlement of an attempt.
  *
  * @generated from message spillway.app.v1.Settle
  */
 export type Settle = Message<"spillway.app.v1.Settle"> & {
   /**
-   * From `item`.
+   * The `delivery` of the item.
    *
    * @generated from field: uint64 delivery = 1;
    */
   delivery: bigint;
 
   /**
-   * What came of it.
+   * How the attempt finished.
    *
    * @generated from oneof spillway.app.v1.Settle.kind
    */
@@ -748,7 +748,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
     case: "reject";
   } | {
     /**
-     * Gives the item back without counting an attempt. The text says why.
+     * Returns the item to its queue without counting an attempt. The string is the reason.
      *
      * @generated from field: string release = 5;
      */
@@ -793,13 +793,13 @@ export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 17);
 
 /**
- * How far the work on an item is.
+ * Reports the progress of an attempt.
  *
  * @generated from message spillway.app.v1.Heartbeat
  */
 export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
   /**
-   * From `item`.
+   * The `delivery` of the item.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -821,7 +821,7 @@ export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 18);
 
 /**
- * Asks for no more items.
+ * Stops the delivery of items.
  *
  * @generated from message spillway.app.v1.Drain
  */
@@ -863,7 +863,7 @@ export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
  */
 export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
   /**
-   * What has happened.
+   * The event.
    *
    * @generated from oneof spillway.app.v1.WorkEvent.kind
    */
@@ -885,7 +885,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
     case: "item";
   } | {
     /**
-     * The work on an item is of no use any more. Stop it, and settle it with `release`.
+     * The result is no longer needed. Stop the work, and settle the item with `release`.
      *
      * @generated from field: spillway.app.v1.Cancellation cancellation = 3;
      */
@@ -901,7 +901,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
     case: "refused";
   } | {
     /**
-     * No items come for now, for example after a change of the contract. The credit stays.
+     * Delivery is suspended, for example after a change of the contract. The credit stays valid.
      *
      * @generated from field: spillway.app.v1.Refusal suspended = 5;
      */
@@ -953,21 +953,21 @@ export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
  */
 export type Item = Message<"spillway.app.v1.Item"> & {
   /**
-   * Names the attempt on this stream.
+   * Identifies the attempt on this stream.
    *
    * @generated from field: uint64 delivery = 1;
    */
   delivery: bigint;
 
   /**
-   * Names the item. It is the same in every attempt.
+   * Identifies the item. It is the same in every attempt.
    *
    * @generated from field: string ticket = 2;
    */
   ticket: string;
 
   /**
-   * From 1.
+   * Starts at 1.
    *
    * @generated from field: uint32 attempt = 3;
    */
@@ -1003,20 +1003,20 @@ export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 23);
 
 /**
- * The producer has cancelled the item, or its lease has ended.
+ * The producer has cancelled the item, or its lease was lost.
  *
  * @generated from message spillway.app.v1.Cancellation
  */
 export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
   /**
-   * From `item`.
+   * The `delivery` of the item.
    *
    * @generated from field: uint64 delivery = 1;
    */
   delivery: bigint;
 
   /**
-   * For a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 2;
    */
@@ -1037,7 +1037,7 @@ export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
  */
 export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
   /**
-   * Names the item.
+   * Identifies the item.
    *
    * @generated from field: string ticket = 1;
    */
@@ -1084,7 +1084,8 @@ export const WorkService: GenService<{
    *
    * Each `add` or `watch` gets one `added` or one `refused`. Each `added` is followed by one
    * `outcome`. Until its `added` or `refused` arrives, an `add` or `watch` is pending, and counts
-   * against the window in `opened`. With `overflow: Wait`, adds stay pending while the queue is full.
+   * against the window in `opened`. With `overflow: Wait`, adds stay pending while the queue is
+   * full.
    *
    * Items continue when the stream ends. To reconnect without losing or repeating any, open a new
    * stream with the same `producer_id`. Send `watch` for each ticket that has no outcome yet, and
@@ -1103,12 +1104,12 @@ export const WorkService: GenService<{
    * Takes the items of a Capability and settles them.
    *
    * The sidecar sends one `item` for each unit of `credit`. Begin with one unit for each item that
-   * the program can work on at once, and send one more together with each `settle`. Every item needs
-   * exactly one `settle`, also after `cancellation`. There is no event if it succeeds.
+   * the program can work on at once, and send one more together with each `settle`. Every item
+   * needs exactly one `settle`, also after `cancellation`. There is no event if it succeeds.
    *
    * The sidecar renews the leases while the stream is open, even if the program reads nothing. When
-   * the stream ends, each item that was sent and not settled counts as a failed attempt. It cannot be
-   * settled on another stream.
+   * the stream ends, each item that was sent and not settled counts as a failed attempt. It cannot
+   * be settled on another stream.
    *
    * To shut down, send `drain`, work until `drained` has arrived and every item is settled, and
    * half-close the stream. The sidecar ends it with `OK` when the queues have stored the results.

@@ -2,24 +2,24 @@
 // @generated from file spillway/control/v1/control.proto (package spillway.control.v1, syntax proto3)
 /* eslint-disable */
 
-// The control stream: how a sidecar in a cluster is told what it is, and says how it is doing. One
-// stream per sidecar, bidirectional, by Connect over HTTP/2 and TLS.
+// The control stream carries configuration to a sidecar in a cluster, and its status to the
+// operator. Each sidecar has one bidirectional stream, which uses Connect over HTTP/2 and TLS.
 //
-// Everything is level-triggered: a message tells a state, not a step, so that one which is sent
-// again changes nothing and a lost stream costs nothing but a new one. In neither direction may a
-// message exceed 1 MiB. One of a sidecar may have 1,024 fields, each entry of a list counted,
-// and 40,000 fields within those.
+// The protocol is level-triggered: a message describes a state, not a step. So messages are
+// idempotent, and a lost stream only needs a reconnect. A message has at most 1 MiB in either
+// direction. A sidecar's message may have 1,024 fields, counting each entry of a list, and 40,000
+// fields nested in those.
 //
-// TLS: the operator's certificate comes from the cluster's own authority and carries the DNS name
-// `control.spillway.dev`. A sidecar checks that name, whatever address it dialled: the certificates
-// of other sidecars come from the same authority and carry none.
+// TLS: the operator's certificate comes from the cluster's own CA and has the DNS name
+// `control.spillway.dev`. A sidecar verifies that name, whatever address it dialled. The
+// certificates of other sidecars come from the same CA, but do not have this name.
 //
-// The order of a stream:
+// The order of messages (up is from the sidecar to the operator):
 //   1. up    Hello
 //   2. down  Welcome
-//   3. down  DescriptorSet for each one that the delta names and Hello does not
-//   4. down  ConfigDelta, PeersDelta; none when Hello names the digest that is wanted
-//   5. both  anything, in any order, until one side ends the stream
+//   3. down  DescriptorSet for each set that the delta refers to and Hello does not list
+//   4. down  ConfigDelta, PeersDelta; omitted if Hello already has the current digest
+//   5. both  any message, in any order, until one side closes the stream
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -58,7 +58,7 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
     case: "hello";
   } | {
     /**
-     * A fresh token, before the one of the stream expires.
+     * A fresh token, sent before the current one expires.
      *
      * @generated from field: spillway.control.v1.Authenticate authenticate = 2;
      */
@@ -66,7 +66,7 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
     case: "authenticate";
   } | {
     /**
-     * Asks for an identity certificate.
+     * Requests an identity certificate.
      *
      * @generated from field: spillway.control.v1.CertificateRequest certificate_request = 3;
      */
@@ -74,7 +74,7 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
     case: "certificateRequest";
   } | {
     /**
-     * What is in force of the configuration.
+     * Which resources of the configuration are applied.
      *
      * @generated from field: spillway.control.v1.Acknowledgement acknowledgement = 4;
      */
@@ -82,7 +82,7 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
     case: "acknowledgement";
   } | {
     /**
-     * How the sidecar is doing.
+     * The sidecar's status.
      *
      * @generated from field: spillway.control.v1.Report report = 5;
      */
@@ -90,7 +90,7 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
     case: "report";
   } | {
     /**
-     * What is quiet of what was to be.
+     * The state of the capabilities that Quiesce names.
      *
      * @generated from field: spillway.control.v1.QuiesceConfirmation quiesce_confirmation = 6;
      */
@@ -127,9 +127,9 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "welcome";
   } | {
     /**
-     * Message descriptors, before the delta that names them. Each is sent once for as long as a
-     * resource names it: the sidecar drops it with the delta after which none does, and gets it
-     * again before the next delta that names it.
+     * Message descriptors, sent before the delta that refers to them. A set is sent only once while
+     * any resource refers to it. The sidecar drops it with the delta that removes the last
+     * reference, and gets it again before the next delta that refers to it.
      *
      * @generated from field: spillway.control.v1.DescriptorSet descriptor_set = 2;
      */
@@ -137,7 +137,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "descriptorSet";
   } | {
     /**
-     * Changed resources, trust.
+     * Changes of resources and of the trust bundle.
      *
      * @generated from field: spillway.control.v1.ConfigDelta config_delta = 3;
      */
@@ -153,7 +153,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "peersDelta";
   } | {
     /**
-     * The answer to a CertificateRequest.
+     * The response to a CertificateRequest.
      *
      * @generated from field: spillway.control.v1.Certificate certificate = 5;
      */
@@ -161,7 +161,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "certificate";
   } | {
     /**
-     * Ask for a certificate now.
+     * The sidecar should request a certificate now.
      *
      * @generated from field: spillway.control.v1.CertificateWanted certificate_wanted = 6;
      */
@@ -169,7 +169,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "certificateWanted";
   } | {
     /**
-     * Which capabilities are to take no further items.
+     * The capabilities that must stop taking items.
      *
      * @generated from field: spillway.control.v1.Quiesce quiesce = 7;
      */
@@ -177,7 +177,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "quiesce";
   } | {
     /**
-     * A part of a message was refused; the stream goes on.
+     * A part of a message was refused. The stream stays open.
      *
      * @generated from field: spillway.control.v1.Refusal refusal = 8;
      */
@@ -185,7 +185,7 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "refusal";
   } | {
     /**
-     * Of the nodes that the last Report calls lost or missing.
+     * Which of the lost or missing nodes of the last Report have terminated.
      *
      * @generated from field: spillway.control.v1.EndedNodes ended_nodes = 9;
      */
@@ -202,7 +202,7 @@ export const AttachResponseSchema: GenMessage<AttachResponse> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 1);
 
 /**
- * Who attaches, and what it holds already.
+ * Describes the sidecar and the state that it already has.
  *
  * @generated from message spillway.control.v1.Hello
  */
@@ -215,35 +215,37 @@ export type Hello = Message<"spillway.control.v1.Hello"> & {
   sidecarVersion: string;
 
   /**
-   * Start of the sidecar, as it tells its peers.
+   * Identifies this start of the sidecar. Its peers get the same number.
    *
    * @generated from field: uint64 incarnation = 2;
    */
   incarnation: bigint;
 
   /**
-   * Version of the configuration it holds (perhaps from its disk). Absent: none.
+   * The version of the sidecar's configuration, which may come from its disk. Absent: it has none.
    *
    * @generated from field: spillway.control.v1.Version config_version = 3;
    */
   configVersion?: Version | undefined;
 
   /**
-   * Version of the peers it holds. Absent: none.
+   * The version of the sidecar's list of peers. Absent: it has none.
    *
    * @generated from field: spillway.control.v1.Version peers_version = 4;
    */
   peersVersion?: Version | undefined;
 
   /**
-   * Hashes of the descriptor sets it holds, hex, at most 512: these are not sent.
+   * The hex hashes of the descriptor sets that the sidecar has, at most 512. The operator does not
+   * send these again.
    *
    * @generated from field: repeated string descriptor_sets = 5;
    */
   descriptorSets: string[];
 
   /**
-   * Where its peer listener is bound. Absent: not open yet; a Report tells it later.
+   * The address of the peer listener. Absent: it is not open yet, and a later Report has the
+   * address.
    *
    * @generated from field: spillway.control.v1.PeerAddress peer_address = 6;
    */
@@ -258,10 +260,10 @@ export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 2);
 
 /**
- * Renews the right to the stream. Answered by nothing when it is accepted; the stream ends with
- * TOKEN_REFUSED when it is not, or when it is another pod's. When it can't be reviewed now, a Refusal
- * (REVIEW_LIMIT, REVIEW_UNAVAILABLE) says so and the stream goes on with the token that it has: show
- * the fresh one again, after `retry_after` and 5 s at the earliest.
+ * Renews the stream's token. There is no response if the token is accepted. If it is invalid or
+ * belongs to another pod, the stream closes with TOKEN_REFUSED. If it cannot be reviewed now, the
+ * operator sends a Refusal (REVIEW_LIMIT, REVIEW_UNAVAILABLE), and the stream continues with the
+ * old token. The sidecar then retries after `retry_after`, and no sooner than after 5 s.
  *
  * @generated from message spillway.control.v1.Authenticate
  */
@@ -282,15 +284,15 @@ export const AuthenticateSchema: GenMessage<Authenticate> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 3);
 
 /**
- * A certificate for a key that never leaves the sidecar.
+ * Requests a certificate for a key that never leaves the sidecar.
  *
  * @generated from message spillway.control.v1.CertificateRequest
  */
 export type CertificateRequest = Message<"spillway.control.v1.CertificateRequest"> & {
   /**
-   * DER of a CertificationRequest (PKCS #10, RFC 2986) over a P-256 key, signed with SHA-256, at
-   * most 4 KiB. Its signature shows that the sender holds the key. Who the certificate is for is
-   * known from the token: subject and attributes are not read.
+   * DER of a CertificationRequest (PKCS #10, RFC 2986) for a P-256 key, signed with SHA-256, at
+   * most 4 KiB. The signature proves that the sender holds the key. Subject and attributes are
+   * ignored, because the identity comes from the token.
    *
    * @generated from field: bytes request = 1;
    */
@@ -305,14 +307,14 @@ export const CertificateRequestSchema: GenMessage<CertificateRequest> = /*@__PUR
   messageDesc(file_spillway_control_v1_control, 4);
 
 /**
- * What is in force. Complete each time: a resource that is not named is not in force. Sent after
- * each ConfigDelta, and after Welcome when Hello named a version.
+ * The applied configuration. The list is always complete: a resource that is missing is not
+ * applied. Sent after each ConfigDelta, and after Welcome if Hello had a version.
  *
  * @generated from message spillway.control.v1.Acknowledgement
  */
 export type Acknowledgement = Message<"spillway.control.v1.Acknowledgement"> & {
   /**
-   * Of the last ConfigDelta that was taken over.
+   * The version of the last ConfigDelta that the sidecar has processed.
    *
    * @generated from field: spillway.control.v1.Version config_version = 1;
    */
@@ -334,28 +336,28 @@ export const AcknowledgementSchema: GenMessage<Acknowledgement> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 5);
 
 /**
- * One resource as the sidecar took it over.
+ * The result of applying one resource.
  *
  * @generated from message spillway.control.v1.AcknowledgedResource
  */
 export type AcknowledgedResource = Message<"spillway.control.v1.AcknowledgedResource"> & {
   /**
-   * Whose it is.
+   * The resource and its generation.
    *
    * @generated from field: spillway.control.v1.ResourceVersion resource = 1;
    */
   resource?: ResourceVersion | undefined;
 
   /**
-   * What came of it.
+   * Whether it is applied.
    *
    * @generated from field: spillway.control.v1.Applied applied = 2;
    */
   applied: Applied;
 
   /**
-   * Why it is not in force, or what of it this sidecar does not know: a sentence of at most 1,024
-   * characters. Empty: all of it is in force.
+   * Why the resource is not applied, or which of its fields this sidecar does not know. At most
+   * 1,024 characters. Empty: it is fully applied.
    *
    * @generated from field: string message = 3;
    */
@@ -370,11 +372,11 @@ export const AcknowledgedResourceSchema: GenMessage<AcknowledgedResource> = /*@_
   messageDesc(file_spillway_control_v1_control, 6);
 
 /**
- * How the sidecar is doing. Complete each time. Sent after Welcome, then at least once per
- * `Welcome.report_interval`, which also shows that the sidecar lives, and at once when a count
- * leaves or reaches zero, a provider comes or goes, or an address changes; never more often than
- * `Welcome.min_report_interval` allows. A sidecar that ends in order sends a last one, so that the
- * operator knows what it leaves behind.
+ * The complete status of the sidecar. Sent after Welcome, and then at least once per
+ * `Welcome.report_interval`, so it is also the heartbeat. Sent immediately when a count leaves or
+ * reaches zero, a provider connects or disconnects, or an address changes, but never more often
+ * than `Welcome.min_report_interval` allows. In a graceful shutdown the sidecar sends a last
+ * report, so that the operator knows what it leaves behind.
  *
  * @generated from message spillway.control.v1.Report
  */
@@ -394,42 +396,42 @@ export type Report = Message<"spillway.control.v1.Report"> & {
   capabilities: CapabilityReport[];
 
   /**
-   * Whether multicast reaches anybody.
+   * Whether multicast reaches other nodes.
    *
    * @generated from field: spillway.control.v1.MulticastReport multicast = 3;
    */
   multicast?: MulticastReport | undefined;
 
   /**
-   * Where its peer listener is bound. Absent: it is not open.
+   * The address of the peer listener. Absent: it is not open.
    *
    * @generated from field: spillway.control.v1.PeerAddress peer_address = 4;
    */
   peerAddress?: PeerAddress | undefined;
 
   /**
-   * Sessions with peers that are open.
+   * The number of open peer connections.
    *
    * @generated from field: uint32 open_sessions = 5;
    */
   openSessions: number;
 
   /**
-   * Round trip to peers.
+   * The round-trip time to peers.
    *
    * @generated from field: spillway.control.v1.LatencyReport round_trip = 6;
    */
   roundTrip?: LatencyReport | undefined;
 
   /**
-   * The sidecar drains: it takes nothing new.
+   * The sidecar is draining, and accepts no new work.
    *
    * @generated from field: bool draining = 7;
    */
   draining: boolean;
 
   /**
-   * End of the certificate in use, ms since 1970. 0: it has none.
+   * The expiry of the current certificate, in ms since 1970. 0: there is none.
    *
    * @generated from field: uint64 certificate_not_after_ms = 8;
    */
@@ -443,15 +445,16 @@ export type Report = Message<"spillway.control.v1.Report"> & {
   tiers: TierReport[];
 
   /**
-   * Nodes that it cannot reach and of whose queues it has copies, at most 64: have they ended?
+   * Unreachable nodes of whose queues this node holds replicas, at most 64. The operator responds
+   * with EndedNodes.
    *
    * @generated from field: repeated string lost_nodes = 10;
    */
   lostNodes: string[];
 
   /**
-   * Nodes that may have items of its Demands and are not among its peers, at most 64: have they
-   * terminated? Until it knows, it calls no item lost.
+   * Nodes that may have items of this node's Demands and are not among its peers, at most 64. The
+   * sidecar reports no item as lost until EndedNodes confirms that they have terminated.
    *
    * @generated from field: repeated string missing_nodes = 12;
    */
@@ -472,7 +475,7 @@ export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
  */
 export type TierReport = Message<"spillway.control.v1.TierReport"> & {
   /**
-   * The SessionTier, as last taken over.
+   * The SessionTier, as last applied.
    *
    * @generated from field: spillway.control.v1.ResourceVersion resource = 1;
    */
@@ -486,14 +489,14 @@ export type TierReport = Message<"spillway.control.v1.TierReport"> & {
   entries: bigint;
 
   /**
-   * Sessions that it keeps at least.
+   * The number of sessions that the table can hold at least.
    *
    * @generated from field: uint64 capacity = 3;
    */
   capacity: bigint;
 
   /**
-   * Reads that found one, since the table was made.
+   * Reads that found a session, since the table was created.
    *
    * @generated from field: uint64 hits = 4;
    */
@@ -507,14 +510,14 @@ export type TierReport = Message<"spillway.control.v1.TierReport"> & {
   misses: bigint;
 
   /**
-   * Sessions that made room for others.
+   * Sessions that were evicted.
    *
    * @generated from field: uint64 evictions = 6;
    */
   evictions: bigint;
 
   /**
-   * Of a node that keeps sessions of others: the epoch in which it has all that it is to have. 0: it lacks something.
+   * For a relief node: the epoch for which its replicas are complete. 0: it has not caught up.
    *
    * @generated from field: uint64 whole_epoch = 7;
    */
@@ -535,7 +538,7 @@ export const TierReportSchema: GenMessage<TierReport> = /*@__PURE__*/
  */
 export type DemandReport = Message<"spillway.control.v1.DemandReport"> & {
   /**
-   * The Demand, as last taken over.
+   * The Demand, as last applied.
    *
    * @generated from field: spillway.control.v1.ResourceVersion resource = 1;
    */
@@ -556,14 +559,14 @@ export type DemandReport = Message<"spillway.control.v1.DemandReport"> & {
   oldestReady?: Duration | undefined;
 
   /**
-   * Bytes of the items that count against the queue's bounds.
+   * Bytes of the items that count against the queue's limits.
    *
    * @generated from field: uint64 queued_bytes = 4;
    */
   queuedBytes: bigint;
 
   /**
-   * How full the queue is, the greater of items and bytes, in thousandths of its bound.
+   * How full the queue is, in thousandths of its limit on items or on bytes, whichever is fuller.
    *
    * @generated from field: uint32 fill_permille = 5;
    */
@@ -577,35 +580,36 @@ export type DemandReport = Message<"spillway.control.v1.DemandReport"> & {
   connectedProviders: string[];
 
   /**
-   * From ready to leased.
+   * The time from ready to leased. Sidecars do not measure it yet.
    *
    * @generated from field: spillway.control.v1.LatencyReport waiting = 7;
    */
   waiting?: LatencyReport | undefined;
 
   /**
-   * From leased to done.
+   * The time from leased to done. Sidecars do not measure it yet.
    *
    * @generated from field: spillway.control.v1.LatencyReport running = 8;
    */
   running?: LatencyReport | undefined;
 
   /**
-   * At another node. Absent: there is none.
+   * The replica at the backup. Absent: there is none.
    *
    * @generated from field: spillway.control.v1.QueueCopy copy = 9;
    */
   copy?: QueueCopy | undefined;
 
   /**
-   * Unfinished items that would be lost with the pod: they are on no claim, and not handed over.
+   * Unfinished items that would be lost with the pod: they are neither on a PersistentVolumeClaim
+   * nor handed over.
    *
    * @generated from field: uint64 unsaved_items = 11;
    */
   unsavedItems: bigint;
 
   /**
-   * The items are in a file, so they outlive a restart of the sidecar.
+   * The items are in a write-ahead log, so they survive a restart of the sidecar.
    *
    * @generated from field: bool is_on_disk = 12;
    */
@@ -634,27 +638,28 @@ export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 9);
 
 /**
- * A copy of a queue, with which another node can go on.
+ * A replica of a queue, from which the backup can take over.
  *
  * @generated from message spillway.control.v1.QueueCopy
  */
 export type QueueCopy = Message<"spillway.control.v1.QueueCopy"> & {
   /**
-   * Where it is.
+   * The backup.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Items that it has.
+   * The number of items in the replica.
    *
    * @generated from field: uint64 items = 2;
    */
   items: bigint;
 
   /**
-   * It has every acknowledged change, and the items that the queue has taken over.
+   * The replica is complete: it has every acknowledged change, and the items that the queue has
+   * taken over.
    *
    * @generated from field: bool is_whole = 3;
    */
@@ -682,7 +687,7 @@ export type ItemCounts = Message<"spillway.control.v1.ItemCounts"> & {
   ready: bigint;
 
   /**
-   * At a provider.
+   * Leased to a provider.
    *
    * @generated from field: uint64 leased = 2;
    */
@@ -696,28 +701,28 @@ export type ItemCounts = Message<"spillway.control.v1.ItemCounts"> & {
   delayed: bigint;
 
   /**
-   * Ended with a result or an error; kept.
+   * Finished with a result or an error, and still retained.
    *
    * @generated from field: uint64 done = 4;
    */
   done: bigint;
 
   /**
-   * Given up; kept.
+   * Dead, and still retained.
    *
    * @generated from field: uint64 dead = 5;
    */
   dead: bigint;
 
   /**
-   * Withdrawn by the producer; kept.
+   * Cancelled by the producer, and still retained.
    *
    * @generated from field: uint64 cancelled = 6;
    */
   cancelled: bigint;
 
   /**
-   * Past their deadline; kept.
+   * Past their deadline, and still retained.
    *
    * @generated from field: uint64 expired = 7;
    */
@@ -738,7 +743,7 @@ export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
  */
 export type CapabilityReport = Message<"spillway.control.v1.CapabilityReport"> & {
   /**
-   * The Capability, as last taken over.
+   * The Capability, as last applied.
    *
    * @generated from field: spillway.control.v1.ResourceVersion resource = 1;
    */
@@ -759,35 +764,35 @@ export type CapabilityReport = Message<"spillway.control.v1.CapabilityReport"> &
   slots: number;
 
   /**
-   * Items that may still arrive without being asked for again.
+   * Outstanding credit: the number of items that may still arrive.
    *
    * @generated from field: uint32 credit = 4;
    */
   credit: number;
 
   /**
-   * Queues it is joined to, at most 1,000: node ids.
+   * The node ids of the queues that it has joined, at most 1,000.
    *
    * @generated from field: repeated string joined_nodes = 5;
    */
   joinedNodes: string[];
 
   /**
-   * Nothing has run since this. Absent: something runs.
+   * How long it has been idle. Absent: an item is running.
    *
    * @generated from field: google.protobuf.Duration idle = 6;
    */
   idle?: Duration | undefined;
 
   /**
-   * No further items are taken, as asked for by Quiesce.
+   * It takes no further items, as Quiesce has requested.
    *
    * @generated from field: bool quiesced = 7;
    */
   quiesced: boolean;
 
   /**
-   * Why the application gets nothing, a sentence of at most 1,024 characters. Empty: it can.
+   * Why the application cannot get items, at most 1,024 characters. Empty: it can.
    *
    * @generated from field: string not_delivering = 8;
    */
@@ -808,21 +813,21 @@ export const CapabilityReportSchema: GenMessage<CapabilityReport> = /*@__PURE__*
  */
 export type LatencyReport = Message<"spillway.control.v1.LatencyReport"> & {
   /**
-   * How many were measured.
+   * The number of samples.
    *
    * @generated from field: uint64 count = 1;
    */
   count: bigint;
 
   /**
-   * Half are at most this, in µs.
+   * The median, in µs.
    *
    * @generated from field: uint64 p50_us = 2;
    */
   p50Us: bigint;
 
   /**
-   * 99 of 100 are at most this, in µs.
+   * The 99th percentile, in µs.
    *
    * @generated from field: uint64 p99_us = 3;
    */
@@ -837,27 +842,27 @@ export const LatencyReportSchema: GenMessage<LatencyReport> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 13);
 
 /**
- * Whether multicast reaches anybody: measured, not assumed.
+ * The measured reachability of other nodes by multicast.
  *
  * @generated from message spillway.control.v1.MulticastReport
  */
 export type MulticastReport = Message<"spillway.control.v1.MulticastReport"> & {
   /**
-   * What was seen.
+   * The summary.
    *
    * @generated from field: spillway.control.v1.MulticastReachability reachability = 1;
    */
   reachability: MulticastReachability;
 
   /**
-   * Why, a sentence of at most 1,024 characters.
+   * An explanation of at most 1,024 characters.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * What exactly was found.
+   * The detailed result.
    *
    * @generated from field: spillway.control.v1.MulticastFinding finding = 3;
    */
@@ -871,7 +876,8 @@ export type MulticastReport = Message<"spillway.control.v1.MulticastReport"> & {
   heard: number;
 
   /**
-   * Nodes that are known by any source and had time to be heard, those heard included.
+   * Nodes that are known from any source and have had time to announce themselves, including
+   * `heard`.
    *
    * @generated from field: uint32 known = 5;
    */
@@ -886,20 +892,20 @@ export const MulticastReportSchema: GenMessage<MulticastReport> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 14);
 
 /**
- * Answers Quiesce: at once, and again whenever `idle` of one changes.
+ * The response to Quiesce. Sent immediately, and again whenever `idle` of a capability changes.
  *
  * @generated from message spillway.control.v1.QuiesceConfirmation
  */
 export type QuiesceConfirmation = Message<"spillway.control.v1.QuiesceConfirmation"> & {
   /**
-   * Of the Quiesce that is in force.
+   * The sequence of the applied Quiesce.
    *
    * @generated from field: uint64 sequence = 1;
    */
   sequence: bigint;
 
   /**
-   * Each capability that it names.
+   * Each capability that the Quiesce names.
    *
    * @generated from field: repeated spillway.control.v1.QuiescedCapability capabilities = 2;
    */
@@ -914,7 +920,7 @@ export const QuiesceConfirmationSchema: GenMessage<QuiesceConfirmation> = /*@__P
   messageDesc(file_spillway_control_v1_control, 15);
 
 /**
- * A capability that is to take no further items.
+ * A capability that must take no further items.
  *
  * @generated from message spillway.control.v1.QuiescedCapability
  */
@@ -927,7 +933,7 @@ export type QuiescedCapability = Message<"spillway.control.v1.QuiescedCapability
   uid: string;
 
   /**
-   * Items that may still arrive: what peers have not yet taken note of.
+   * Credit whose withdrawal the queues have not confirmed yet. This many items may still arrive.
    *
    * @generated from field: uint32 credit = 2;
    */
@@ -941,7 +947,7 @@ export type QuiescedCapability = Message<"spillway.control.v1.QuiescedCapability
   running: number;
 
   /**
-   * Credit is 0, nothing runs, nothing is on its way.
+   * The credit is 0, and no item is running or in flight.
    *
    * @generated from field: bool idle = 4;
    */
@@ -956,7 +962,7 @@ export const QuiescedCapabilitySchema: GenMessage<QuiescedCapability> = /*@__PUR
   messageDesc(file_spillway_control_v1_control, 16);
 
 /**
- * Who the sidecar is, and the bounds of this stream.
+ * The sidecar's identity, and the limits of this stream.
  *
  * @generated from message spillway.control.v1.Welcome
  */
@@ -990,29 +996,29 @@ export type Welcome = Message<"spillway.control.v1.Welcome"> & {
   podName: string;
 
   /**
-   * Machine it runs on. Empty: not known.
+   * The Kubernetes node of the pod. Empty: unknown.
    *
    * @generated from field: string kube_node = 5;
    */
   kubeNode: string;
 
   /**
-   * A report is due at least this often; after three times this in silence the stream ends.
+   * The longest time between reports. The stream closes after three intervals without a message.
    *
    * @generated from field: google.protobuf.Duration report_interval = 6;
    */
   reportInterval?: Duration | undefined;
 
   /**
-   * Reports at most this often.
+   * The shortest time between reports.
    *
    * @generated from field: google.protobuf.Duration min_report_interval = 7;
    */
   minReportInterval?: Duration | undefined;
 
   /**
-   * Until when the token of the stream holds, from now: the stream ends then, with TOKEN_EXPIRED,
-   * unless Authenticate brings another.
+   * The time until the stream's token expires. The stream then closes with TOKEN_EXPIRED, unless
+   * Authenticate has renewed the token.
    *
    * @generated from field: google.protobuf.Duration token_expires_in = 8;
    */
@@ -1027,23 +1033,23 @@ export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 17);
 
 /**
- * Changes of the configuration. What a field does not name stays as it is, unless `base` is absent:
- * then this is everything, and what is not named is gone.
+ * Changes of the configuration. Anything that is not mentioned stays unchanged. If `base` is
+ * absent, this is a full snapshot, and anything that is not mentioned is removed.
  *
- * The trust bundle and the announcement key come with the first one and whenever they change.
+ * The trust bundle and the announcement key are sent in the first delta and whenever they change.
  *
  * @generated from message spillway.control.v1.ConfigDelta
  */
 export type ConfigDelta = Message<"spillway.control.v1.ConfigDelta"> & {
   /**
-   * The version that this one changes; the sidecar holds it. Absent: none, this is everything.
+   * The version that this delta applies to, which the sidecar has. Absent: this is a full snapshot.
    *
    * @generated from field: spillway.control.v1.Version base = 1;
    */
   base?: Version | undefined;
 
   /**
-   * The version that this one makes.
+   * The resulting version.
    *
    * @generated from field: spillway.control.v1.Version version = 2;
    */
@@ -1057,23 +1063,23 @@ export type ConfigDelta = Message<"spillway.control.v1.ConfigDelta"> & {
   removed: string[];
 
   /**
-   * Whom to trust. Absent: as before.
+   * The trusted CAs. Absent: unchanged.
    *
    * @generated from field: spillway.control.v1.TrustBundle trust_bundle = 6;
    */
   trustBundle?: TrustBundle | undefined;
 
   /**
-   * Key that announcements of this namespace are marked with, 32 bytes; a secret. Empty: as before.
+   * The secret key for the MACs of this namespace's announcements, 32 bytes. Empty: unchanged.
    *
    * @generated from field: bytes announcement_key = 7;
    */
   announcementKey: Uint8Array;
 
   /**
-   * Uids of resources that are there and that the operator cannot tell now, such as
-   * one whose contract is gone: the sidecar leaves what it holds of them as it is, also where `base`
-   * is absent. One of which it holds nothing is no error.
+   * Uids of resources that exist but that the operator cannot send now, for example because their
+   * contract is gone. The sidecar retains its version of them, even if `base` is absent. It is not
+   * an error if the sidecar has none.
    *
    * @generated from field: repeated string kept = 8;
    */
@@ -1095,23 +1101,22 @@ export const ConfigDeltaSchema: GenMessage<ConfigDelta> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 18);
 
 /**
- * A version of the configuration or of the peers, as one sidecar got them.
+ * A version of one sidecar's configuration or list of peers.
  *
  * @generated from message spillway.control.v1.Version
  */
 export type Version = Message<"spillway.control.v1.Version"> & {
   /**
-   * Rises with each delta, across streams and operators: a delta with a number that is not above
-   * the one held is old and dropped.
+   * Increases with each delta, across streams and operators. The sidecar drops a delta whose number
+   * is not above its current one.
    *
    * @generated from field: uint64 number = 1;
    */
   number: bigint;
 
   /**
-   * SHA-256 of what is in force at that version, made by the operator. Two versions with one digest
-   * are the same configuration: this is how a stream resumes, with whichever operator. Opaque to
-   * the sidecar.
+   * SHA-256 of the content of this version, computed by the operator and opaque to the sidecar.
+   * Versions with the same digest have the same content, so a stream can resume with any operator.
    *
    * @generated from field: bytes digest = 2;
    */
@@ -1126,7 +1131,7 @@ export const VersionSchema: GenMessage<Version> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 19);
 
 /**
- * Which object of the cluster's API, and which state of it.
+ * Identifies a Kubernetes object and its generation.
  *
  * @generated from message spillway.control.v1.ResourceVersion
  */
@@ -1154,8 +1159,8 @@ export const ResourceVersionSchema: GenMessage<ResourceVersion> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 20);
 
 /**
- * The authorities that peers, and the operator, are checked against. While an authority is replaced
- * it holds both.
+ * The CAs against which peers and the operator are verified. During a rotation, the bundle has both
+ * the old and the new CA.
  *
  * @generated from message spillway.control.v1.TrustBundle
  */
@@ -1176,27 +1181,28 @@ export const TrustBundleSchema: GenMessage<TrustBundle> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 21);
 
 /**
- * Changes of the peers: nodes with a queue that one of this pod's capabilities could serve, or that is
- * of the same Demand as one of its own.
+ * Changes of the peers. A peer is a node with a queue that one of this pod's capabilities could
+ * serve, or with a queue of the same Demand as one of this pod's.
  *
- * A peer that is gone from here is not dialled again; a session with it that is open stays, since
- * the session itself shows that it lives.
+ * A removed peer is not dialled again. An open connection to it stays open, because the connection
+ * proves that the peer is alive.
  *
- * An operator that has just taken the lead tells a sidecar that holds peers nothing about them for
- * a while, until others had time to attach: what it does not know yet is not gone.
+ * A newly elected operator waits before it updates a sidecar that already has peers, so that the
+ * other sidecars have time to attach. Otherwise it would remove peers that it merely does not know
+ * yet.
  *
  * @generated from message spillway.control.v1.PeersDelta
  */
 export type PeersDelta = Message<"spillway.control.v1.PeersDelta"> & {
   /**
-   * The version that this one changes; the sidecar holds it. Absent: none, this is everything.
+   * The version that this delta applies to, which the sidecar has. Absent: this is a full snapshot.
    *
    * @generated from field: spillway.control.v1.Version base = 1;
    */
   base?: Version | undefined;
 
   /**
-   * The version that this one makes.
+   * The resulting version.
    *
    * @generated from field: spillway.control.v1.Version version = 2;
    */
@@ -1231,36 +1237,36 @@ export const PeersDeltaSchema: GenMessage<PeersDelta> = /*@__PURE__*/
  */
 export type Peer = Message<"spillway.control.v1.Peer"> & {
   /**
-   * Its node id; its certificate must say the same.
+   * The node id, which must match the peer's certificate.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Where its peer listener is.
+   * The address of its peer listener.
    *
    * @generated from field: spillway.control.v1.PeerAddress address = 2;
    */
   address?: PeerAddress | undefined;
 
   /**
-   * Start of the node, when it is known. 0: it is not.
+   * Identifies the current start of the node. 0: unknown.
    *
    * @generated from field: uint64 incarnation = 3;
    */
   incarnation: bigint;
 
   /**
-   * Its queues that have a route in common with this pod; over all peers at most 4,096.
-   * `connected_providers` is always 0: the session with the peer tells it.
+   * Its queues that share a route with this pod, at most 4,096 over all peers.
+   * `connected_providers` is always 0, because the peer itself reports that number.
    *
    * @generated from field: repeated spillway.discovery.v1.DemandSummary demands = 4;
    */
   demands: DemandSummary[];
 
   /**
-   * Machine that it runs on. Empty: not known.
+   * The Kubernetes node that it runs on. Empty: unknown.
    *
    * @generated from field: string kube_node = 5;
    */
@@ -1316,14 +1322,14 @@ export type Certificate = Message<"spillway.control.v1.Certificate"> & {
   certificatePem: string;
 
   /**
-   * How long it is good from now.
+   * The time until the certificate expires.
    *
    * @generated from field: google.protobuf.Duration valid_for = 2;
    */
   validFor?: Duration | undefined;
 
   /**
-   * When to ask for the next one, from now.
+   * The time until the sidecar should request the next one.
    *
    * @generated from field: google.protobuf.Duration renew_after = 3;
    */
@@ -1338,7 +1344,8 @@ export const CertificateSchema: GenMessage<Certificate> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 25);
 
 /**
- * Ask for a certificate now, with a new key: the authority changed, or what the pod may be.
+ * Asks the sidecar to request a certificate for a new key now, because the CA or the pod's roles
+ * have changed.
  *
  * @generated from message spillway.control.v1.CertificateWanted
  */
@@ -1353,21 +1360,21 @@ export const CertificateWantedSchema: GenMessage<CertificateWanted> = /*@__PURE_
   messageDesc(file_spillway_control_v1_control, 26);
 
 /**
- * Nodes that have certainly ended: who has copies of their queues can go on with them.
+ * Nodes that have certainly terminated, so that their backups can take over their queues.
  *
  * @generated from message spillway.control.v1.EndedNodes
  */
 export type EndedNodes = Message<"spillway.control.v1.EndedNodes"> & {
   /**
-   * Of `Report.lost_nodes`. A pod that has been unreachable for long counts too.
+   * A subset of `Report.lost_nodes`. It includes pods that have been unreachable for a long time.
    *
    * @generated from field: repeated string node_ids = 1;
    */
   nodeIds: string[];
 
   /**
-   * Of `Report.missing_nodes`: pods that have ended, or that have been gone from the API server
-   * for 30 s. One that was deleted by force may still run on an unreachable node.
+   * A subset of `Report.missing_nodes`: pods that have terminated, or that have been gone from the
+   * API server for 30 s. A pod that was deleted by force may still run on an unreachable node.
    *
    * @generated from field: repeated string terminated_node_ids = 2;
    */
@@ -1382,14 +1389,14 @@ export const EndedNodesSchema: GenMessage<EndedNodes> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 27);
 
 /**
- * Which capabilities are to take no further items. Complete each time: those that it does not name
- * take items again. It does not outlast the stream by more than `ttl`, nor a restart.
+ * The complete list of capabilities that must take no further items. All others take items again.
+ * It outlasts the stream by at most `ttl`, and does not survive a restart.
  *
  * @generated from message spillway.control.v1.Quiesce
  */
 export type Quiesce = Message<"spillway.control.v1.Quiesce"> & {
   /**
-   * Rises with each; the confirmation repeats it.
+   * Increases with each Quiesce. The confirmation repeats it.
    *
    * @generated from field: uint64 sequence = 1;
    */
@@ -1403,7 +1410,7 @@ export type Quiesce = Message<"spillway.control.v1.Quiesce"> & {
   capabilityUids: string[];
 
   /**
-   * All take items again after this, unless another Quiesce came.
+   * All capabilities take items again after this time, unless another Quiesce has arrived.
    *
    * @generated from field: google.protobuf.Duration ttl = 3;
    */
@@ -1418,43 +1425,44 @@ export const QuiesceSchema: GenMessage<Quiesce> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 28);
 
 /**
- * What was refused, and what to do. In the stream: a part of a message, and the stream goes on. In
- * the details of an error: the stream has ended.
+ * What was refused, and what to do. As a message on the stream, it refuses a part of a message, and
+ * the stream stays open. In the details of an error, it says why the stream has closed.
  *
  * @generated from message spillway.control.v1.Refusal
  */
 export type Refusal = Message<"spillway.control.v1.Refusal"> & {
   /**
-   * Which refusal.
+   * The reason.
    *
    * @generated from field: spillway.control.v1.RefusalCode code = 1;
    */
   code: RefusalCode;
 
   /**
-   * What was refused, with its value, its bound and the remedy, at most 1,024 characters.
+   * What was refused, with its value, its limit and the remedy. At most 1,024 characters.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * NOT_LEADER: where the leader is, "IP:PORT". Empty: not known yet; ask again.
+   * For NOT_LEADER: the leader's address, "IP:PORT". Empty: not known yet, so retry.
    *
    * @generated from field: string leader_address = 3;
    */
   leaderAddress: string;
 
   /**
-   * When to try again at the earliest. The sidecar adds jitter of up to 5 s. Absent: at will. With
-   * STOPPING, absent: look for the next leader within 500 ms, and then in steps of as much for 10 s.
+   * The shortest time before a retry. The sidecar adds up to 5 s of jitter. Absent: it may retry at
+   * any time. If it is absent with STOPPING, the sidecar looks for the next leader within 500 ms,
+   * and then every 500 ms for 10 s.
    *
    * @generated from field: google.protobuf.Duration retry_after = 4;
    */
   retryAfter?: Duration | undefined;
 
   /**
-   * NOT_SELECTED: uid of the resource.
+   * For NOT_SELECTED: the uid of the resource.
    *
    * @generated from field: string uid = 5;
    */
@@ -1469,48 +1477,48 @@ export const RefusalSchema: GenMessage<Refusal> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 29);
 
 /**
- * What came of a resource.
+ * Whether a resource is applied.
  *
  * @generated from enum spillway.control.v1.Applied
  */
 export const Applied = {
   /**
-   * Not told; counts as refused.
+   * Not set. Counts as refused.
    *
    * @generated from enum value: APPLIED_UNSPECIFIED = 0;
    */
   UNSPECIFIED: 0,
 
   /**
-   * In force.
+   * Applied.
    *
    * @generated from enum value: APPLIED_IN_FORCE = 1;
    */
   IN_FORCE: 1,
 
   /**
-   * Not in force: its contract can't be resolved.
+   * Not applied, because its contract cannot be resolved.
    *
    * @generated from enum value: APPLIED_CONTRACT_UNRESOLVED = 2;
    */
   CONTRACT_UNRESOLVED: 2,
 
   /**
-   * The generation before stays in force until the pod is made anew; `message` says why.
+   * The previous generation stays applied until the pod is replaced. `message` says why.
    *
    * @generated from enum value: APPLIED_RESTART_NEEDED = 3;
    */
   RESTART_NEEDED: 3,
 
   /**
-   * Not in force, for the reason in `message`.
+   * Not applied, for the reason in `message`.
    *
    * @generated from enum value: APPLIED_REFUSED = 4;
    */
   REFUSED: 4,
 
   /**
-   * Not in force: its table does not fit the pod's shared memory; `message` has both sizes.
+   * Not applied, because its table does not fit the pod's shared memory. `message` has both sizes.
    *
    * @generated from enum value: APPLIED_VOLUME_TOO_SMALL = 5;
    */
@@ -1518,7 +1526,7 @@ export const Applied = {
 } as const;
 
 /**
- * What came of a resource.
+ * Whether a resource is applied.
  *
  * @generated from enum spillway.control.v1.Applied
  */
@@ -1531,20 +1539,20 @@ export const AppliedSchema: GenEnum<Applied> = /*@__PURE__*/
   enumDesc(file_spillway_control_v1_control, 0);
 
 /**
- * What was found of multicast.
+ * The detailed result of measuring multicast.
  *
  * @generated from enum spillway.control.v1.MulticastFinding
  */
 export const MulticastFinding = {
   /**
-   * Not told.
+   * Not set.
    *
    * @generated from enum value: MULTICAST_FINDING_UNSPECIFIED = 0;
    */
   UNSPECIFIED: 0,
 
   /**
-   * Switched off, or nothing to mark announcements with.
+   * Multicast is switched off, or there is no key to sign announcements with.
    *
    * @generated from enum value: MULTICAST_FINDING_DISABLED = 1;
    */
@@ -1565,7 +1573,7 @@ export const MulticastFinding = {
   NOBODY_KNOWN: 3,
 
   /**
-   * Others are known; not all of them have had time to be heard.
+   * Other nodes are known, but not all of them have had time to announce themselves.
    *
    * @generated from enum value: MULTICAST_FINDING_MEASURING = 4;
    */
@@ -1579,14 +1587,14 @@ export const MulticastFinding = {
   NONE_HEARD: 5,
 
   /**
-   * Some are heard, all of them of the sidecar's own machine; of other machines none is.
+   * Only nodes on the sidecar's own host are heard.
    *
    * @generated from enum value: MULTICAST_FINDING_ONLY_SAME_NODE = 6;
    */
   ONLY_SAME_NODE: 6,
 
   /**
-   * Some are heard, of other machines too or of machines that are not known.
+   * Some nodes are heard, including nodes on other or unknown hosts.
    *
    * @generated from enum value: MULTICAST_FINDING_SOME_HEARD = 7;
    */
@@ -1601,7 +1609,7 @@ export const MulticastFinding = {
 } as const;
 
 /**
- * What was found of multicast.
+ * The detailed result of measuring multicast.
  *
  * @generated from enum spillway.control.v1.MulticastFinding
  */
@@ -1614,13 +1622,13 @@ export const MulticastFindingSchema: GenEnum<MulticastFinding> = /*@__PURE__*/
   enumDesc(file_spillway_control_v1_control, 1);
 
 /**
- * What was seen of multicast.
+ * The summary of measuring multicast.
  *
  * @generated from enum spillway.control.v1.MulticastReachability
  */
 export const MulticastReachability = {
   /**
-   * Not told.
+   * Not set.
    *
    * @generated from enum value: MULTICAST_REACHABILITY_UNSPECIFIED = 0;
    */
@@ -1641,14 +1649,14 @@ export const MulticastReachability = {
   REACHABLE: 2,
 
   /**
-   * None of others has arrived, although others are known.
+   * No announcement has arrived, although other nodes are known.
    *
    * @generated from enum value: MULTICAST_REACHABILITY_UNREACHABLE = 3;
    */
   UNREACHABLE: 3,
 
   /**
-   * None of others has arrived, and no others are known, or not for long enough.
+   * No announcement has arrived, and no other node has been known for long enough.
    *
    * @generated from enum value: MULTICAST_REACHABILITY_UNKNOWN = 4;
    */
@@ -1663,7 +1671,7 @@ export const MulticastReachability = {
 } as const;
 
 /**
- * What was seen of multicast.
+ * The summary of measuring multicast.
  *
  * @generated from enum spillway.control.v1.MulticastReachability
  */
@@ -1676,42 +1684,42 @@ export const MulticastReachabilitySchema: GenEnum<MulticastReachability> = /*@__
   enumDesc(file_spillway_control_v1_control, 2);
 
 /**
- * Every refusal. Each says whether the stream ends by it.
+ * The reasons for a refusal. Each comment says whether the stream stays open.
  *
  * @generated from enum spillway.control.v1.RefusalCode
  */
 export const RefusalCode = {
   /**
-   * Not told.
+   * Not set.
    *
    * @generated from enum value: REFUSAL_CODE_UNSPECIFIED = 0;
    */
   UNSPECIFIED: 0,
 
   /**
-   * Ends the stream. This operator is not the leader; see `leader_address`.
+   * Closes the stream. This operator is not the leader; see `leader_address`.
    *
    * @generated from enum value: REFUSAL_CODE_NOT_LEADER = 1;
    */
   NOT_LEADER: 1,
 
   /**
-   * Ends the stream. The header `authorization: Bearer` is missing.
+   * Closes the stream. The header `authorization: Bearer` is missing.
    *
    * @generated from enum value: REFUSAL_CODE_TOKEN_MISSING = 2;
    */
   TOKEN_MISSING: 2,
 
   /**
-   * Ends the stream. The API server does not accept the token for the audience `spillway.dev`, the
-   * token is not bound to a pod, or it belongs to another pod than before.
+   * Closes the stream. The API server does not accept the token for the audience `spillway.dev`,
+   * the token is not bound to a pod, or it belongs to another pod than before.
    *
    * @generated from enum value: REFUSAL_CODE_TOKEN_REFUSED = 3;
    */
   TOKEN_REFUSED: 3,
 
   /**
-   * Ends the stream. The token has expired. Connect again with a new one.
+   * Closes the stream. The token has expired. Connect again with a new one.
    *
    * @generated from enum value: REFUSAL_CODE_TOKEN_EXPIRED = 4;
    */
@@ -1733,56 +1741,56 @@ export const RefusalCode = {
   REVIEW_UNAVAILABLE: 6,
 
   /**
-   * Ends the stream. The operator does not know this pod yet; try again after `retry_after`.
+   * Closes the stream. The operator does not know this pod yet; try again after `retry_after`.
    *
    * @generated from enum value: REFUSAL_CODE_POD_UNKNOWN = 7;
    */
   POD_UNKNOWN: 7,
 
   /**
-   * Ends the stream. The pod was deleted.
+   * Closes the stream. The pod was deleted.
    *
    * @generated from enum value: REFUSAL_CODE_POD_DELETED = 8;
    */
   POD_DELETED: 8,
 
   /**
-   * Ends the stream. The same pod has opened a newer one.
+   * Closes the stream. The same pod has opened a newer one.
    *
    * @generated from enum value: REFUSAL_CODE_REPLACED = 9;
    */
   REPLACED: 9,
 
   /**
-   * Ends the stream. The operator has too many streams; try again after `retry_after`.
+   * Closes the stream. The operator has too many streams; try again after `retry_after`.
    *
    * @generated from enum value: REFUSAL_CODE_STREAM_LIMIT = 10;
    */
   STREAM_LIMIT: 10,
 
   /**
-   * Ends the stream. The sidecar sent an invalid message, or sent it at the wrong time.
+   * Closes the stream. The sidecar sent an invalid message, or sent it at the wrong time.
    *
    * @generated from enum value: REFUSAL_CODE_MESSAGE_INVALID = 11;
    */
   MESSAGE_INVALID: 11,
 
   /**
-   * Ends the stream. The sidecar sent too many messages; try again after `retry_after`.
+   * Closes the stream. The sidecar sent too many messages; try again after `retry_after`.
    *
    * @generated from enum value: REFUSAL_CODE_RATE_EXCEEDED = 12;
    */
   RATE_EXCEEDED: 12,
 
   /**
-   * Ends the stream. The sidecar sent nothing for three report intervals.
+   * Closes the stream. The sidecar sent nothing for three report intervals.
    *
    * @generated from enum value: REFUSAL_CODE_SILENT = 13;
    */
   SILENT: 13,
 
   /**
-   * Ends the stream. The operator is stopping or is no longer the leader. Another one takes over.
+   * Closes the stream. The operator is stopping or is no longer the leader. Another one takes over.
    *
    * @generated from enum value: REFUSAL_CODE_STOPPING = 14;
    */
@@ -1818,22 +1826,22 @@ export const RefusalCode = {
   CERTIFICATE_UNAVAILABLE: 18,
 
   /**
-   * Ends the stream. The sidecar reads too slowly: 64 messages wait for it.
+   * Closes the stream. The sidecar reads too slowly: 64 messages wait for it.
    *
    * @generated from enum value: REFUSAL_CODE_TOO_SLOW = 19;
    */
   TOO_SLOW: 19,
 
   /**
-   * Ends the stream. The operator failed. Its log says why; try again after `retry_after`.
+   * Closes the stream. The operator failed. Its log says why; try again after `retry_after`.
    *
    * @generated from enum value: REFUSAL_CODE_OPERATOR_FAILED = 20;
    */
   OPERATOR_FAILED: 20,
 
   /**
-   * The stream continues. A number in a Report is out of range. The operator uses the nearest allowed
-   * number.
+   * The stream continues. A number in a Report is out of range. The operator uses the nearest
+   * allowed number.
    *
    * @generated from enum value: REFUSAL_CODE_OUT_OF_BOUNDS = 21;
    */
@@ -1841,7 +1849,7 @@ export const RefusalCode = {
 } as const;
 
 /**
- * Every refusal. Each says whether the stream ends by it.
+ * The reasons for a refusal. Each comment says whether the stream stays open.
  *
  * @generated from enum spillway.control.v1.RefusalCode
  */
@@ -1854,17 +1862,18 @@ export const RefusalCodeSchema: GenEnum<RefusalCode> = /*@__PURE__*/
   enumDesc(file_spillway_control_v1_control, 3);
 
 /**
- * What the operator offers to sidecars.
+ * The service that the operator offers to sidecars.
  *
  * @generated from service spillway.control.v1.ControlService
  */
 export const ControlService: GenService<{
   /**
    * Attaches a sidecar. The header `authorization: Bearer TOKEN` carries the pod's projected
-   * ServiceAccount token (audience `spillway.dev`); who the sidecar is comes from the token alone.
+   * ServiceAccount token (audience `spillway.dev`). The token alone determines the sidecar's
+   * identity.
    *
-   * A stream that ends with an error carries a Refusal in the error's details. A newer stream of
-   * the same pod ends the older one (REPLACED).
+   * A stream that fails carries a Refusal in the error's details. A newer stream of the same pod
+   * closes the older one (REPLACED).
    *
    * @generated from rpc spillway.control.v1.ControlService.Attach
    */

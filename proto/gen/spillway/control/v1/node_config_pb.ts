@@ -2,8 +2,8 @@
 // @generated from file spillway/control/v1/node_config.proto (package spillway.control.v1, syntax proto3)
 /* eslint-disable */
 
-// Everything a sidecar is told. One machine: a file, this message as YAML (protobuf JSON mapping).
-// A cluster: the same message, carried by the control stream.
+// The configuration of a sidecar. On one machine it is a YAML file, in the JSON mapping of
+// protobuf. In a cluster, the control stream carries the same data.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -18,8 +18,8 @@ export const file_spillway_control_v1_node_config: GenFile = /*@__PURE__*/
   fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyLOAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyIi4KC1F1ZXVlUm9zdGVyEg0KBW5vZGVzGAEgAygJEhAKCHN0cmFuZGVkGAIgAygJIpgBCgdTaGFyaW5nEg4KBmZyb250cxgBIAMoCRIqCgZvd25lcnMYAiADKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLk93bmVyEi8KC25leHRfb3duZXJzGAMgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchINCgVlcG9jaBgEIAEoBBIRCgloYXNoX3NlZWQYBSABKAkiJgoFT3duZXISDAoEbmFtZRgBIAEoCRIPCgdub2RlX2lkGAIgASgJIngKCElkZW50aXR5EhgKEGNlcnRpZmljYXRlX2ZpbGUYASABKAkSGAoQcHJpdmF0ZV9rZXlfZmlsZRgCIAEoCRIPCgdjYV9maWxlGAMgASgJEhgKEGNsdXN0ZXJfa2V5X2ZpbGUYBCABKAkSDQoFbm9fY2EYBSABKAgizQEKCUxpc3RlbmVycxIwCgRwZWVyGAEgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCmFwcF9zb2NrZXQYAiABKAkSMQoFYWRtaW4YAyABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLlNvY2tldEFkZHJlc3MSEgoKcmVhZHlfZmlsZRgFIAEoCRISCgpvcHNfc29ja2V0GAYgASgJEhQKDHVuc2F2ZWRfZmlsZRgHIAEoCUoECAQQBVIDb3BzIisKDVNvY2tldEFkZHJlc3MSDAoEaG9zdBgBIAEoCRIMCgRwb3J0GAIgASgNIpIBCglEaXNjb3ZlcnkSMQoJbXVsdGljYXN0GAEgASgLMh4uc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3QSNQoMc3RhdGljX3BlZXJzGAIgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5TdGF0aWNQZWVyEhsKE2FkdmVydGlzZV9hZGRyZXNzZXMYAyADKAkigAEKCU11bHRpY2FzdBINCgVncm91cBgBIAEoCRIMCgRwb3J0GAIgASgNEhIKCmludGVyZmFjZXMYAyADKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW50ZXJmYWNlcxgFIAEoCSI5CgpTdGF0aWNQZWVyEg8KB25vZGVfaWQYASABKAkSDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNIi4KDURlc2NyaXB0b3JTZXQSDAoEaGFzaBgBIAEoCRIPCgdjb250ZW50GAIgASgMYgZwcm90bzM", [file_google_protobuf_duration]);
 
 /**
- * The configuration of one sidecar. `resources` and `descriptor_sets` are taken over while it runs; a
- * change of anything else asks for a restart and says so.
+ * The configuration of one sidecar. Changes of `resources` and `descriptor_sets` are applied at run
+ * time. Any other change needs a restart, and the sidecar reports that.
  *
  * @generated from message spillway.control.v1.NodeConfig
  */
@@ -46,28 +46,29 @@ export type NodeConfig = Message<"spillway.control.v1.NodeConfig"> & {
   nodeId: string;
 
   /**
-   * Folder for what outlives a restart (the incarnation), mode 0700. Empty: nothing is kept.
+   * The folder for state that survives a restart, such as the incarnation. Its mode is 0700. Empty:
+   * nothing is stored.
    *
    * @generated from field: string state_folder = 4;
    */
   stateFolder: string;
 
   /**
-   * Who this node is to its peers.
+   * The credentials for peer connections.
    *
    * @generated from field: spillway.control.v1.Identity identity = 5;
    */
   identity?: Identity | undefined;
 
   /**
-   * Where it listens.
+   * The addresses to listen on.
    *
    * @generated from field: spillway.control.v1.Listeners listeners = 6;
    */
   listeners?: Listeners | undefined;
 
   /**
-   * How it finds its peers.
+   * How the node finds its peers.
    *
    * @generated from field: spillway.control.v1.Discovery discovery = 7;
    */
@@ -81,37 +82,37 @@ export type NodeConfig = Message<"spillway.control.v1.NodeConfig"> & {
   descriptorSets: DescriptorSet[];
 
   /**
-   * Time that a drain may take. Default 25 s.
+   * The time limit of a drain. Default 25 s.
    *
    * @generated from field: google.protobuf.Duration drain_grace = 11;
    */
   drainGrace?: Duration | undefined;
 
   /**
-   * Folder in memory (tmpfs) where the tables of its tiers are, shared with its applications.
-   * Needed where there are tiers.
+   * The folder in memory (tmpfs) for the session tables, which the applications share. Required if
+   * there are tiers.
    *
    * @generated from field: string shared_memory_folder = 13;
    */
   sharedMemoryFolder: string;
 
   /**
-   * Demands, Capabilities and SessionTiers that select it.
+   * The Demands, Capabilities and SessionTiers that select this node.
    *
    * @generated from field: repeated spillway.control.v1.Resource resources = 14;
    */
   resources: Resource[];
 
   /**
-   * Items are posted only to programs that run as this user, and only its sidecars can connect.
-   * For machines that others use too.
+   * Push items only to programs that run as the same user, and accept connections only from that
+   * user's sidecars. For hosts with several users.
    *
    * @generated from field: bool own_programs_only = 15;
    */
   ownProgramsOnly: boolean;
 
   /**
-   * What the volume of `state_folder` may hold, bytes. 0: whatever it was made for.
+   * The capacity of the volume of `state_folder`, in bytes. 0: the volume's own size.
    *
    * @generated from field: uint64 state_bytes = 16;
    */
@@ -126,8 +127,8 @@ export const NodeConfigSchema: GenMessage<NodeConfig> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 0);
 
 /**
- * A Demand, a Capability or a SessionTier, as a sidecar is told it. Sidecars are often older than the
- * operator: one that does not know a field of `spec` leaves it out and says so.
+ * A Demand, a Capability or a SessionTier, as a sidecar receives it. Sidecars are often older than
+ * the operator, so a sidecar ignores unknown fields of `spec` and reports them.
  *
  * @generated from message spillway.control.v1.Resource
  */
@@ -182,7 +183,7 @@ export type Resource = Message<"spillway.control.v1.Resource"> & {
   sharing?: Sharing | undefined;
 
   /**
-   * All queues of a Demand, where `spillway up` knows them. Absent: nobody has such a list.
+   * All queues of a Demand, if `spillway up` knows them. Absent: there is no such list.
    *
    * @generated from field: spillway.control.v1.QueueRoster roster = 8;
    */
@@ -197,7 +198,7 @@ export const ResourceSchema: GenMessage<Resource> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 1);
 
 /**
- * Every place that can have items of a Demand.
+ * All nodes that can have items of a Demand.
  *
  * @generated from message spillway.control.v1.QueueRoster
  */
@@ -210,7 +211,7 @@ export type QueueRoster = Message<"spillway.control.v1.QueueRoster"> & {
   nodes: string[];
 
   /**
-   * Nodes that left items of it on a disk which no sidecar reads.
+   * Nodes that left items of the Demand on a disk that no sidecar reads.
    *
    * @generated from field: repeated string stranded = 2;
    */
@@ -225,13 +226,13 @@ export const QueueRosterSchema: GenMessage<QueueRoster> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 2);
 
 /**
- * Who takes part in a SessionTier that pods share. What a node does follows from where it is named.
+ * The members of a shared SessionTier. A node's role depends on the lists that name it.
  *
  * @generated from message spillway.control.v1.Sharing
  */
 export type Sharing = Message<"spillway.control.v1.Sharing"> & {
   /**
-   * Nodes whose programs use it. Only owners are told.
+   * The nodes whose programs use the tier. Only owners get this list.
    *
    * @generated from field: repeated string fronts = 1;
    */
@@ -245,14 +246,14 @@ export type Sharing = Message<"spillway.control.v1.Sharing"> & {
   owners: Owner[];
 
   /**
-   * While owners change: those that follow.
+   * During a membership change: the owners after the change.
    *
    * @generated from field: repeated spillway.control.v1.Owner next_owners = 3;
    */
   nextOwners: Owner[];
 
   /**
-   * Grows with each change of owners.
+   * Increases with each change of owners.
    *
    * @generated from field: uint64 epoch = 4;
    */
@@ -274,20 +275,20 @@ export const SharingSchema: GenMessage<Sharing> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 3);
 
 /**
- * Who keeps the sessions of a SessionTier.
+ * A relief node, which stores sessions of a SessionTier.
  *
  * @generated from message spillway.control.v1.Owner
  */
 export type Owner = Message<"spillway.control.v1.Owner"> & {
   /**
-   * The same when it starts anew, [-A-Za-z0-9.]{1,63}.
+   * A name that is stable across restarts, [-A-Za-z0-9.]{1,63}.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Id of the node where it runs. Empty: it does not run.
+   * The id of the node that runs it. Empty: it is not running.
    *
    * @generated from field: string node_id = 2;
    */
@@ -302,7 +303,7 @@ export const OwnerSchema: GenMessage<Owner> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 4);
 
 /**
- * Credentials, by file so that no key stands in a configuration.
+ * Credentials. They are given as files, so that a configuration contains no key.
  *
  * @generated from message spillway.control.v1.Identity
  */
@@ -322,21 +323,21 @@ export type Identity = Message<"spillway.control.v1.Identity"> & {
   privateKeyFile: string;
 
   /**
-   * PEM of the authorities that peers are checked against, one or more.
+   * PEM of one or more CAs against which peers are verified.
    *
    * @generated from field: string ca_file = 3;
    */
   caFile: string;
 
   /**
-   * 32 bytes, base64: the key that announcements are marked with.
+   * The key for the MACs of announcements: 32 bytes in base64.
    *
    * @generated from field: string cluster_key_file = 4;
    */
   clusterKeyFile: string;
 
   /**
-   * Development: a self-signed certificate, no authority is asked. Still encrypted.
+   * Development mode: use a self-signed certificate and no CA. Connections are still encrypted.
    *
    * @generated from field: bool no_ca = 5;
    */
@@ -385,15 +386,16 @@ export type Listeners = Message<"spillway.control.v1.Listeners"> & {
   readyFile: string;
 
   /**
-   * Unix socket of operations, for the owner of the process alone, at most 107 bytes.
+   * Unix socket of the operations listener, at most 107 bytes. Only the owner of the process can
+   * open it.
    *
    * @generated from field: string ops_socket = 6;
    */
   opsSocket: string;
 
   /**
-   * File in which the sidecar notes, as JSON, how many unfinished items of each Demand would end
-   * with it. Whoever supervises it reads the file after a crash. Empty: none.
+   * The file in which the sidecar records, as JSON, how many unfinished items of each Demand would
+   * be lost with it. Its supervisor reads the file after a crash. Empty: none.
    *
    * @generated from field: string unsaved_file = 7;
    */
@@ -436,7 +438,7 @@ export const SocketAddressSchema: GenMessage<SocketAddress> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 7);
 
 /**
- * Sources of neighbours; all that are set run at once.
+ * The sources of peers. All that are set run at the same time.
  *
  * @generated from message spillway.control.v1.Discovery
  */
@@ -491,7 +493,7 @@ export type Multicast = Message<"spillway.control.v1.Multicast"> & {
   port: number;
 
   /**
-   * Interfaces by name or address. Empty: all that are up, without container plugins'.
+   * Interfaces by name or address. Empty: all that are up, except those of container plugins.
    *
    * @generated from field: repeated string interfaces = 3;
    */

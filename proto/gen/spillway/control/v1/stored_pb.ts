@@ -2,8 +2,8 @@
 // @generated from file spillway/control/v1/stored.proto (package spillway.control.v1, syntax proto3)
 /* eslint-disable */
 
-// What a sidecar keeps on its disk beside the messages of the control stream. Read by the sidecar
-// alone; a file that is damaged or of another format is not read at all.
+// What a sidecar stores on its disk, besides the messages of the control stream. Only the sidecar
+// reads it. A file that is damaged or has another format is ignored.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -16,7 +16,7 @@ export const file_spillway_control_v1_stored: GenFile = /*@__PURE__*/
   fileDesc("CiBzcGlsbHdheS9jb250cm9sL3YxL3N0b3JlZC5wcm90bxITc3BpbGx3YXkuY29udHJvbC52MSKPAQoOU3RvcmVkSWRlbnRpdHkSEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRIXCg9jZXJ0aWZpY2F0ZV9wZW0YBCABKAkSFwoPcHJpdmF0ZV9rZXlfcGVtGAUgASgJEhMKC3JlbmV3X2F0X21zGAYgASgEYgZwcm90bzM");
 
 /**
- * Who the sidecar is, with the key that never left it.
+ * The sidecar's identity and private key.
  *
  * @generated from message spillway.control.v1.StoredIdentity
  */
@@ -57,7 +57,7 @@ export type StoredIdentity = Message<"spillway.control.v1.StoredIdentity"> & {
   privateKeyPem: string;
 
   /**
-   * When to ask for the next one, ms since 1970.
+   * When to request the next certificate, in ms since 1970.
    *
    * @generated from field: uint64 renew_at_ms = 6;
    */

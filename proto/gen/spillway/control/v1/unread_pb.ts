@@ -2,7 +2,7 @@
 // @generated from file spillway/control/v1/unread.proto (package spillway.control.v1, syntax proto3)
 /* eslint-disable */
 
-// What comes up the control stream, as the operator takes it from the wire.
+// Messages from a sidecar, as the operator reads them before decoding.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -15,13 +15,14 @@ export const file_spillway_control_v1_unread: GenFile = /*@__PURE__*/
   fileDesc("CiBzcGlsbHdheS9jb250cm9sL3YxL3VucmVhZC5wcm90bxITc3BpbGx3YXkuY29udHJvbC52MSKsAQoNVW5yZWFkUmVxdWVzdBIPCgVoZWxsbxgBIAEoDEgAEhYKDGF1dGhlbnRpY2F0ZRgCIAEoDEgAEh0KE2NlcnRpZmljYXRlX3JlcXVlc3QYAyABKAxIABIZCg9hY2tub3dsZWRnZW1lbnQYBCABKAxIABIQCgZyZXBvcnQYBSABKAxIABIeChRxdWllc2NlX2NvbmZpcm1hdGlvbhgGIAEoDEgAQgYKBGtpbmRiBnByb3RvMw");
 
 /**
- * An AttachRequest, its bytes as they are: what a message holds is counted before it is decoded.
+ * An AttachRequest whose content is still encoded, so that the operator can count its fields before
+ * it decodes them.
  *
  * @generated from message spillway.control.v1.UnreadRequest
  */
 export type UnreadRequest = Message<"spillway.control.v1.UnreadRequest"> & {
   /**
-   * Exactly one is set: names and numbers are those of AttachRequest.
+   * Exactly one is set. Names and numbers are those of AttachRequest.
    *
    * @generated from oneof spillway.control.v1.UnreadRequest.kind
    */

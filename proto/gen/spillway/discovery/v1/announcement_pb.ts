@@ -2,8 +2,9 @@
 // @generated from file spillway/discovery/v1/announcement.proto (package spillway.discovery.v1, syntax proto3)
 /* eslint-disable */
 
-// What a sidecar says of itself over multicast. One packet of at most 1,200 bytes, marked with the
-// cluster key; a hint only, since the identity of the session decides.
+// How a sidecar announces itself by multicast: in packets of at most 1,200 bytes, authenticated
+// with the cluster key. An announcement is only a hint. The certificate of the connection proves
+// identity.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -16,13 +17,13 @@ export const file_spillway_discovery_v1_announcement: GenFile = /*@__PURE__*/
   fileDesc("CihzcGlsbHdheS9kaXNjb3ZlcnkvdjEvYW5ub3VuY2VtZW50LnByb3RvEhVzcGlsbHdheS5kaXNjb3ZlcnkudjEiSQoSU2lnbmVkQW5ub3VuY2VtZW50Eg8KB3ZlcnNpb24YASABKA0SFAoMYW5ub3VuY2VtZW50GAIgASgMEgwKBG1hcmsYAyABKAwizwIKDEFubm91bmNlbWVudBISCgpjbHVzdGVyX2lkGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhAKCHNlcXVlbmNlGAUgASgEEhIKCnNlbnRfYXRfbXMYBiABKAQSEQoJYWRkcmVzc2VzGAcgAygJEhQKDHNlc3Npb25fcG9ydBgIIAEoDRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgJIAEoDBI1CgdkZW1hbmRzGAogAygLMiQuc3BpbGx3YXkuZGlzY292ZXJ5LnYxLkRlbWFuZFN1bW1hcnkSDgoGdHRsX21zGAsgASgNEg8KB2dvb2RieWUYDCABKAgSFAoMcGFja2V0X2luZGV4GA0gASgNEhQKDHBhY2tldF9jb3VudBgOIAEoDSKAAQoNRGVtYW5kU3VtbWFyeRISCgpyb3V0ZV9oYXNoGAEgASgGEgwKBG5hbWUYAiABKAkSGQoRZGVzaXJlZF9wcm92aWRlcnMYAyABKA0SFQoNbWF4X3Byb3ZpZGVycxgEIAEoDRIbChNjb25uZWN0ZWRfcHJvdmlkZXJzGAUgASgNYgZwcm90bzM");
 
 /**
- * The packet: the bytes of an Announcement and their mark.
+ * The packet: an encoded Announcement and its MAC.
  *
  * @generated from message spillway.discovery.v1.SignedAnnouncement
  */
 export type SignedAnnouncement = Message<"spillway.discovery.v1.SignedAnnouncement"> & {
   /**
-   * Layout of this message; an unknown one is refused and counted.
+   * The format version. A packet with an unknown version is refused and counted.
    *
    * @generated from field: uint32 version = 1;
    */
@@ -36,7 +37,7 @@ export type SignedAnnouncement = Message<"spillway.discovery.v1.SignedAnnounceme
   announcement: Uint8Array;
 
   /**
-   * First 16 bytes of HMAC-SHA256 over `announcement` with the cluster key.
+   * The MAC: the first 16 bytes of HMAC-SHA256 over `announcement` with the cluster key.
    *
    * @generated from field: bytes mark = 3;
    */
@@ -78,21 +79,22 @@ export type Announcement = Message<"spillway.discovery.v1.Announcement"> & {
   nodeId: string;
 
   /**
-   * Start of the sender.
+   * Identifies this start of the sender.
    *
    * @generated from field: uint64 incarnation = 4;
    */
   incarnation: bigint;
 
   /**
-   * Grows by one with each packet of one incarnation; an older one is a replay.
+   * Increases by one with each packet of an incarnation. A packet with an older number is a replay.
    *
    * @generated from field: uint64 sequence = 5;
    */
   sequence: bigint;
 
   /**
-   * Sender's clock in ms since 1970, for the replay window of a receiver that saw nothing before.
+   * The sender's clock in ms since 1970. A receiver without an earlier packet uses it to detect
+   * replays.
    *
    * @generated from field: uint64 sent_at_ms = 6;
    */
@@ -106,7 +108,7 @@ export type Announcement = Message<"spillway.discovery.v1.Announcement"> & {
   addresses: string[];
 
   /**
-   * UDP and TCP know 65,535 ports; this is the one of the peer listener.
+   * The port of the peer listener, at most 65,535.
    *
    * @generated from field: uint32 session_port = 8;
    */
@@ -120,35 +122,35 @@ export type Announcement = Message<"spillway.discovery.v1.Announcement"> & {
   certificateFingerprint: Uint8Array;
 
   /**
-   * Demands of this packet; a node with more sends several packets, each whole.
+   * The demands in this packet. A node with more of them sends several self-contained packets.
    *
    * @generated from field: repeated spillway.discovery.v1.DemandSummary demands = 10;
    */
   demands: DemandSummary[];
 
   /**
-   * How long this packet may be believed, in ms.
+   * How long this packet is valid.
    *
    * @generated from field: uint32 ttl_ms = 11;
    */
   ttlMs: number;
 
   /**
-   * The sender leaves: forget it.
+   * The sender is shutting down, and receivers should forget it.
    *
    * @generated from field: bool goodbye = 12;
    */
   goodbye: boolean;
 
   /**
-   * This packet of `packet_count`, from 0.
+   * The index of this packet in its round, from 0.
    *
    * @generated from field: uint32 packet_index = 13;
    */
   packetIndex: number;
 
   /**
-   * Packets of this round, 1 or more.
+   * The number of packets in this round, at least 1.
    *
    * @generated from field: uint32 packet_count = 14;
    */
@@ -163,7 +165,7 @@ export const AnnouncementSchema: GenMessage<Announcement> = /*@__PURE__*/
   messageDesc(file_spillway_discovery_v1_announcement, 1);
 
 /**
- * A demand as far as a provider needs it to choose.
+ * What a provider needs to know to choose a demand.
  *
  * @generated from message spillway.discovery.v1.DemandSummary
  */
@@ -183,14 +185,14 @@ export type DemandSummary = Message<"spillway.discovery.v1.DemandSummary"> & {
   name: string;
 
   /**
-   * Providers wanted.
+   * The desired number of providers.
    *
    * @generated from field: uint32 desired_providers = 3;
    */
   desiredProviders: number;
 
   /**
-   * Providers admitted at most.
+   * The limit on admitted providers.
    *
    * @generated from field: uint32 max_providers = 4;
    */

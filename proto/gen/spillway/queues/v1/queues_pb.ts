@@ -2,9 +2,12 @@
 // @generated from file spillway/queues/v1/queues.proto (package spillway.queues.v1, syntax proto3)
 /* eslint-disable */
 
-// What the pods of one Demand say to each other about their queues. A channel of the service `queues`
-// begins with the demand's name; after it the pod that opened it sends ToQueue, the other one FromQueue. Times
-// are durations: the clocks of pods differ.
+// The protocol between the pods of one Demand: replication, hand-over, failover, and forwarded
+// requests for items. sidecar/work/engine/replicated-queue.ts explains it.
+//
+// A channel of the service `queues` begins with the demand's name. Then the pod that opened it
+// sends ToQueue, and the other pod sends FromQueue. Times are durations, because the clocks of pods
+// differ.
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -24,7 +27,7 @@ export const file_spillway_queues_v1_queues: GenFile = /*@__PURE__*/
  */
 export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
   /**
-   * Number of the request, which its answer bears.
+   * The request id, which the response repeats.
    *
    * @generated from field: uint64 call = 1;
    */
@@ -35,7 +38,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
    */
   kind: {
     /**
-     * About an item that may be here.
+     * An operation on an item that the receiver may have.
      *
      * @generated from field: spillway.queues.v1.ItemCall item = 2;
      */
@@ -43,7 +46,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "item";
   } | {
     /**
-     * Whether this pod would keep a copy of the queue.
+     * Asks whether the receiver is willing to be the backup of the sender's queue.
      *
      * @generated from field: spillway.queues.v1.Offer offer = 3;
      */
@@ -51,7 +54,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "offer";
   } | {
     /**
-     * Changed items.
+     * Replicates changed items.
      *
      * @generated from field: spillway.queues.v1.Records records = 4;
      */
@@ -59,7 +62,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "records";
   } | {
     /**
-     * Go on with the queue.
+     * Hands the queue over to the receiver.
      *
      * @generated from field: spillway.queues.v1.Give give = 5;
      */
@@ -67,7 +70,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "give";
   } | {
     /**
-     * The copy is not needed any more.
+     * The replica is no longer needed.
      *
      * @generated from field: spillway.queues.v1.Forget forget = 6;
      */
@@ -75,7 +78,8 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "forget";
   } | {
     /**
-     * Items of a pod that has ended are to go on here: which of them are there?
+     * The sender is about to take over these items, and asks which of them the receiver already
+     * has.
      *
      * @generated from field: spillway.queues.v1.Claim claim = 7;
      */
@@ -83,7 +87,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "claim";
   } | {
     /**
-     * A page of this queue's items.
+     * Lists a page of the receiver's items.
      *
      * @generated from field: spillway.queues.v1.ListCall list = 8;
      */
@@ -91,7 +95,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "list";
   } | {
     /**
-     * Redrive or discard dead items of this queue.
+     * Redrives or discards dead items of the receiver.
      *
      * @generated from field: spillway.queues.v1.DeadItemsCall dead_items = 9;
      */
@@ -99,7 +103,7 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
     case: "deadItems";
   } | {
     /**
-     * Which adds of a producer have a ticket here, in the queue or in a complete replica?
+     * Asks which adds of a producer have a ticket in the receiver's queue or its complete replicas.
      *
      * @generated from field: spillway.queues.v1.FindReceipts find_receipts = 10;
      */
@@ -116,13 +120,13 @@ export const ToQueueSchema: GenMessage<ToQueue> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 0);
 
 /**
- * An answer.
+ * A response.
  *
  * @generated from message spillway.queues.v1.FromQueue
  */
 export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
   /**
-   * Number of the request.
+   * The request id.
    *
    * @generated from field: uint64 call = 1;
    */
@@ -133,7 +137,7 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
    */
   kind: {
     /**
-     * As it is now.
+     * The current state of the item.
      *
      * @generated from field: spillway.queues.v1.Item item = 2;
      */
@@ -153,7 +157,7 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
     case: "explained";
   } | {
     /**
-     * Answer to an offer.
+     * Response to ToQueue.offer.
      *
      * @generated from field: spillway.queues.v1.Offered offered = 5;
      */
@@ -161,7 +165,7 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
     case: "offered";
   } | {
     /**
-     * The records are kept.
+     * Acknowledges ToQueue.records: the backup has stored them.
      *
      * @generated from field: spillway.queues.v1.Kept kept = 6;
      */
@@ -169,7 +173,7 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
     case: "kept";
   } | {
     /**
-     * The queue goes on here.
+     * Response to ToQueue.give: the backup has taken over the queue.
      *
      * @generated from field: spillway.queues.v1.Taken taken = 7;
      */
@@ -177,7 +181,8 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
     case: "taken";
   } | {
     /**
-     * Without a call: this pod is ending, and copies should be somewhere else.
+     * A notification without a request: this pod is terminating, so primaries should choose another
+     * backup.
      *
      * @generated from field: spillway.queues.v1.Ending ending = 8;
      */
@@ -185,7 +190,7 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
     case: "ending";
   } | {
     /**
-     * Answer to a claim.
+     * Response to ToQueue.claim.
      *
      * @generated from field: spillway.queues.v1.Claimed claimed = 9;
      */
@@ -247,21 +252,21 @@ export const OfferSchema: GenMessage<Offer> = /*@__PURE__*/
  */
 export type Offered = Message<"spillway.queues.v1.Offered"> & {
   /**
-   * It would.
+   * The pod is willing to be the backup.
    *
    * @generated from field: bool is_willing = 1;
    */
   isWilling: boolean;
 
   /**
-   * How long it has been running: one that started last is likely to stay longest.
+   * The pod's uptime. The pod that started last is likely to stay longest.
    *
    * @generated from field: double running_ms = 2;
    */
   runningMs: number;
 
   /**
-   * It is ending itself.
+   * The pod is terminating.
    *
    * @generated from field: bool is_ending = 3;
    */
@@ -282,7 +287,7 @@ export const OfferedSchema: GenMessage<Offered> = /*@__PURE__*/
  */
 export type Records = Message<"spillway.queues.v1.Records"> & {
   /**
-   * Number of the copy. A later one replaces those before when it is whole.
+   * The replica number. A later replica replaces earlier ones once it is complete.
    *
    * @generated from field: uint32 copy = 1;
    */
@@ -296,7 +301,7 @@ export type Records = Message<"spillway.queues.v1.Records"> & {
   records: Record[];
 
   /**
-   * With these the copy is whole: the queue can go on from it when its pod is lost.
+   * With these records the replica is complete, and can be used for a failover.
    *
    * @generated from field: bool is_whole = 3;
    */
@@ -317,14 +322,14 @@ export const RecordsSchema: GenMessage<Records> = /*@__PURE__*/
  */
 export type Record = Message<"spillway.queues.v1.Record"> & {
   /**
-   * Its number there.
+   * The item's sequence number at the primary.
    *
    * @generated from field: uint64 sequence = 1;
    */
   sequence: bigint;
 
   /**
-   * Absent: it is not kept any more.
+   * Absent: the item was dropped.
    *
    * @generated from field: spillway.queues.v1.Item item = 2;
    */
@@ -360,14 +365,14 @@ export const KeptSchema: GenMessage<Kept> = /*@__PURE__*/
  */
 export type Give = Message<"spillway.queues.v1.Give"> & {
   /**
-   * Number of the copy, which is whole.
+   * The number of the replica, which must be complete.
    *
    * @generated from field: uint32 copy = 1;
    */
   copy: number;
 
   /**
-   * What is being worked on.
+   * The live leases.
    *
    * @generated from field: repeated spillway.queues.v1.RunningLease leases = 2;
    */
@@ -382,13 +387,13 @@ export const GiveSchema: GenMessage<Give> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 7);
 
 /**
- * A delivery that goes on.
+ * A lease that continues after a hand-over.
  *
  * @generated from message spillway.queues.v1.RunningLease
  */
 export type RunningLease = Message<"spillway.queues.v1.RunningLease"> & {
   /**
-   * The item's number in the queue.
+   * The item's sequence number at the primary.
    *
    * @generated from field: uint64 sequence = 1;
    */
@@ -402,28 +407,28 @@ export type RunningLease = Message<"spillway.queues.v1.RunningLease"> & {
   delivery: number;
 
   /**
-   * Who works on it.
+   * The provider's node.
    *
    * @generated from field: string node_id = 3;
    */
   nodeId: string;
 
   /**
-   * Start of that node.
+   * The incarnation of that node.
    *
    * @generated from field: uint64 incarnation = 4;
    */
   incarnation: bigint;
 
   /**
-   * The capability there.
+   * The provider's capability.
    *
    * @generated from field: string capability = 5;
    */
   capability: string;
 
   /**
-   * Since when the application has it. Absent: it has yet to get it.
+   * How long the application has had the item. Absent: it has not started yet.
    *
    * @generated from field: optional double running_ms = 6;
    */
@@ -444,14 +449,14 @@ export const RunningLeaseSchema: GenMessage<RunningLease> = /*@__PURE__*/
  */
 export type Taken = Message<"spillway.queues.v1.Taken"> & {
   /**
-   * Start of the node.
+   * The incarnation of the node that took over.
    *
    * @generated from field: uint64 incarnation = 1;
    */
   incarnation: bigint;
 
   /**
-   * What the deliveries are called here.
+   * The new ids of the leases.
    *
    * @generated from field: repeated spillway.queues.v1.MovedLease leases = 2;
    */
@@ -466,13 +471,13 @@ export const TakenSchema: GenMessage<Taken> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 9);
 
 /**
- * A delivery before and after.
+ * The ids of a lease before and after a hand-over.
  *
  * @generated from message spillway.queues.v1.MovedLease
  */
 export type MovedLease = Message<"spillway.queues.v1.MovedLease"> & {
   /**
-   * The item's number in the queue before.
+   * The item's sequence number in the old queue.
    *
    * @generated from field: uint64 from_sequence = 1;
    */
@@ -484,7 +489,7 @@ export type MovedLease = Message<"spillway.queues.v1.MovedLease"> & {
   fromDelivery: number;
 
   /**
-   * Its number in the queue that goes on.
+   * The item's sequence number in the new queue.
    *
    * @generated from field: uint64 to_sequence = 3;
    */
@@ -510,7 +515,7 @@ export const MovedLeaseSchema: GenMessage<MovedLease> = /*@__PURE__*/
  */
 export type Forget = Message<"spillway.queues.v1.Forget"> & {
   /**
-   * Number of the last copy that is not needed.
+   * The highest replica number that is no longer needed.
    *
    * @generated from field: uint32 copy = 1;
    */
@@ -546,28 +551,28 @@ export const EndingSchema: GenMessage<Ending> = /*@__PURE__*/
  */
 export type Claim = Message<"spillway.queues.v1.Claim"> & {
   /**
-   * The pod that had the queue. Empty: these are items of whoever asks.
+   * The primary that had the queue. Empty: the sender claims its own items.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Its start.
+   * The incarnation of the primary.
    *
    * @generated from field: uint64 incarnation = 2;
    */
   incarnation: bigint;
 
   /**
-   * Number of the copy that is to go on.
+   * The number of the replica that the sender wants to take over.
    *
    * @generated from field: uint32 copy = 3;
    */
   copy: number;
 
   /**
-   * Of the items.
+   * The tickets of the items.
    *
    * @generated from field: repeated string tickets = 4;
    */
@@ -588,14 +593,14 @@ export const ClaimSchema: GenMessage<Claim> = /*@__PURE__*/
  */
 export type Claimed = Message<"spillway.queues.v1.Claimed"> & {
   /**
-   * A later copy is there, or has gone on.
+   * The claimed replica is stale: the receiver has a later one, or has taken one over.
    *
    * @generated from field: bool is_older = 1;
    */
   isOlder: boolean;
 
   /**
-   * Of the tickets those that are there.
+   * The claimed tickets that the receiver has.
    *
    * @generated from field: repeated string tickets = 2;
    */
@@ -672,7 +677,7 @@ export type Receipt = Message<"spillway.queues.v1.Receipt"> & {
   number: number;
 
   /**
-   * Of its item.
+   * The ticket of the item.
    *
    * @generated from field: string ticket = 2;
    */
@@ -763,7 +768,7 @@ export type DeadItemsCall = Message<"spillway.queues.v1.DeadItemsCall"> & {
   discard: boolean;
 
   /**
-   * Most items to change. 0 only counts them.
+   * The limit on items to change. 0 only counts them.
    *
    * @generated from field: uint32 limit = 2;
    */
@@ -827,13 +832,13 @@ export const DeadItemsDoneSchema: GenMessage<DeadItemsDone> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 21);
 
 /**
- * What is wanted of an item.
+ * An operation on one item.
  *
  * @generated from message spillway.queues.v1.ItemCall
  */
 export type ItemCall = Message<"spillway.queues.v1.ItemCall"> & {
   /**
-   * Its ticket.
+   * The item's ticket.
    *
    * @generated from field: string ticket = 1;
    */
@@ -845,7 +850,7 @@ export type ItemCall = Message<"spillway.queues.v1.ItemCall"> & {
   verb: ItemVerb;
 
   /**
-   * Of a look: how long to wait for an outcome, at most 10,000. Who waits for longer asks again.
+   * For LOOK: how long to wait for an outcome, at most 10,000. To wait longer, repeat the request.
    *
    * @generated from field: uint32 wait_ms = 3;
    */
@@ -860,27 +865,27 @@ export const ItemCallSchema: GenMessage<ItemCall> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 22);
 
 /**
- * Why nothing was done.
+ * Why a request was refused.
  *
  * @generated from message spillway.queues.v1.Refused
  */
 export type Refused = Message<"spillway.queues.v1.Refused"> & {
   /**
-   * Of the closed list of the HTTP API. Empty: the item is not here.
+   * An error code of the HTTP API. Empty: the receiver does not have the item.
    *
    * @generated from field: string code = 1;
    */
   code: string;
 
   /**
-   * For a person.
+   * A human-readable description.
    *
    * @generated from field: string detail = 2;
    */
   detail: string;
 
   /**
-   * When to try again. Absent: it makes no difference.
+   * When to retry. Absent: waiting does not help.
    *
    * @generated from field: optional uint32 retry_after_ms = 3;
    */
@@ -895,7 +900,7 @@ export const RefusedSchema: GenMessage<Refused> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 23);
 
 /**
- * Why an item is where it is.
+ * Why an item is in its state.
  *
  * @generated from message spillway.queues.v1.Explained
  */
@@ -908,7 +913,7 @@ export type Explained = Message<"spillway.queues.v1.Explained"> & {
   state: string;
 
   /**
-   * The nearest first.
+   * The most immediate reason comes first.
    *
    * @generated from field: repeated spillway.queues.v1.Reason reasons = 2;
    */
@@ -929,21 +934,21 @@ export const ExplainedSchema: GenMessage<Explained> = /*@__PURE__*/
  */
 export type Reason = Message<"spillway.queues.v1.Reason"> & {
   /**
-   * Of the closed list of the HTTP API.
+   * A reason code of the HTTP API.
    *
    * @generated from field: string code = 1;
    */
   code: string;
 
   /**
-   * One clause for a person.
+   * A human-readable clause.
    *
    * @generated from field: string message = 2;
    */
   message: string;
 
   /**
-   * What the message says, by name.
+   * The values in the message, by name.
    *
    * @generated from field: google.protobuf.Struct facts = 3;
    */
@@ -958,13 +963,13 @@ export const ReasonSchema: GenMessage<Reason> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 25);
 
 /**
- * An item as it is.
+ * The state of an item.
  *
  * @generated from message spillway.queues.v1.Item
  */
 export type Item = Message<"spillway.queues.v1.Item"> & {
   /**
-   * Its ticket, which it keeps for life.
+   * The ticket, which never changes.
    *
    * @generated from field: string ticket = 1;
    */
@@ -985,7 +990,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   priority: number;
 
   /**
-   * When it was added.
+   * The time since the item was added.
    *
    * @generated from field: double created_ms_ago = 4;
    */
@@ -1006,7 +1011,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   failed: number;
 
   /**
-   * From 1.
+   * The run, from 1.
    *
    * @generated from field: uint32 run = 7;
    */
@@ -1020,35 +1025,35 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   readyInMs: number;
 
   /**
-   * Who added it.
+   * The name of the producer that added the item.
    *
    * @generated from field: optional string submitter = 9;
    */
   submitter?: string | undefined;
 
   /**
-   * Node that works on it, or did last.
+   * The node that works on the item, or that did so last.
    *
    * @generated from field: optional string provider = 10;
    */
   provider?: string | undefined;
 
   /**
-   * How far the application is with it.
+   * The progress that the application has reported.
    *
    * @generated from field: spillway.queues.v1.Progress progress = 11;
    */
   progress?: Progress | undefined;
 
   /**
-   * Of an item that has ended.
+   * Set if the item has finished.
    *
    * @generated from field: spillway.queues.v1.Outcome outcome = 12;
    */
   outcome?: Outcome | undefined;
 
   /**
-   * What it asks for. Who looks at an item gets it of a dead one only.
+   * The encoded request. A response to LOOK has it only for a dead item.
    *
    * @generated from field: bytes request = 13;
    */
@@ -1062,7 +1067,8 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   errors: AttemptError[];
 
   /**
-   * The rest is told only to a pod that keeps a copy of the queue.
+   * The following fields are sent only to a backup.
+   *
    * Deliveries of all runs.
    *
    * @generated from field: uint32 delivery = 15;
@@ -1070,7 +1076,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   delivery: number;
 
   /**
-   * What remains until its deadline. Absent: it has none.
+   * The time until the deadline. Absent: there is none.
    *
    * @generated from field: optional double deadline_in_ms = 16;
    */
@@ -1084,21 +1090,21 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   lifetimeMs?: number | undefined;
 
   /**
-   * At most one of a key is worked on at a time.
+   * At most one item with this key runs at a time.
    *
    * @generated from field: optional string ordering_key = 18;
    */
   orderingKey?: string | undefined;
 
   /**
-   * The same key gives the same item.
+   * Adds with the same key get the same item.
    *
    * @generated from field: optional string idempotency_key = 19;
    */
   idempotencyKey?: string | undefined;
 
   /**
-   * Of the request, to tell copies of one idempotency key.
+   * A digest of the request, to compare adds with the same idempotency key.
    *
    * @generated from field: string digest = 20;
    */
@@ -1112,7 +1118,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   traceparent: string;
 
   /**
-   * Since when it could have been granted.
+   * The time since the item became ready.
    *
    * @generated from field: double ready_ms_ago = 22;
    */
@@ -1126,7 +1132,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   position: number;
 
   /**
-   * Deliveries of this run whose end is unknown, because their queue was lost or restarted.
+   * Deliveries of this run whose result is unknown, because their queue was lost or restarted.
    *
    * @generated from field: uint32 interrupted = 24;
    */
@@ -1147,7 +1153,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   addNumber: number;
 
   /**
-   * Of a receipt: the ticket that the add got. Empty: `ticket`.
+   * For a receipt: the ticket that the add got. Empty: `ticket`.
    *
    * @generated from field: string receipt_for = 27;
    */
@@ -1169,7 +1175,7 @@ export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 26);
 
 /**
- * How far an application says that it is.
+ * The progress that an application has reported.
  *
  * @generated from message spillway.queues.v1.Progress
  */
@@ -1182,7 +1188,7 @@ export type Progress = Message<"spillway.queues.v1.Progress"> & {
   text: string;
 
   /**
-   * When it was said.
+   * The time since the report.
    *
    * @generated from field: double said_ms_ago = 2;
    */
@@ -1197,13 +1203,13 @@ export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 27);
 
 /**
- * What a run came to.
+ * The outcome of a run.
  *
  * @generated from message spillway.queues.v1.Outcome
  */
 export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
   /**
-   * From 1.
+   * The run, from 1.
    *
    * @generated from field: uint32 run = 1;
    */
@@ -1222,7 +1228,7 @@ export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
     case: "result";
   } | {
     /**
-     * Of the application.
+     * An error of the application.
      *
      * @generated from field: spillway.queues.v1.ApplicationError error = 3;
      */
@@ -1230,7 +1236,7 @@ export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
     case: "error";
   } | {
     /**
-     * Of the queue.
+     * An error of the queue.
      *
      * @generated from field: spillway.queues.v1.SystemError system = 4;
      */
@@ -1253,7 +1259,7 @@ export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
  */
 export type ApplicationError = Message<"spillway.queues.v1.ApplicationError"> & {
   /**
-   * Its own code.
+   * The application's own code.
    *
    * @generated from field: string code = 1;
    */
@@ -1267,7 +1273,7 @@ export type ApplicationError = Message<"spillway.queues.v1.ApplicationError"> & 
   message: string;
 
   /**
-   * False: no further attempt made sense.
+   * False: another attempt cannot succeed.
    *
    * @generated from field: bool retryable = 3;
    */
@@ -1289,13 +1295,13 @@ export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*
   messageDesc(file_spillway_queues_v1_queues, 29);
 
 /**
- * Why the queue ended the item.
+ * Why the queue finished the item without a result.
  *
  * @generated from message spillway.queues.v1.SystemError
  */
 export type SystemError = Message<"spillway.queues.v1.SystemError"> & {
   /**
-   * Of a closed list: CANCELLED, DEADLINE_EXCEEDED, …
+   * A system outcome of docs/errors.md, such as CANCELLED or DEADLINE_EXCEEDED.
    *
    * @generated from field: string code = 1;
    */
@@ -1323,7 +1329,7 @@ export const SystemErrorSchema: GenMessage<SystemError> = /*@__PURE__*/
  */
 export type AttemptError = Message<"spillway.queues.v1.AttemptError"> & {
   /**
-   * Of the application. Absent: the attempt ended by time or loss.
+   * The application's error code. Absent: the attempt timed out, or its worker was lost.
    *
    * @generated from field: optional string code = 1;
    */
@@ -1345,7 +1351,7 @@ export const AttemptErrorSchema: GenMessage<AttemptError> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 31);
 
 /**
- * What is to be done.
+ * The operation.
  *
  * @generated from enum spillway.queues.v1.ItemVerb
  */
@@ -1377,7 +1383,7 @@ export const ItemVerb = {
 } as const;
 
 /**
- * What is to be done.
+ * The operation.
  *
  * @generated from enum spillway.queues.v1.ItemVerb
  */

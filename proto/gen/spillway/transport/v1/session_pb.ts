@@ -2,8 +2,8 @@
 // @generated from file spillway/transport/v1/session.proto (package spillway.transport.v1, syntax proto3)
 /* eslint-disable */
 
-// What two sidecars say to open, keep and end a PeerSession: bodies of the frames on the control
-// lane. The frames themselves are laid out in sidecar/contract.
+// The messages that open and close a peer connection. They are the bodies of frames on its control
+// stream. The frames are defined in sidecar/peers/transport/frames.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -16,8 +16,8 @@ export const file_spillway_transport_v1_session: GenFile = /*@__PURE__*/
   fileDesc("CiNzcGlsbHdheS90cmFuc3BvcnQvdjEvc2Vzc2lvbi5wcm90bxIVc3BpbGx3YXkudHJhbnNwb3J0LnYxIpcBCgxTZXNzaW9uSGVsbG8SEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRITCgtpbmNhcm5hdGlvbhgEIAEoBBI6CgpuZWdvdGlhdGVkGAUgAygLMiYuc3BpbGx3YXkudHJhbnNwb3J0LnYxLk5lZ290aWF0ZWRWYWx1ZSIuCg9OZWdvdGlhdGVkVmFsdWUSDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoDCInCgdHb29kYnllEgwKBGNvZGUYASABKAkSDgoGcmVhc29uGAIgASgJYgZwcm90bzM");
 
 /**
- * First frame of each side after the capability advertisements. The dialler speaks first; the
- * acceptor answers with its own once the dialler's has been found true.
+ * The first frame of each side after the feature advertisements. The dialler sends it first, and
+ * the acceptor responds after it has validated the dialler's.
  *
  * @generated from message spillway.transport.v1.SessionHello
  */
@@ -44,15 +44,15 @@ export type SessionHello = Message<"spillway.transport.v1.SessionHello"> & {
   nodeId: string;
 
   /**
-   * Start of the node: grows with each, so the newer of two is the living one.
+   * Increases with each start of the node, so the higher of two incarnations is the live one.
    *
    * @generated from field: uint64 incarnation = 4;
    */
   incarnation: bigint;
 
   /**
-   * What this side computed from the two advertisements, sorted by name. A difference is
-   * NEGOTIATION_MISMATCH.
+   * The features that this side computed from the two advertisements, sorted by name. If the sides
+   * differ, the connection closes with NEGOTIATION_MISMATCH.
    *
    * @generated from field: repeated spillway.transport.v1.NegotiatedValue negotiated = 5;
    */
@@ -67,13 +67,13 @@ export const SessionHelloSchema: GenMessage<SessionHello> = /*@__PURE__*/
   messageDesc(file_spillway_transport_v1_session, 0);
 
 /**
- * One capability and the value both sides chose for it.
+ * One feature and its negotiated value.
  *
  * @generated from message spillway.transport.v1.NegotiatedValue
  */
 export type NegotiatedValue = Message<"spillway.transport.v1.NegotiatedValue"> & {
   /**
-   * Capability name, ASCII.
+   * The feature's name, in ASCII.
    *
    * @generated from field: string name = 1;
    */
@@ -95,20 +95,20 @@ export const NegotiatedValueSchema: GenMessage<NegotiatedValue> = /*@__PURE__*/
   messageDesc(file_spillway_transport_v1_session, 1);
 
 /**
- * Last frame before a clean close. A close without it is a loss.
+ * The last frame before a graceful close. A connection that closes without it counts as lost.
  *
  * @generated from message spillway.transport.v1.Goodbye
  */
 export type Goodbye = Message<"spillway.transport.v1.Goodbye"> & {
   /**
-   * A code of the closed list in sidecar/contract (for example DRAINING, DUPLICATE_SESSION).
+   * A code of sidecar/peers/transport/frames/close-code.ts, such as DRAINING or DUPLICATE_SESSION.
    *
    * @generated from field: string code = 1;
    */
   code: string;
 
   /**
-   * One sentence for a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 2;
    */

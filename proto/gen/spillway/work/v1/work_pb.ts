@@ -2,9 +2,9 @@
 // @generated from file spillway/work/v1/work.proto (package spillway.work.v1, syntax proto3)
 /* eslint-disable */
 
-// What a provider's sidecar and a demand's sidecar say to each other about work, over one channel of
-// a PeerSession per link (one capability and one demand). Durations only: no wall-clock time
-// crosses the wire, and the demand's monotonic clock decides.
+// The work protocol between a provider's sidecar and a demand's sidecar. Each pair of a capability
+// and a demand has one channel on the peer connection. Messages carry durations and never
+// wall-clock times, and the demand's monotonic clock is authoritative.
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -23,13 +23,13 @@ export const file_spillway_work_v1_work: GenFile = /*@__PURE__*/
  */
 export type ToDemand = Message<"spillway.work.v1.ToDemand"> & {
   /**
-   * What is said.
+   * The message.
    *
    * @generated from oneof spillway.work.v1.ToDemand.kind
    */
   kind: {
     /**
-     * Asks to be admitted; first message of a link.
+     * Requests admission. The first message on a channel.
      *
      * @generated from field: spillway.work.v1.Hello hello = 1;
      */
@@ -77,7 +77,7 @@ export type ToDemand = Message<"spillway.work.v1.ToDemand"> & {
     case: "reject";
   } | {
     /**
-     * The item is given back without an attempt counted.
+     * Returns the item without counting an attempt.
      *
      * @generated from field: spillway.work.v1.Release release = 7;
      */
@@ -85,7 +85,7 @@ export type ToDemand = Message<"spillway.work.v1.ToDemand"> & {
     case: "release";
   } | {
     /**
-     * The leases are still held.
+     * Renews leases.
      *
      * @generated from field: spillway.work.v1.Renew renew = 8;
      */
@@ -93,7 +93,7 @@ export type ToDemand = Message<"spillway.work.v1.ToDemand"> & {
     case: "renew";
   } | {
     /**
-     * The provider leaves the demand; the link is over.
+     * The provider leaves the demand, which closes the channel.
      *
      * @generated from field: spillway.work.v1.Leave leave = 9;
      */
@@ -101,7 +101,7 @@ export type ToDemand = Message<"spillway.work.v1.ToDemand"> & {
     case: "leave";
   } | {
     /**
-     * Why the provider gives no credit, or that nothing keeps it from it any more.
+     * Why the provider is not ready and gives no credit, or that it is ready again.
      *
      * @generated from field: spillway.work.v1.Obstacle obstacle = 10;
      */
@@ -124,13 +124,13 @@ export const ToDemandSchema: GenMessage<ToDemand> = /*@__PURE__*/
  */
 export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
   /**
-   * What is said.
+   * The message.
    *
    * @generated from oneof spillway.work.v1.ToProvider.kind
    */
   kind: {
     /**
-     * The provider is in. Sent again, without kept leases, when the lease duration was changed.
+     * The provider is admitted. Sent again, without `kept`, when the lease duration changes.
      *
      * @generated from field: spillway.work.v1.Admit admit = 1;
      */
@@ -138,8 +138,8 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "admit";
   } | {
     /**
-     * maxProviders are connected. What Hello named may still be renewed and settled over the link, but
-     * nothing is delivered; sent to an admitted provider it takes the admission back.
+     * The demand already has maxProviders. The provider can still renew and settle the leases in
+     * its Hello, but gets no deliveries. Sent to an admitted provider, this revokes the admission.
      *
      * @generated from field: spillway.work.v1.Full full = 2;
      */
@@ -147,7 +147,7 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "full";
   } | {
     /**
-     * The demand accepts nobody: it is ending.
+     * The demand is shutting down, and admits no provider.
      *
      * @generated from field: spillway.work.v1.Draining draining = 3;
      */
@@ -171,8 +171,9 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "deliver";
   } | {
     /**
-     * Answer to Complete, Fail, Reject and Release; LEASE_LOST to a Renew of a lease that is gone, and
-     * when a lease lapses. One message for those of a turn that came to the same.
+     * The response to Complete, Fail, Reject and Release. Also sent with LEASE_LOST when a lease
+     * expires, or when a Renew names a lost lease. Settlements of one tick with the same result
+     * share one message.
      *
      * @generated from field: spillway.work.v1.Settled settled = 6;
      */
@@ -180,7 +181,7 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "settled";
   } | {
     /**
-     * The item was cancelled or ran out of time: stop.
+     * The item was cancelled or timed out, so the provider should stop the work.
      *
      * @generated from field: spillway.work.v1.Cancel cancel = 7;
      */
@@ -188,7 +189,7 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "cancel";
   } | {
     /**
-     * Items are ready and this link has no credit (or none are ready any more).
+     * Items are ready and this channel has no credit, or no items are ready any more.
      *
      * @generated from field: spillway.work.v1.Backlog backlog = 8;
      */
@@ -196,7 +197,7 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "backlog";
   } | {
     /**
-     * Answer to each Credit that lowered the limit.
+     * The response to each Credit that lowered the limit.
      *
      * @generated from field: spillway.work.v1.CreditTaken credit_taken = 9;
      */
@@ -212,7 +213,8 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
     case: "providers";
   } | {
     /**
-     * The queue goes on at another node. What was said of the leases and not answered is said there.
+     * The queue was handed over to another node. The provider sends its unconfirmed messages about
+     * the leases again to that node.
      *
      * @generated from field: spillway.work.v1.Moved moved = 11;
      */
@@ -229,8 +231,8 @@ export const ToProviderSchema: GenMessage<ToProvider> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 1);
 
 /**
- * Asks to be admitted. Sent again with the same incarnation after a lost transport, when it names
- * the leases that are still held.
+ * Requests admission. After a lost connection, the provider sends it again with the same
+ * incarnation and the leases that it still holds.
  *
  * @generated from message spillway.work.v1.Hello
  */
@@ -264,21 +266,22 @@ export type Hello = Message<"spillway.work.v1.Hello"> & {
   contractHash: Uint8Array;
 
   /**
-   * Name of the capability that asks.
+   * Name of the provider's capability.
    *
    * @generated from field: string capability = 5;
    */
   capability: string;
 
   /**
-   * Worker slots of the capability in all.
+   * The total number of worker slots of the capability.
    *
    * @generated from field: uint32 capacity = 6;
    */
   capacity: number;
 
   /**
-   * Leases held from before the transport was lost; the others end as never started.
+   * The leases that the provider holds from before the connection was lost. Its other leases are
+   * released as never started.
    *
    * @generated from field: repeated spillway.work.v1.Lease held = 7;
    */
@@ -307,8 +310,8 @@ export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 2);
 
 /**
- * One delivery of one item. Together with the demand and the provider's incarnation (both known
- * from the link) it is the fencing token.
+ * One delivery of one item. Together with the demand and the provider's incarnation, which are
+ * known from the channel, it is the fencing token.
  *
  * @generated from message spillway.work.v1.Lease
  */
@@ -336,21 +339,21 @@ export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 3);
 
 /**
- * Credit of the link: deliveries that may have been made since Admit, in all. Starts at 0. Lowering
- * it takes back what was not used; CreditTaken then says what was.
+ * The credit of the channel: a cumulative limit on deliveries since Admit, which starts at 0.
+ * Lowering it withdraws unused credit, and CreditTaken then reports how much was used.
  *
  * @generated from message spillway.work.v1.Credit
  */
 export type Credit = Message<"spillway.work.v1.Credit"> & {
   /**
-   * Deliveries permitted since Admit, in all.
+   * The total number of deliveries permitted since Admit.
    *
    * @generated from field: uint64 limit = 1;
    */
   limit: bigint;
 
   /**
-   * Grows by one with each Credit of the link, so that an answer finds its question.
+   * Increases by one with each Credit on the channel, to match a CreditTaken to its request.
    *
    * @generated from field: uint32 revision = 2;
    */
@@ -490,14 +493,14 @@ export type Release = Message<"spillway.work.v1.Release"> & {
   lease?: Lease | undefined;
 
   /**
-   * One sentence for a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 2;
    */
   reason: string;
 
   /**
-   * Not granted again before; absent: at once.
+   * The delay before the item is granted again. Absent: none.
    *
    * @generated from field: optional uint32 delay_ms = 3;
    */
@@ -532,7 +535,7 @@ export type Renew = Message<"spillway.work.v1.Renew"> & {
   progress: boolean;
 
   /**
-   * How far it is with each of them, in its own words, at most 256 characters; empty: as said last.
+   * The application's progress message for these leases, at most 256 characters. Empty: unchanged.
    *
    * @generated from field: string progress_text = 3;
    */
@@ -553,7 +556,7 @@ export const RenewSchema: GenMessage<Renew> = /*@__PURE__*/
  */
 export type Leave = Message<"spillway.work.v1.Leave"> & {
   /**
-   * One sentence for a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 1;
    */
@@ -568,28 +571,28 @@ export const LeaveSchema: GenMessage<Leave> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 11);
 
 /**
- * What keeps a provider's application from taking items, so that whoever waits for the demand can be
- * told. Sent after Admit when there is one, and on each change. It decides nothing: credit does.
+ * The not-ready reason: why a provider's application cannot take items. Sent after Admit if there
+ * is one, and on each change. It is only shown to users. Credit alone controls deliveries.
  *
  * @generated from message spillway.work.v1.Obstacle
  */
 export type Obstacle = Message<"spillway.work.v1.Obstacle"> & {
   /**
-   * Unspecified: none any more.
+   * Unspecified: the application is ready again.
    *
    * @generated from field: spillway.work.v1.ObstacleKind kind = 1;
    */
   kind: ObstacleKind;
 
   /**
-   * Port of the application that was asked.
+   * The application's port that was probed.
    *
    * @generated from field: uint32 port = 2;
    */
   port: number;
 
   /**
-   * One clause for a person.
+   * A human-readable clause.
    *
    * @generated from field: string detail = 3;
    */
@@ -666,7 +669,7 @@ export type Admit = Message<"spillway.work.v1.Admit"> & {
   leaseDurationMs: number;
 
   /**
-   * Hard bound of one attempt.
+   * The time limit of one attempt.
    *
    * @generated from field: uint32 max_runtime_ms = 3;
    */
@@ -680,7 +683,7 @@ export type Admit = Message<"spillway.work.v1.Admit"> & {
   kept: Lease[];
 
   /**
-   * Providers as of now.
+   * The current provider counts.
    *
    * @generated from field: spillway.work.v1.Providers providers = 5;
    */
@@ -701,14 +704,14 @@ export const AdmitSchema: GenMessage<Admit> = /*@__PURE__*/
  */
 export type Full = Message<"spillway.work.v1.Full"> & {
   /**
-   * Do not ask again before.
+   * The shortest time before the next Hello.
    *
    * @generated from field: uint32 retry_after_ms = 1;
    */
   retryAfterMs: number;
 
   /**
-   * Providers as of now.
+   * The current provider counts.
    *
    * @generated from field: spillway.work.v1.Providers providers = 2;
    */
@@ -729,7 +732,7 @@ export const FullSchema: GenMessage<Full> = /*@__PURE__*/
  */
 export type Draining = Message<"spillway.work.v1.Draining"> & {
   /**
-   * One sentence for a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 1;
    */
@@ -750,14 +753,14 @@ export const DrainingSchema: GenMessage<Draining> = /*@__PURE__*/
  */
 export type Incompatible = Message<"spillway.work.v1.Incompatible"> & {
   /**
-   * One sentence for a person, naming both contracts or what differs.
+   * A human-readable reason that names both contracts or their difference.
    *
    * @generated from field: string reason = 1;
    */
   reason: string;
 
   /**
-   * The demand does not know the capability's contract: say Hello again, with its descriptor set.
+   * The demand does not know the capability's contract. Send Hello again, with the descriptor set.
    *
    * @generated from field: bool describe = 2;
    */
@@ -820,14 +823,14 @@ export type Delivery = Message<"spillway.work.v1.Delivery"> & {
   request: Uint8Array;
 
   /**
-   * This attempt, from 1 (failed attempts + 1).
+   * The attempt number: failed attempts + interrupted attempts + 1.
    *
    * @generated from field: uint32 attempt = 4;
    */
   attempt: number;
 
   /**
-   * What remains until the item's deadline; absent: none.
+   * The time until the item's deadline. Absent: there is none.
    *
    * @generated from field: optional uint32 deadline_ms = 5;
    */
@@ -870,14 +873,14 @@ export type Settled = Message<"spillway.work.v1.Settled"> & {
   leases: Lease[];
 
   /**
-   * What became of each of them.
+   * The result for each of them.
    *
    * @generated from field: spillway.work.v1.SettledStatus status = 2;
    */
   status: SettledStatus;
 
   /**
-   * State of the items after it, a name of the state list (for example done, delayed, dead).
+   * The resulting state of the items, such as done, delayed or dead.
    *
    * @generated from field: string state = 3;
    */
@@ -905,7 +908,7 @@ export type Cancel = Message<"spillway.work.v1.Cancel"> & {
   lease?: Lease | undefined;
 
   /**
-   * One sentence for a person.
+   * A human-readable reason.
    *
    * @generated from field: string reason = 2;
    */
@@ -926,7 +929,7 @@ export const CancelSchema: GenMessage<Cancel> = /*@__PURE__*/
  */
 export type Backlog = Message<"spillway.work.v1.Backlog"> & {
   /**
-   * Items that are ready and that no link has credit for.
+   * Items that are ready and that no channel has credit for.
    *
    * @generated from field: uint32 ready = 1;
    */
@@ -947,7 +950,7 @@ export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
  */
 export type CreditTaken = Message<"spillway.work.v1.CreditTaken"> & {
   /**
-   * Revision of the Credit answered.
+   * The revision of the Credit that this responds to.
    *
    * @generated from field: uint32 revision = 1;
    */
@@ -975,14 +978,14 @@ export const CreditTakenSchema: GenMessage<CreditTaken> = /*@__PURE__*/
  */
 export type Moved = Message<"spillway.work.v1.Moved"> & {
   /**
-   * Node that has a queue of the same demand, and goes on with this one.
+   * The node of the same demand that has taken over the queue.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * Its start.
+   * The incarnation of that node.
    *
    * @generated from field: uint64 incarnation = 2;
    */
@@ -1004,20 +1007,20 @@ export const MovedSchema: GenMessage<Moved> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 24);
 
 /**
- * A lease that goes on under another name.
+ * The ids of a lease before and after a hand-over.
  *
  * @generated from message spillway.work.v1.MovedLease
  */
 export type MovedLease = Message<"spillway.work.v1.MovedLease"> & {
   /**
-   * As it was granted.
+   * The id at the old node.
    *
    * @generated from field: spillway.work.v1.Lease from = 1;
    */
   from?: Lease | undefined;
 
   /**
-   * As the other node knows it.
+   * The id at the new node.
    *
    * @generated from field: spillway.work.v1.Lease to = 2;
    */
@@ -1038,14 +1041,14 @@ export const MovedLeaseSchema: GenMessage<MovedLease> = /*@__PURE__*/
  */
 export type Providers = Message<"spillway.work.v1.Providers"> & {
   /**
-   * Wanted.
+   * The desired number.
    *
    * @generated from field: uint32 desired = 1;
    */
   desired: number;
 
   /**
-   * Admitted at most.
+   * The limit.
    *
    * @generated from field: uint32 max = 2;
    */
@@ -1080,7 +1083,7 @@ export type Ticket = Message<"spillway.work.v1.Ticket"> & {
   nodeId: string;
 
   /**
-   * Start of that node.
+   * The incarnation of that node.
    *
    * @generated from field: uint64 incarnation = 2;
    */
@@ -1094,7 +1097,8 @@ export type Ticket = Message<"spillway.work.v1.Ticket"> & {
   sequence: bigint;
 
   /**
-   * Nobody can guess it: SipHash of the sequence by a key that only this start of the node knows.
+   * A MAC that makes the ticket unguessable: SipHash of the sequence, with a key that only this
+   * incarnation knows.
    *
    * @generated from field: fixed64 mark = 4;
    */
@@ -1129,7 +1133,7 @@ export type LeaseToken = Message<"spillway.work.v1.LeaseToken"> & {
   delivery: number;
 
   /**
-   * Incarnation of the provider's node it was granted to.
+   * The incarnation of the provider's node that got the lease.
    *
    * @generated from field: uint64 provider_incarnation = 2;
    */
@@ -1144,13 +1148,13 @@ export const LeaseTokenSchema: GenMessage<LeaseToken> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 28);
 
 /**
- * What an obstacle is.
+ * The kinds of not-ready reasons.
  *
  * @generated from enum spillway.work.v1.ObstacleKind
  */
 export const ObstacleKind = {
   /**
-   * There is none.
+   * The application is ready.
    *
    * @generated from enum value: OBSTACLE_KIND_UNSPECIFIED = 0;
    */
@@ -1164,7 +1168,7 @@ export const ObstacleKind = {
   NOT_LISTENING: 1,
 
   /**
-   * The application listens and says that it is not ready, or was not asked yet.
+   * The application listens, but reports that it is not ready, or has not been probed yet.
    *
    * @generated from enum value: OBSTACLE_KIND_NOT_READY = 2;
    */
@@ -1172,7 +1176,7 @@ export const ObstacleKind = {
 } as const;
 
 /**
- * What an obstacle is.
+ * The kinds of not-ready reasons.
  *
  * @generated from enum spillway.work.v1.ObstacleKind
  */
@@ -1185,7 +1189,7 @@ export const ObstacleKindSchema: GenEnum<ObstacleKind> = /*@__PURE__*/
   enumDesc(file_spillway_work_v1_work, 0);
 
 /**
- * Whether a verb took effect.
+ * Whether a settlement took effect.
  *
  * @generated from enum spillway.work.v1.SettledStatus
  */
@@ -1198,7 +1202,7 @@ export const SettledStatus = {
   UNSPECIFIED: 0,
 
   /**
-   * It did, now or by an earlier copy of it.
+   * The settlement took effect, now or when it was first sent.
    *
    * @generated from enum value: SETTLED_STATUS_ACCEPTED = 1;
    */
@@ -1212,15 +1216,15 @@ export const SettledStatus = {
   STALE_LEASE: 2,
 
   /**
-   * The result is not a valid response message; it was taken as a failed attempt.
+   * The result is not a valid response message, and counts as a failed attempt.
    *
    * @generated from enum value: SETTLED_STATUS_INVALID_RESULT = 3;
    */
   INVALID_RESULT: 3,
 
   /**
-   * Unasked, or to a Renew: the lease is gone. A verb that is under way gets an answer of its own,
-   * and a late Complete may still be accepted.
+   * The lease is lost. Sent as a notification, or in response to Renew. A settlement in flight gets
+   * its own response, and a late Complete may still be accepted.
    *
    * @generated from enum value: SETTLED_STATUS_LEASE_LOST = 4;
    */
@@ -1228,7 +1232,7 @@ export const SettledStatus = {
 } as const;
 
 /**
- * Whether a verb took effect.
+ * Whether a settlement took effect.
  *
  * @generated from enum spillway.work.v1.SettledStatus
  */
