@@ -11,7 +11,7 @@ import {
 import { Outbox } from "./outbox.ts";
 import { destroyOnError } from "../../runtime/destroy-on-error.ts";
 
-/** The limits of a control stream. docs/limits.md lists them. */
+/** The limits of a control stream. */
 const streamLimits = {
   /** The largest message in either direction, as `control.proto` specifies. */
   maxMessageBytes: 1024 * 1024,

@@ -40,8 +40,8 @@ export const queuesBreaks: readonly SourceBreak[] = [
     name: "copy-lost-unseen",
     checker: "good-copy",
     file: `${room}replicated-queue.ts`,
-    from: "if (!this.isGivenAway && this.#backups.podLost(",
-    to: "if (this.isGivenAway && this.#backups.podLost(",
+    from: "if (!this.isHandedOver && this.#backups.podLost(",
+    to: "if (this.isHandedOver && this.#backups.podLost(",
   },
   {
     name: "outcomes-stay",
