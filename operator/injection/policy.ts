@@ -8,6 +8,7 @@ export const paramKind = { apiVersion: "v1", kind: "ConfigMap" } as const;
 
 /** The variable parts of a ValidatingAdmissionPolicy. */
 export interface ValidatingPolicy {
+  /** The name of the policy and of its binding. */
   readonly name: string;
   readonly matchConstraints: object;
   readonly matchConditions?: readonly object[];

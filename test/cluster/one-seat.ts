@@ -14,7 +14,7 @@ const group = "/apis/flowcontrol.apiserver.k8s.io/v1";
 const name = "one-seat";
 
 /**
- * Gives the requests of some users one seat and no queue, until `releaseTaken`. The cluster was started
+ * Gives the requests of some users one seat and no queue, until `giveBack`. The cluster was started
  * with `oneSeatFlags`.
  * @param subjects as a FlowSchema names them.
  */

@@ -97,8 +97,8 @@ export interface PeerConnection {
   readonly stats: ConnectionStats;
   /**
    * Opens the data stream. A connection has only one.
-   * @throws {TransportError} `ACCEPTOR_OPENS_STREAM` on the accepting side, `TOO_MANY_STREAMS` if it
-   *   is already open, or `CLOSED` if the connection has ended.
+   * @throws {TransportError} `ACCEPTOR_OPENS_STREAM` on the accepting side, `TOO_MANY_STREAMS` if
+   *   it is already open, or `CLOSED` if the connection has ended.
    */
   openStream(): DataStream;
   /** Sets the only receiver of the data stream that the dialler opens. */

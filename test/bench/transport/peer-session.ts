@@ -6,7 +6,7 @@ import {
 import { type BenchPems, factoryOf } from "./bench-credentials.ts";
 import type { EchoSystem } from "./system.ts";
 
-/** What is measured: a channel of a lane of a PeerConnection, everything on, as the node uses it. */
+/** What is measured: a channel of a PeerConnection, configured as the node uses it. */
 export function peerSessionSystem(pems: BenchPems): EchoSystem {
   return {
     async serve() {

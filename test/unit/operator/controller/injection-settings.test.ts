@@ -18,7 +18,7 @@ test("the settings are those of the one ConfigMap, as they are now", async () =>
       return condition();
     });
   const put = (name: string, data: object | undefined) =>
-    server.put(collection, { metadata: { name }, data });
+    server.put(collection, { metadata: { name }, ...{ data } });
   put("other", { image: "another" });
   cache.start();
   await until(() => cache.hasSynced);

@@ -21,11 +21,11 @@ afterEach(async () => {
 });
 
 function putNamespace(name: string, labels: object = {}): void {
-  server.put("/api/v1/namespaces", { metadata: { name, labels } });
+  server.put("/api/v1/namespaces", { metadata: { name, ...{ labels } } });
 }
 
 function putPod(namespace: string, name: string, labels: object = {}, over: object = {}): void {
-  const metadata = { name, labels };
+  const metadata = { name, ...{ labels } };
   server.put(`/api/v1/namespaces/${namespace}/pods`, { metadata, ...over });
 }
 

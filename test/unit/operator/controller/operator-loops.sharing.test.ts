@@ -119,7 +119,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
   test("is written once the settings have a trust bundle, and again when they change", async () => {
     rig.server.put(tiers, shared());
     const settings = (data: object) =>
-      rig.server.put(settingsMap, { metadata: { name: "spillway-injection" }, data });
+      rig.server.put(settingsMap, { metadata: { name: "spillway-injection" }, ...{ data } });
     settings({ ...injectionSettings, trustBundle: "" });
     await rig.lead();
     await rig.time.elapse(5_000);
@@ -143,8 +143,8 @@ describe("the StatefulSet of a SessionTier with relief", () => {
 
   test("does not grow and shrink in turns, as two pods say that they are full, and then empty", async () => {
     rig.server.put(settingsMap, {
-      metadata: { name: "spillway-injection" },
-      data: injectionSettings,
+      ...{ metadata: { name: "spillway-injection" } },
+      ...{ data: injectionSettings },
     });
     const { uid = "" } = rig.server.put(tiers, shared()).metadata;
     await rig.lead();
@@ -175,8 +175,8 @@ describe("the StatefulSet of a SessionTier with relief", () => {
 
   test("is written again when somebody deletes it, and left alone while reconciling is paused", async () => {
     rig.server.put(settingsMap, {
-      metadata: { name: "spillway-injection" },
-      data: injectionSettings,
+      ...{ metadata: { name: "spillway-injection" } },
+      ...{ data: injectionSettings },
     });
     rig.server.put(tiers, shared());
     rig.server.put(

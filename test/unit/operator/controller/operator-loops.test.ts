@@ -197,8 +197,8 @@ describe("a Capability that scales", () => {
   /** A Deployment of one idle pod. */
   const putTarget = (): void => {
     const status = { replicas: 1, selector: "app=worker" };
-    rig.server.put(target, { metadata: { name: "scale" }, spec: { replicas: 1 }, status });
-    rig.server.put(pods, { ...shopPod("worker-0", { app: "worker" }), status: {} });
+    rig.server.put(target, { metadata: { name: "scale" }, spec: { replicas: 1 }, ...{ status } });
+    rig.server.put(pods, { ...shopPod("worker-0", { app: "worker" }), ...{ status: {} } });
   };
 
   test("to zero for lack of work leaves itself and the Demand of its route ready", async () => {
@@ -210,7 +210,7 @@ describe("a Capability that scales", () => {
     rig.server.put(target, {
       metadata: { name: "scale" },
       spec: { replicas: 0 },
-      status: none,
+      ...{ status: none },
     });
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();

@@ -41,7 +41,7 @@ describe("the settings of injection", () => {
 
   test("are not written when both stand there", async () => {
     const data = { trustBundle: "PEM", operatorVersion: "1.2.3", image: "ours" };
-    server.put(collection, { metadata, data });
+    server.put(collection, { metadata, ...{ data } });
     await place().publish("PEM");
     expect(writes()).toBe(0);
   });
@@ -50,7 +50,7 @@ describe("the settings of injection", () => {
     ["bundle", { trustBundle: "old", operatorVersion: "1.2.3" }],
     ["version", { trustBundle: "PEM", operatorVersion: "1.0.0" }],
   ])("get this leader's %s in the place of another's", async (_, data) => {
-    server.put(collection, { metadata, data });
+    server.put(collection, { metadata, ...{ data } });
     await place().publish("PEM");
     expect(server.get(path)).toMatchObject({
       data: { trustBundle: "PEM", operatorVersion: "1.2.3" },
@@ -77,7 +77,7 @@ describe("what discovery agents are given", () => {
 
   test("is not written when it stands there", async () => {
     const metadata = { name: "spillway-trust-bundle" };
-    server.put(collection, { metadata, data: { trustBundle: "PEM" } });
+    server.put(collection, { metadata, ...{ data: { trustBundle: "PEM" } } });
     await place().publish("PEM");
     expect(writes()).toBe(0);
   });
@@ -127,7 +127,7 @@ test("injection has a bundle to give once any leader has written one", async () 
   const namespace = "spillway-system";
   const put = (data: Readonly<Record<string, string>>): void => {
     const metadata = { name: "spillway-injection" };
-    server.put(`/api/v1/namespaces/${namespace}/configmaps`, { metadata, data });
+    server.put(`/api/v1/namespaces/${namespace}/configmaps`, { metadata, ...{ data } });
   };
   expect(await isTrustPublished(client, namespace), "no settings").toBe(false);
   put({ image: "ours" });

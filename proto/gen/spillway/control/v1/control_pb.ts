@@ -7,8 +7,8 @@
 //
 // The protocol is level-triggered: a message describes a state, not a step. So messages are
 // idempotent, and a lost stream only needs a reconnect. A message has at most 1 MiB in either
-// direction. A sidecar's message may have 1,024 fields, counting each entry of a list, and 40,000
-// fields nested in those.
+// direction. A sidecar's message may decode to at most 150,000 values, counting each entry of a
+// list and each absent field.
 //
 // TLS: the operator's certificate comes from the cluster's own CA and has the DNS name
 // `control.spillway.dev`. A sidecar verifies that name, whatever address it dialled. The
