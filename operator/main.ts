@@ -36,7 +36,7 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
       logger,
       // No cleanup: another replica leads by now, and any write could undo its work.
       onLeadershipLost: () => {
-        log.fatal({}, "the lead was lost: stopping without further writes");
+        log.fatal({}, "leadership was lost: stopping without further writes");
         void logger.flush().finally(() => process.exit(exitCode.failed));
       },
       onFailed: (error) => {

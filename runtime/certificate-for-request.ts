@@ -112,7 +112,7 @@ async function verifiedPublicKey(
       createPublicKey({ key: spki, format: "der", type: "spki" }).asymmetricKeyDetails ?? {};
     // OpenSSL's name of P-256.
     if (namedCurve !== "prime256v1") throw new Error("its key is not on P-256");
-    if (!(await request.verify())) throw new Error("its signature does not hold");
+    if (!(await request.verify())) throw new Error("its signature is invalid");
     return await webcrypto.subtle.importKey("spki", spki, keyAlgorithm, true, ["verify"]);
   } catch (cause) {
     throw invalid(errorMessage(cause), { cause });

@@ -228,7 +228,7 @@ function decodeUtf8String(der: Uint8Array): string {
   const start = long ? 4 : 2;
   const length = long ? high * 256 + low : first;
   if (tag !== 0x0c || (first >= 128 && !long) || start + length !== der.length) {
-    throw new Error("its roles are no UTF8String");
+    throw new Error("its roles are not a UTF8String");
   }
   return Buffer.from(der.subarray(start)).toString("utf8");
 }

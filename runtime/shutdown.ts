@@ -62,7 +62,7 @@ export class Shutdown {
         this.#components.logger.debug({ step: step.name }, "ended");
       } catch (err) {
         clean = false;
-        this.#components.logger.warn({ step: step.name, err }, "did not end well");
+        this.#components.logger.warn({ step: step.name, err }, "a shutdown step failed");
       }
     }
     return clean;

@@ -62,9 +62,13 @@ export async function readCa(library: X509, ca: IssuedCertificate) {
     const keyIdentifier = await library.AuthorityKeyIdentifierExtension.create(parsed.publicKey);
     return { issuer: parsed.subject, keyIdentifier, signingKey };
   } catch (cause) {
-    throw new RuntimeError("CERTIFICATE_MALFORMED", `not an authority: ${errorMessage(cause)}`, {
-      cause,
-    });
+    throw new RuntimeError(
+      "CERTIFICATE_MALFORMED",
+      `not a CA certificate: ${errorMessage(cause)}`,
+      {
+        cause,
+      },
+    );
   }
 }
 

@@ -22,7 +22,7 @@ const call = request({
   timeout: timeoutMs,
 });
 call.once("response", ({ statusCode }) => process.exit(statusCode === 202 ? 0 : 1));
-call.once("timeout", () => call.destroy(new Error(`no answer within ${String(timeoutMs)} ms`)));
+call.once("timeout", () => call.destroy(new Error(`no response within ${String(timeoutMs)} ms`)));
 call.once("error", ({ message }) => {
   process.stderr.write(`spillway-pre-stop: ${message}\n`);
   process.exit(1);

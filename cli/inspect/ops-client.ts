@@ -28,7 +28,7 @@ export async function sendOpsRequest(
     return await exchange(stream, call, timeout);
   } catch (error) {
     const reason = timeout.aborted
-      ? `no answer within ${String(call.timeoutMs)} ms`
+      ? `no response within ${String(call.timeoutMs)} ms`
       : errorMessage(error);
     return onError?.(error) ?? { ok: false, reason };
   } finally {
@@ -63,7 +63,7 @@ async function exchange(stream: Duplex, call: OpsRequest, signal: AbortSignal): 
   let text = "";
   for await (const chunk of response.setEncoding("utf8")) {
     text += String(chunk);
-    if (text.length > maxResponseBytes) throw new Error("its answer is too long");
+    if (text.length > maxResponseBytes) throw new Error("its response is too long");
   }
   return { ok: true, status: response.statusCode ?? 0, body: parseBody(text) };
 }

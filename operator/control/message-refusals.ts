@@ -39,7 +39,7 @@ export function notSelected(uids: readonly string[]): Refusal {
 /** The sidecar does not read its responses. */
 export function tooSlow(): Refusal {
   const message =
-    `${controlLimits.maxQueuedResponses.toString()} answers wait and none is read. ` +
+    `${controlLimits.maxQueuedResponses.toString()} responses are queued and none is read. ` +
     "Read the stream, then attach again.";
   return refusal(RefusalCode.TOO_SLOW, message);
 }

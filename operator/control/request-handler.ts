@@ -106,7 +106,7 @@ export class RequestHandler {
     if (attachment.isReviewing) {
       return registry.end(
         attachment,
-        invalidMessage("authenticate", "the one before is not answered"),
+        invalidMessage("authenticate", "the previous one has no response yet"),
         nowMs,
       );
     }

@@ -218,7 +218,7 @@ export class ApiConnection {
     if (this.#closed) return new ApiError("ABORTED", `${name}: the client is closed`, details);
     if (deadline.aborted) return new ApiError("ABORTED", `${name}: ended by its caller`, details);
     if (!deadline.expired) return connectionError(error, name);
-    return new ApiError("TIMEOUT", `${name}: no answer within ${wire.timeoutMs} ms`, details);
+    return new ApiError("TIMEOUT", `${name}: no response within ${wire.timeoutMs} ms`, details);
   }
 }
 

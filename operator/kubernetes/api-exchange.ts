@@ -128,7 +128,7 @@ export class ApiExchange implements Dispatcher.DispatchHandler {
     }
     this.#sizeBytes += chunk.length;
     if (this.#sizeBytes > maxBytes) {
-      const message = `an answer of more than ${maxBytes} bytes; ask for smaller pages`;
+      const message = `a response of more than ${maxBytes} bytes; ask for smaller pages`;
       throw new ApiError("ANSWER_TOO_LARGE", message);
     }
     this.#chunks.push(chunk);

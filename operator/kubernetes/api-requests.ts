@@ -206,7 +206,9 @@ function parse(text: string, { method, path }: RawRequest): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new ApiError("MALFORMED_ANSWER", `${method} ${path}: the answer is no JSON`, { cause });
+    throw new ApiError("MALFORMED_ANSWER", `${method} ${path}: the response is not JSON`, {
+      cause,
+    });
   }
 }
 

@@ -88,7 +88,7 @@ export class WatchLines<T extends ApiObject> {
     try {
       event = JSON.parse(line);
     } catch (cause) {
-      throw this.#malformed("a line that is no JSON", cause);
+      throw this.#malformed("a line that is not JSON", cause);
     }
     if (isRecord(event)) return event;
     throw this.#malformed("a line that is no event");

@@ -68,7 +68,7 @@ function installErrorHandlers(app: FastifyInstance, { logger }: ServerComponents
     const refusal = errorToRefusal(error, request);
     if (refusal.code === "INTERNAL") {
       const route = request.routeOptions.url ?? "";
-      logger.error({ err: error, method: request.method, route }, "a call failed by a bug");
+      logger.error({ err: error, method: request.method, route }, "a call failed because of a bug");
     }
     return sendProblem(reply, refusal);
   });

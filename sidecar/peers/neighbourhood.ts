@@ -227,7 +227,7 @@ export class Neighbourhood {
       const reason = errorMessage(error);
       logger.debug(
         { peer: nodeId, address: `${host}:${String(port)}`, code, reason },
-        "no session",
+        "cannot connect to another sidecar",
       );
       this.#recordFailure(nodeId, reason);
       this.#dialler.handle({ type: "dialFailed", nodeId, refused: permanentFailures.has(code) });

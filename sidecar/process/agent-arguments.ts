@@ -49,10 +49,10 @@ export function readAgentArguments(
 ): AgentArguments {
   const { values } = parse(args);
   const hostIp = required(values, "host-ip");
-  if (isIP(hostIp) === 0) throw new TypeError(`--host-ip is an IP address; it is ${hostIp}`);
+  if (isIP(hostIp) === 0) throw new TypeError(`--host-ip must be an IP address; it is ${hostIp}`);
   const logLevel = logLevels.find((level) => level === values["log-level"]);
   if (logLevel === undefined) {
-    throw new TypeError(`--log-level is one of ${logLevels.join(", ")}`);
+    throw new TypeError(`--log-level must be one of ${logLevels.join(", ")}`);
   }
   return {
     logLevel,
@@ -89,11 +89,11 @@ function controlOf(values: Values): string {
   const text = required(values, "control");
   const port = Number(/:(\d{1,5})$/.exec(text)?.[1]);
   if (/^[^\s/]+:\d+$/.test(text) && port >= 1 && port <= 65_535) return text;
-  throw new TypeError(`--control is HOST:PORT; it is ${text}`);
+  throw new TypeError(`--control must be HOST:PORT; it is ${text}`);
 }
 
 function portOf(values: Values, name: "port" | "admin-port" | "group-port"): number {
   const port = Number(values[name]);
   if (/^\d{1,5}$/.test(values[name]) && port <= 65_535) return port;
-  throw new TypeError(`--${name} is 0 to 65535; it is ${values[name]}`);
+  throw new TypeError(`--${name} must be 0 to 65535; it is ${values[name]}`);
 }

@@ -68,13 +68,13 @@ function pipeOf(values: Values): number | undefined {
   if (text === undefined) return undefined;
   const pipe = Number(text);
   if (Number.isInteger(pipe) && pipe >= 0) return pipe;
-  throw new TypeError("--parent-pipe is the number of a descriptor");
+  throw new TypeError("--parent-pipe must be the number of a descriptor");
 }
 
 function logLevelOf(values: Values): LogLevel {
   const logLevel = logLevels.find((level) => level === values["log-level"]);
   if (logLevel !== undefined) return logLevel;
-  throw new TypeError(`--log-level is one of ${logLevels.join(", ")}`);
+  throw new TypeError(`--log-level must be one of ${logLevels.join(", ")}`);
 }
 
 function controlOptions(values: Values): Omit<OperatorSourceOptions, "failed"> {
@@ -121,13 +121,13 @@ function podIpsOf(values: Values): string[] {
   const text = required(values, "pod-ip");
   const podIps = text.split(",");
   if (podIps.length <= 4 && podIps.every((ip) => isIP(ip) !== 0)) return podIps;
-  throw new TypeError(`--pod-ip is 1 to 4 IP addresses, by commas; it is ${text}`);
+  throw new TypeError(`--pod-ip must be 1 to 4 comma-separated IP addresses; it is ${text}`);
 }
 
 function addressOf(name: "control" | "discovery-agent", text: string): string {
   const port = Number(/:(\d{1,5})$/.exec(text)?.[1]);
   if (/^[^\s/]+:\d+$/.test(text) && port >= 1 && port <= 65_535) return text;
-  throw new TypeError(`--${name} is HOST:PORT; it is ${text}`);
+  throw new TypeError(`--${name} must be HOST:PORT; it is ${text}`);
 }
 
 /** The kubelet substitutes status.hostIP, so an IPv6 address may come without brackets. */
@@ -146,5 +146,5 @@ function portOf(
   const text = values[name] ?? "";
   const port = Number(text);
   if (/^\d{1,5}$/.test(text) && port <= 65_535) return port;
-  throw new TypeError(`--${name} is 0 to 65535; it is ${text}`);
+  throw new TypeError(`--${name} must be 0 to 65535; it is ${text}`);
 }

@@ -108,7 +108,7 @@ class FileSource implements ConfigSource {
         "configuration",
         needsRestart ? "a change of the configuration needs a restart" : undefined,
       );
-      logger.info({ needsRestart }, "configuration taken");
+      logger.info({ needsRestart }, "configuration applied");
     } catch (error) {
       const message = errorMessage(error);
       health.set("configuration", `the changed configuration is invalid: ${message}`);
@@ -153,7 +153,7 @@ function maintainUnsavedFile(
       writeFileSync(`${path}.new`, text, { mode: 0o600 });
       renameSync(`${path}.new`, path);
     } catch (err) {
-      logger.debug({ err }, "cannot note how many items a crash would lose");
+      logger.debug({ err }, "cannot record how many items a crash would lose");
     }
   };
   const tick = (): void => {

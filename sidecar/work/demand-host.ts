@@ -485,7 +485,7 @@ export class DemandHost implements ChannelHandler {
     const items = this.#queue.isOnDisk ? (this.#disk?.restore() ?? []) : [];
     if (items.length === 0) return;
     const { logger } = this.#components;
-    logger.info({ demand: this.name, items: items.length }, "continuing a queue from the disk");
+    logger.info({ demand: this.name, items: items.length }, "restoring a queue from disk");
     this.#pump.handle({ type: "restored", items });
     for (const { record } of items) {
       const sequence = this.#queue.adoptedRecordSequence(record.ticket);
@@ -512,7 +512,10 @@ export class DemandHost implements ChannelHandler {
         this.#components.channels.send(effect.channelId, encodeToProvider(effect.message));
         break;
       case "closeChannel":
-        this.#components.logger.debug({ demand: this.name, reason: effect.reason }, "link closed");
+        this.#components.logger.debug(
+          { demand: this.name, reason: effect.reason },
+          "channel closed",
+        );
         this.backpressure.channelClosed(effect.channelId);
         this.#components.channels.close(effect.channelId);
         break;
@@ -547,7 +550,7 @@ export class DemandHost implements ChannelHandler {
       case "handedOver":
         this.#components.logger.info(
           { demand: this.name, to: effect.to, items: this.#queue.openItems },
-          "another pod continues the queue",
+          "another pod took over the queue",
         );
         this.#events.handedOver();
         this.outcomes.notifyMoved();

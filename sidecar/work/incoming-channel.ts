@@ -23,7 +23,7 @@ export class IncomingChannel implements ChannelHandler {
   constructor(channel: ChannelId, peer: ChannelPeer, components: IncomingChannelComponents) {
     this.#peer = peer;
     this.#components = components;
-    components.logger.debug({ peer: peer.nodeId, link: channel }, "a peer opens a link");
+    components.logger.debug({ peer: peer.nodeId, link: channel }, "a peer opened a channel");
   }
 
   onMessage(channel: ChannelId, message: Uint8Array): void {
@@ -39,7 +39,7 @@ export class IncomingChannel implements ChannelHandler {
     const { channels, demands } = this.#components;
     const decoded = decodeToDemand(message);
     if (!decoded.ok || decoded.value.kind.case !== "hello") {
-      channels.refuse(channel, decoded.ok ? "a link must begin with Hello" : decoded.reason);
+      channels.refuse(channel, decoded.ok ? "a channel must begin with Hello" : decoded.reason);
       return undefined;
     }
     const { demand } = decoded.value.kind.value;

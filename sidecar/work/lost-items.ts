@@ -64,6 +64,6 @@ export function logLostBackup(
 ): void {
   logger.warn(
     { demand, peer, reason: backupLossReasons[cause] },
-    "gave up the copy of a queue in another pod. Until there is a new one, a crash loses its items",
+    "gave up the replica of a queue in another pod. Until there is a new one, a crash loses its items",
   );
 }

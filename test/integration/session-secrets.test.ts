@@ -87,7 +87,7 @@ test("no log, metric, status or error tells a session's id, value or tag", async
     programs.map(async (it) => (await fetch(`${it.sidecar.adminUrl}/metrics`)).text()),
   );
   // Only who tells everything shows that nothing of it is a secret.
-  expect(up.stdout).toContain("a peer opens a link");
+  expect(up.stdout).toContain("a peer opened a channel");
   const all = { answers, metrics, told, logs: [up.stdout, up.stderr] };
   expect(toldBy(JSON.stringify(all))).toEqual([]);
 });

@@ -114,7 +114,8 @@ export class LeaseElector {
       !(leaseDurationMs > renewDeadlineMs)
     ) {
       throw new RangeError(
-        `leader election "${identity}": a name, and retryPeriodMs ${retryPeriodMs} · 1.2 < ` +
+        `leader election "${identity}": the identity must not be empty, and the times must ` +
+          `satisfy 0 < retryPeriodMs ${retryPeriodMs} · 1.2 < ` +
           `renewDeadlineMs ${renewDeadlineMs} < leaseDurationMs ${leaseDurationMs}`,
       );
     }

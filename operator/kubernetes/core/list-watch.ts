@@ -144,7 +144,8 @@ export class ListWatch<T extends ApiObject> {
     const { pageSize, idleTimeoutMs, streamedList } = { ...defaultPolicy, ...options };
     if (!Number.isInteger(pageSize) || pageSize < 1 || !(idleTimeoutMs > 0)) {
       throw new RangeError(
-        `list-watch: pageSize ${pageSize} is an integer ≥ 1, idleTimeoutMs ${idleTimeoutMs} > 0`,
+        `list-watch: pageSize ${pageSize} must be an integer ≥ 1, ` +
+          `and idleTimeoutMs ${idleTimeoutMs} must be > 0`,
       );
     }
     this.#pageSize = pageSize;

@@ -105,16 +105,18 @@ export class WorkQueue {
   constructor(options: WorkQueueOptions) {
     const { concurrency, backoff = defaultBackoff, retryRate = defaultRetryRate } = options;
     if (!Number.isInteger(concurrency) || concurrency < 1) {
-      throw new RangeError(`work queue: concurrency ${concurrency} is an integer ≥ 1`);
+      throw new RangeError(`work queue: concurrency ${concurrency} must be an integer ≥ 1`);
     }
     if (!(backoff.initialMs > 0) || !(backoff.maxMs >= backoff.initialMs)) {
       throw new RangeError(
-        `work queue: backoff 0 < initialMs ${backoff.initialMs} ≤ maxMs ${backoff.maxMs}`,
+        `work queue: initialMs ${backoff.initialMs} must be > 0 and ≤ maxMs ${backoff.maxMs}`,
       );
     }
     const { perSecond, burst } = retryRate;
     if (!(perSecond > 0) || !(burst >= 1)) {
-      throw new RangeError(`token bucket: perSecond ${perSecond} is > 0, burst ${burst} is ≥ 1`);
+      throw new RangeError(
+        `token bucket: perSecond ${perSecond} must be > 0, and burst ${burst} ≥ 1`,
+      );
     }
     this.#concurrency = concurrency;
     this.#backoff = backoff;

@@ -43,7 +43,7 @@ export function tlsOptionsOf({ secureContext }: AgentSecurity) {
 export function checkSecurity(security: AgentSecurity): void {
   const { ca } = security.secureContext;
   if (ca === undefined || ca.length === 0) {
-    throw new AgentError("CREDENTIALS_INVALID", "there is no authority to verify the peer with");
+    throw new AgentError("CREDENTIALS_INVALID", "there is no CA to verify the peer with");
   }
   try {
     createSecureContext(tlsOptionsOf(security));

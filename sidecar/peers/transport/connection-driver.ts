@@ -358,7 +358,7 @@ export class ConnectionDriver implements PeerConnection {
    */
   #onFailure(error: unknown): void {
     const { logger, local } = this.#components;
-    logger.error({ err: error, peer: this.#raw.peer.nodeId }, "a listener of a session threw");
+    logger.error({ err: error, peer: this.#raw.peer.nodeId }, "a listener of a connection threw");
     this.close("INTERNAL", `this node failed to handle a message; see the log of ${local.nodeId}`);
   }
 

@@ -280,7 +280,7 @@ export class FrontHost {
     const known = this.#pods.get(pod);
     if (known === undefined) return;
     const fields = { tier: this.#tier.name, pod };
-    this.#components.logger.info(fields, "a relief pod is silent, so its channel is opened again");
+    this.#components.logger.info(fields, "a relief pod timed out, so its channel is reopened");
     known.channel.close();
     known.channel = this.#connect(pod);
     this.#reset(pod);

@@ -100,7 +100,7 @@ export class Gateway {
     } catch (error) {
       this.#isDown = true;
       if (this.#logGap.shouldLog("")) {
-        this.#logger.warn({ err: error }, "the gateway of a SessionTier did not answer");
+        this.#logger.warn({ err: error }, "the gateway of a SessionTier did not respond");
       }
       return gatewayUnavailable("does not answer");
     }

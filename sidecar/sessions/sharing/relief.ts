@@ -127,7 +127,7 @@ export class Relief {
   get #problem(): string | undefined {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
-    if (host.isReplaced) return "another pod has taken the place of this one. Delete this pod";
+    if (host.isReplaced) return "another pod has replaced this one. Delete this pod";
     if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";
     // The conditions of the tier rely on this, and so do budgets and rollouts.

@@ -87,10 +87,10 @@ export class Reliefs {
       try {
         await relief.close();
       } catch (error) {
-        logger.error({ err: error, tier: name }, "what was kept of its sessions cannot be closed");
+        logger.error({ err: error, tier: name }, "cannot close the store of a SessionTier");
       }
     }
-    for (const name of this.#failed) health.set(`keeping ${name}`, undefined);
+    for (const name of this.#failed) health.set(`store ${name}`, undefined);
     this.#failed = [];
     for (const tier of tiers) {
       const { name } = tier;
@@ -100,10 +100,10 @@ export class Reliefs {
         else relief.configure(tier);
       } catch (error) {
         // Other tiers continue. This one is retried with the next configuration.
-        logger.error({ err: error, tier: name }, "cannot keep the sessions of a SessionTier");
+        logger.error({ err: error, tier: name }, "cannot store the sessions of a SessionTier");
         health.set(
-          `keeping ${name}`,
-          `the sessions of the SessionTier ${name} cannot be kept. The log says why`,
+          `store ${name}`,
+          `the sessions of the SessionTier ${name} cannot be stored. The log says why`,
         );
         this.#failed = [...this.#failed, name];
       }

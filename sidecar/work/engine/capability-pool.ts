@@ -107,9 +107,9 @@ export class CapabilityPool {
     for (const channel of state.channels.values()) {
       if (channel.renewAtMs <= nowMs) renewLeases(state, channel, nowMs);
       if (channel.phase === "asking" && channel.helloDeadlineMs <= nowMs) {
-        channel.target.reason = "the demand did not answer";
+        channel.target.reason = "the demand did not respond";
         recordAttempt(state, channel.target, true, nowMs);
-        abandonChannel(state, channel, "OPEN_TIMEOUT: no answer to Hello");
+        abandonChannel(state, channel, "OPEN_TIMEOUT: no response to Hello");
       }
     }
   }
@@ -309,7 +309,7 @@ export class CapabilityPool {
 
   #channelLost(channel: PoolChannel | undefined, nowMs: number): void {
     if (channel === undefined) return;
-    channel.target.reason = "the link was lost";
+    channel.target.reason = "the channel was lost";
     recordAttempt(this.#state, channel.target, true, nowMs);
     dropChannel(this.#state, channel);
     // Reconnect soon: a queue that is being handed over waits only briefly to send Moved.

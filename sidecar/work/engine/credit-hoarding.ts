@@ -38,7 +38,7 @@ export function leaveCreditHoarders(state: CapabilityState, nowMs: number): void
     if (nowMs < channel.creditAtMs + hoardingTimeoutMs) continue;
     const { target } = channel;
     recordAttempt(state, target, true, nowMs);
-    target.reason = "it kept credit and sent nothing";
+    target.reason = "it held credit and sent nothing";
     target.retryAtMs = nowMs + hoarderRetryMs;
     // Penalize the whole node. Otherwise each of its queues could hoard credit in turn.
     state.creditHoarders.set(target.nodeId, target.retryAtMs);

@@ -43,7 +43,7 @@ function grant(
 ): Delivery {
   const { item, channel, nowMs } = to;
   const provider = channel.provider;
-  if (provider === undefined) throw new Error("a link with credit has a provider");
+  if (provider === undefined) throw new Error("a channel with credit must have a provider");
   state.store.recordWait(item, nowMs);
   item.delivery += 1;
   const wire = leaseOf(item.sequence, item.delivery);

@@ -24,7 +24,7 @@ export function openChannel(
 ): void {
   const opened = state.channels.open(channelId, peer);
   if (state.channels.size <= maxChannels) return;
-  state.closeChannel(channelId, `LIMIT_EXCEEDED: the demand has ${String(maxChannels)} links`);
+  state.closeChannel(channelId, `LIMIT_EXCEEDED: the demand has ${String(maxChannels)} channels`);
   removeChannel(state, opened, false, nowMs);
 }
 
@@ -40,7 +40,7 @@ export function handleHello(
     hello.demand !== state.name ||
     hello.held.length > maxHeldLeases
   ) {
-    closeMalformed(state, channel, "a Hello that does not fit the link", nowMs);
+    closeMalformed(state, channel, "a Hello that does not fit the channel", nowMs);
     return;
   }
   if (!endOlderIncarnations(state, channel, nowMs)) return;
@@ -161,7 +161,7 @@ function closePreviousChannel(
   if (earlier === undefined) return false;
   const admitted = earlier.phase === "admitted";
   state.channels.detach(earlier);
-  state.closeChannel(earlier.id, "SUPERSEDED: the same provider opened another link");
+  state.closeChannel(earlier.id, "SUPERSEDED: the same provider opened another channel");
   return admitted;
 }
 

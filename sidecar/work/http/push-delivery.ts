@@ -294,7 +294,7 @@ export class PushDelivery {
     const work = this.#deliver(item, { memory, signal: controller.signal });
     const delivery = this.#settle({ ticket, lease }, work, controller)
       .catch((err: unknown) => {
-        this.#components.logger.error({ ticket, err }, "a delivery failed by a bug");
+        this.#components.logger.error({ ticket, err }, "a delivery failed because of a bug");
       })
       .finally(() => {
         memory.request.close();
@@ -318,7 +318,7 @@ export class PushDelivery {
     });
     try {
       const proposed = await work.catch((err: unknown): Settlement => {
-        logger.error({ ticket, err }, "a delivery failed by a bug");
+        logger.error({ ticket, err }, "a delivery failed because of a bug");
         return failedByBug;
       });
       // An ended lease holds its slot until it is settled. A result may still be accepted.
@@ -327,7 +327,7 @@ export class PushDelivery {
       const settled = await node.work.settle(lease, settlement);
       if (!settled.ok) {
         const { code } = settled.refusal;
-        logger.debug({ ticket, verb: settlement.verb, code }, "a verb came too late");
+        logger.debug({ ticket, verb: settlement.verb, code }, "a settlement came too late");
       }
     } finally {
       unsubscribe();

@@ -62,7 +62,8 @@ export class QueueClient {
         },
         message: (bytes) => {
           const message = decodeResponse(bytes);
-          if (message === undefined) this.#channel.refuse("the answer of a queue cannot be read");
+          if (message === undefined)
+            this.#channel.refuse("the response of a queue cannot be decoded");
           else if (message.kind.case === "ending") events.stopping();
           else this.#finish(Number(message.call), message.kind);
         },

@@ -134,7 +134,10 @@ export class QueueSharing {
       return await this.#clientFor(queue).request(request);
     } catch (error) {
       const { demand, nodeId } = queue;
-      this.#components.logger.error({ err: error, demand, nodeId }, "cannot ask another pod");
+      this.#components.logger.error(
+        { err: error, demand, nodeId },
+        "cannot send a request to another pod",
+      );
       return undefined;
     }
   }

@@ -58,7 +58,10 @@ export async function readCredentials(options: CredentialOptions): Promise<Crede
     : await Promise.all(options.authorities.map((source) => readPem(source, "authority")));
   const authorities = pems.flatMap(splitCertificates);
   if (!noCa && authorities.length === 0) {
-    throw new TransportError("BAD_CREDENTIALS", "the PEM of the authority has no certificate");
+    throw new TransportError(
+      "BAD_CREDENTIALS",
+      "the PEM of the certificate authority has no certificate",
+    );
   }
   const leaf = parseLeaf(cert);
   const name = nameInSubjectAltName(leaf.subjectAltName ?? "");

@@ -30,6 +30,6 @@ test.each([
 });
 
 test("that it does not answer is passed on", async () => {
-  const silence = { ok: false, reason: "no answer within 5000 ms" } as const;
+  const silence = { ok: false, reason: "no response within 5000 ms" } as const;
   expect(await fetchVersion(place(silence))).toEqual(silence);
 });

@@ -49,7 +49,7 @@ describe("the arguments of the sidecar", () => {
     expect(read).toMatchObject({ options: { appPort, shmFolder: "/dev/shm/spillway" } });
     expect(readArguments(control)).not.toHaveProperty("options.appPort");
     expect(() => readArguments([...control, "--http-port=x"])).toThrow(
-      "--http-port is 0 to 65535; it is x",
+      "--http-port must be 0 to 65535; it is x",
     );
   });
 
@@ -81,11 +81,11 @@ describe("the arguments of the sidecar", () => {
     [
       "an agent without a port",
       [...control, "--discovery-agent=node"],
-      /--discovery-agent is HOST/,
+      /--discovery-agent must be HOST/,
     ],
     ["a port too great", [...control, "--peer-port", "70000"], /0 to 65535/],
     ["a port that is none", [...control, "--ops-port", "x"], /0 to 65535/],
-    ["an unknown level", ["--config", "f", "--log-level", "loud"], /--log-level is one of/],
+    ["an unknown level", ["--config", "f", "--log-level", "loud"], /--log-level must be one of/],
     ["a pipe that is none", ["--config", "f", "--parent-pipe", "x"], /descriptor/],
     ["an unknown option", ["--config", "f", "--colour"], /colour/],
   ])("are refused with %s", (_what, args, message) => {

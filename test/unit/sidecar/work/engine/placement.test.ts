@@ -134,7 +134,7 @@ describe("refusals", () => {
     expect(rig.openedChannels()).toBe(2);
   });
 
-  test("no answer to Hello is given up after 5 s", () => {
+  test("no response to Hello is given up after 5 s", () => {
     const rig = new CapabilityRig();
     const demand = rig.meet("web-0");
     rig.pass(5_000);
