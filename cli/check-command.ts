@@ -30,7 +30,7 @@ export function checkCommand(program: Command, { onDone, version }: CommandConte
       const options = { kubeconfig, namespace, operatorNamespace, nowEpochMs, version };
       const lines = await runChecks(options);
       process.stdout.write(printable(formatCheckLines(lines)));
-      return lines.some(({ verdict }) => verdict === "bad") ? exitCode.bad : exitCode.done;
+      return lines.some(({ status }) => status === "bad") ? exitCode.bad : exitCode.done;
     });
     onDone(code);
   });

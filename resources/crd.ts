@@ -93,7 +93,7 @@ export interface CustomResourceDefinition {
   };
 }
 
-/** Walks the kind's whole schema on each call. */
+/** Builds the CRD of a kind. The result is not cached: each call walks the whole schema. */
 export function customResourceDefinition(kind: DefinedKind): CustomResourceDefinition {
   const { plural, singular, shortName, selectableFields } = kinds[kind];
   return {

@@ -1,7 +1,7 @@
 /** The result of one check of `spillway check`. */
 export interface CheckLine {
   /** `skipped` is neither good nor bad: a permission is missing, or the check does not apply. */
-  readonly verdict: "ok" | "bad" | "skipped";
+  readonly status: "ok" | "bad" | "skipped";
   /** What was checked. */
   readonly subject: string;
   /** What was found and, if it is bad, what to do. */
@@ -12,16 +12,16 @@ export interface CheckLine {
 export function formatCheckLines(lines: readonly CheckLine[]): string {
   const width = Math.max(...lines.map(({ subject }) => subject.length));
   return lines
-    .map(({ verdict, subject, text }) => {
-      return `${verdict.padEnd(7)}  ${subject.padEnd(width)}  ${text}\n`;
+    .map(({ status, subject, text }) => {
+      return `${status.padEnd(7)}  ${subject.padEnd(width)}  ${text}\n`;
     })
     .join("");
 }
 
 export function good(subject: string, text: string): CheckLine {
-  return { verdict: "ok", subject, text };
+  return { status: "ok", subject, text };
 }
 
 export function bad(subject: string, text: string): CheckLine {
-  return { verdict: "bad", subject, text };
+  return { status: "bad", subject, text };
 }

@@ -141,7 +141,7 @@ export function checkOperatorPods(
   );
   if (active.length === 0) {
     const text = `${leader.text}, but namespace ${namespace} has no pod with the labels ${operatorPodSelector}, so it is not known whether it is ready.`;
-    return { ...leader, verdict: "skipped", text };
+    return { ...leader, status: "skipped", text };
   }
   const unready = active.filter(
     ({ status }) => !status?.conditions?.some((it) => it.type === "Ready" && it.status === "True"),

@@ -26,7 +26,7 @@ type Access = Pick<ClusterAccess, "list" | "dryRun">;
 /** The result in one namespace. */
 interface Trial {
   readonly namespace: string;
-  readonly verdict: CheckLine["verdict"];
+  readonly status: CheckLine["status"];
   /** Why it is not ok, as one or more sentences. */
   readonly problem: string;
 }
@@ -51,7 +51,7 @@ export async function checkDryRun(access: Access, scope: DryRunScope): Promise<C
   }
   if (names.length === 0) {
     const text = `none was tried: Spillway adds no sidecars in ${scope.namespace ?? "default"}. Name another namespace with -n.`;
-    return [{ verdict: "skipped", subject, text }];
+    return [{ status: "skipped", subject, text }];
   }
   const image = scope.config?.data?.["image"] ?? "spillway-sidecar";
   const tried = names.slice(0, maxNamespaces);
@@ -68,12 +68,12 @@ async function labelled(access: Access): Promise<string[]> {
 function lineOf(trials: readonly Trial[], untriedCount: number): CheckLine {
   const namesOf = (some: readonly Trial[]): string => some.map((it) => it.namespace).join(", ");
   const rest = untriedCount === 0 ? "" : ` (${untriedCount} more namespaces: try them with -n)`;
-  for (const verdict of ["bad", "skipped"] as const) {
-    const [first, ...others] = trials.filter((it) => it.verdict === verdict);
+  for (const status of ["bad", "skipped"] as const) {
+    const [first, ...others] = trials.filter((it) => it.status === status);
     if (first === undefined) continue;
     const also = others.length === 0 ? "" : ` The dry run also failed in ${namesOf(others)}.`;
     const text = `in namespace ${first.namespace}, ${first.problem}${also}${rest}`;
-    return { verdict, subject, text };
+    return { status, subject, text };
   }
   return good(subject, `get a sidecar in a dry run in ${namesOf(trials)}${rest}`);
 }
@@ -83,16 +83,16 @@ async function tryIn(access: Access, namespace: string, image: string): Promise<
     access.dryRun(types.pods, trialPod({ namespace, image, inject }));
   const created = await create("true");
   if (!(created instanceof ApiError)) {
-    if (hasSidecar(created)) return { namespace, verdict: "ok", problem: "" };
+    if (hasSidecar(created)) return { namespace, status: "ok", problem: "" };
     const problem =
       "a pod that asks for a sidecar gets none. Wait a few seconds if the chart is new, or apply it again with helm upgrade.";
-    return { namespace, verdict: "bad", problem };
+    return { namespace, status: "bad", problem };
   }
   const refusal = `${created.message.slice(0, maxMessageLength).replace(/\.?\s*$/, "")}.`;
   if (isMissingPermission(created)) {
     return {
       namespace,
-      verdict: "skipped",
+      status: "skipped",
       problem: "you may not create pods, so none was tried.",
     };
   }
@@ -101,10 +101,10 @@ async function tryIn(access: Access, namespace: string, image: string): Promise<
   const isOurs = created.message.includes(`.${apiGroup}`);
   if (!isOurs && (await create("false")) instanceof ApiError) {
     const problem = `the trial pod is refused with and without a sidecar: ${refusal}`;
-    return { namespace, verdict: "skipped", problem };
+    return { namespace, status: "skipped", problem };
   }
   const problem = `a pod that asks for a sidecar is refused: ${refusal} Remove this cause, or no such pod can start.`;
-  return { namespace, verdict: "bad", problem };
+  return { namespace, status: "bad", problem };
 }
 
 /** A pod that passes the Pod Security level `restricted`, and quotas that ask for limits. */

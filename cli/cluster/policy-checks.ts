@@ -75,7 +75,7 @@ export function subjectOf({ kind, metadata }: Manifest): string {
 export function policiesUnsupported(subject: string, version: unknown): CheckLine | undefined {
   const minor = minorOf(version);
   if (minor === undefined || minor >= minMinorVersion) return undefined;
-  return { verdict: "skipped", subject, text: `needs 1.${minMinorVersion}` };
+  return { status: "skipped", subject, text: `needs 1.${minMinorVersion}` };
 }
 
 /**

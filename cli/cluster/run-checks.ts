@@ -150,7 +150,7 @@ async function admissionChecks(context: AdmissionContext): Promise<CheckLine[]> 
   const policyLines = await Promise.all(
     policiesIn(manifests).map((expected) => policyCheck(expected, context)),
   );
-  const isByWebhook = mode === "webhook" && modeLines.every(({ verdict }) => verdict !== "skipped");
+  const isByWebhook = mode === "webhook" && modeLines.every(({ status }) => status !== "skipped");
   const webhookLines = isByWebhook
     ? [checkWebhook(mutatingWebhook(scope), webhook, config?.data?.["trustBundle"])]
     : [];
@@ -204,7 +204,7 @@ function operatorChecks(
     skipIfForbidden("operator", async () => {
       const lease = await access.find(types.leases, { namespace, name: ownObjects.lease });
       const leader = checkLeader(lease, namespace, nowEpochMs);
-      if (leader.verdict !== "ok") return [leader];
+      if (leader.status !== "ok") return [leader];
       const pods = await access.list(types.pods, { namespace, labelSelector: operatorPodSelector });
       return [checkOperatorPods(leader, pods ?? [], namespace)];
     }),
@@ -286,6 +286,6 @@ async function skipIfForbidden(
     return await check();
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== "FORBIDDEN") throw error;
-    return [{ verdict: "skipped", subject, text: `${error.text}.` }];
+    return [{ status: "skipped", subject, text: `${error.text}.` }];
   }
 }

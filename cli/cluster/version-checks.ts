@@ -53,7 +53,7 @@ export function checkSidecarVersions(observed: SidecarVersions): CheckLine {
   }
   if (versions.length === 0) {
     return {
-      verdict: "skipped",
+      status: "skipped",
       subject,
       text: `no sidecar answered with its version: ${failure}.`,
     };

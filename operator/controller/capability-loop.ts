@@ -1,5 +1,5 @@
 /** The loop of Capabilities. It works like that of Demands, and also scales their targets. */
-import { setImmediate as othersTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
   type Action,
   type CapabilityOutcome,
@@ -167,7 +167,7 @@ export class CapabilityLoop {
     for (const podQueues of cluster.queuesIn(routeOf(capability))) {
       queues.push(...podQueues);
       // Yield, because thousands of Demands may be matched against each of thousands of pods.
-      await othersTurn();
+      await yieldToEventLoop();
     }
     const work = workOfRoute(queues, cluster.nowMs());
     try {

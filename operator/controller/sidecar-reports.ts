@@ -141,15 +141,15 @@ function isQuiesced({ quiesced }: SidecarState, capabilityUids: readonly string[
 function acknowledgedOf(it: AcknowledgedResource | undefined): Acknowledged | undefined {
   if (it?.resource === undefined) return undefined;
   const refusal = refusalOf(it);
-  const obstacle = obstacles.get(it.applied);
+  const blocker = blockers.get(it.applied);
   return {
     generation: Number(it.resource.generation),
     ...(refusal === undefined ? {} : { refusal }),
-    ...(obstacle === undefined ? {} : { obstacle }),
+    ...(blocker === undefined ? {} : { blocker }),
   };
 }
 
-const obstacles: ReadonlyMap<Applied, NonNullable<Acknowledged["obstacle"]>> = new Map([
+const blockers: ReadonlyMap<Applied, NonNullable<Acknowledged["blocker"]>> = new Map([
   [Applied.VOLUME_TOO_SMALL, "VolumeTooSmall"],
   [Applied.RESTART_NEEDED, "RestartNeeded"],
 ]);

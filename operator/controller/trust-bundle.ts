@@ -81,9 +81,9 @@ export class TrustBundle {
     const pem = bundlePem();
     const failures: { readonly place: string; readonly error: unknown }[] = [];
     await Promise.all(
-      targets.map((place) =>
-        place.publish(pem).catch((error: unknown) => {
-          failures.push({ place: place.name, error });
+      targets.map((target) =>
+        target.publish(pem).catch((error: unknown) => {
+          failures.push({ place: target.name, error });
         }),
       ),
     );

@@ -5,8 +5,7 @@
  * Every `nowMs` and `…AtMs` here is Unix time on the operator's own clock, so any two can be
  * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
-import type { ItemLoss } from "../../resources/index.ts";
-import type { DemandStatus } from "../../resources/index.ts";
+import type { DemandStatus, ItemLoss } from "../../resources/index.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -93,7 +92,7 @@ export interface Acknowledged {
   /** Why this generation is not applied, as a sentence. Absent if it is applied. */
   readonly refusal?: string;
   /** The cause of the refusal, if it is one that has its own condition reason. */
-  readonly obstacle?: "VolumeTooSmall" | "RestartNeeded";
+  readonly blocker?: "VolumeTooSmall" | "RestartNeeded";
 }
 
 /** A sidecar's measurement of multicast. */

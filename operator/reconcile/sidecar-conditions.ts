@@ -28,8 +28,8 @@ export function notApplied(it: Survey<unknown>, selector: Selector): ConditionVa
     return no("NoPods", message);
   }
   if (it.behind.length > 0 || it.lost.length === 0) {
-    const obstacle = blockerOf(it);
-    if (obstacle !== undefined) return no(obstacle.reason, obstacle.message);
+    const blocker = blockerOf(it);
+    if (blocker !== undefined) return no(blocker.reason, blocker.message);
     const message = refusalOf(it) ?? "No selected sidecar uses this generation of the spec yet.";
     return no("ConfigNotApplied", message);
   }
@@ -105,7 +105,7 @@ function byName(left: SelectedPod<unknown>, right: SelectedPod<unknown>): number
 
 /** Problems that keep a sidecar from applying a generation until a user acts. */
 const blockers: readonly {
-  readonly reason: NonNullable<Acknowledged["obstacle"]>;
+  readonly reason: NonNullable<Acknowledged["blocker"]>;
   readonly problem: string;
   readonly remedy: string;
 }[] = [
@@ -124,7 +124,7 @@ const blockers: readonly {
 /** The condition for the first of these problems that a sidecar reports, if any. */
 function blockerOf(it: Survey<unknown>): ConditionValue | undefined {
   for (const { reason, problem, remedy } of blockers) {
-    const pods = it.behind.filter(({ report }) => report?.acknowledged?.obstacle === reason);
+    const pods = it.behind.filter(({ report }) => report?.acknowledged?.blocker === reason);
     const refusal = pods.toSorted(byName)[0]?.report?.acknowledged?.refusal;
     if (refusal === undefined) continue;
     const message = `${problem} ${formatPodNames(pods)}: ${refusal}. ${remedy}`;
@@ -135,8 +135,8 @@ function blockerOf(it: Survey<unknown>): ConditionValue | undefined {
 
 /** `Degraded: True` if selected sidecars are blocked or lost, otherwise undefined. */
 export function sidecarsMissing(it: Survey<unknown>): ConditionValue | undefined {
-  const obstacle = blockerOf(it);
-  if (obstacle !== undefined) return obstacle;
+  const blocker = blockerOf(it);
+  if (blocker !== undefined) return blocker;
   return it.lost.length === 0 ? undefined : { status: "True", ...lossOf(it) };
 }
 

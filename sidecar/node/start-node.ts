@@ -94,9 +94,9 @@ export interface RunningNode {
   /**
    * Samples the node's status.
    * @param addresses Where peers can dial this node, most preferred first.
-   * @param machines The Kubernetes nodes that this node and its peers run on.
+   * @param hosts The Kubernetes nodes that this node and its peers run on.
    */
-  status(addresses: readonly string[], machines: Hosts): NodeStatus;
+  status(addresses: readonly string[], hosts: Hosts): NodeStatus;
   /** The number of unfinished items that are neither on disk nor replicated, by Demand. */
   unsavedItems(): ReadonlyMap<string, number>;
   /** Stops taking work. Resolves when nothing is held or pending, or after the grace period. */
@@ -177,8 +177,8 @@ async function assembleNode(
   const announcing = await announce(config, components, { ...open, node });
   announcer.connect(announcing?.announcements);
   const network = { ...self, stateFolder: config.stateFolder, neighbourhood: node.neighbourhood };
-  const place = { folder: config.sharedMemoryFolder, network };
-  const tiers = await startTiers(place, resources.tiers, components);
+  const location = { folder: config.sharedMemoryFolder, network };
+  const tiers = await startTiers(location, resources.tiers, components);
   const multicast = new MulticastProbe(multicastSetup(announcing));
   let draining = false;
   const drainOf = (part: Pick<Node, "drain">) => (): Promise<void> => {
@@ -209,11 +209,11 @@ async function assembleNode(
       announcing?.announcements.setFingerprint(Buffer.from(identity.fingerprint, "hex"));
       announcing?.agent?.updateSecurity(await securityOf(credentials));
     },
-    status: (addresses, machines) =>
+    status: (addresses, hosts) =>
       nodeStatus(node, {
         peerAddress: { addresses, port: peerAddress.port },
         multicast,
-        machines,
+        hosts,
         tiers: tiers.states(),
         draining,
         certificateNotAfterMs: factory.notAfterMs,
@@ -303,16 +303,16 @@ async function announce(
   components: StartNodeComponents,
   { self, factory, peerAddress, node }: OpenNode & { readonly node: Node },
 ): Promise<StartedAnnouncements | undefined> {
-  const { agent: place, credentials } = components;
-  if (config.discovery?.multicast === undefined && place === undefined) return undefined;
+  const { agent: agentAddress, credentials } = components;
+  if (config.discovery?.multicast === undefined && agentAddress === undefined) return undefined;
   const { fingerprint } = factory.identity;
   const { incarnation } = self;
   const announced = { node, incarnation, sessionPort: peerAddress.port, fingerprint };
   const key = components.announcementKey ?? keyOf(config, components.clusterKey);
   const agent =
-    place === undefined || credentials === undefined
+    agentAddress === undefined || credentials === undefined
       ? undefined
-      : { address: place, security: await securityOf(credentials) };
+      : { address: agentAddress, security: await securityOf(credentials) };
   return startAnnouncements(config, announced, { ...components, key, agent });
 }
 

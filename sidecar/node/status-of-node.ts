@@ -8,7 +8,7 @@ import type { Node } from "../work/node.ts";
 export interface StatusInputs {
   readonly peerAddress: BoundPeerAddress;
   readonly multicast: MulticastProbe;
-  readonly machines: Hosts;
+  readonly hosts: Hosts;
   readonly tiers: readonly TierState[];
   readonly draining: boolean;
   readonly certificateNotAfterMs: number;
@@ -26,11 +26,7 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
     })),
     capabilities: [...node.capabilities.hosts.values()].map((host) => host.snapshot()),
     tiers: inputs.tiers,
-    multicast: inputs.multicast.status(
-      node.neighbourhood.neighbours(),
-      inputs.machines,
-      inputs.nowMs,
-    ),
+    multicast: inputs.multicast.status(node.neighbourhood.neighbours(), inputs.hosts, inputs.nowMs),
     peerAddress: inputs.peerAddress,
     openConnections: connections.length,
     roundTrip: latencyOf(connections.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),

@@ -216,8 +216,8 @@ class OperatorSource implements ConfigSource, ControlledNode {
 
   status(): NodeStatus {
     if (this.#sidecar.node !== undefined) {
-      const machines = { own: this.#ownKubeNode, of: (id: string) => this.#kubeNodes.get(id) };
-      return this.#sidecar.node.status(this.#options.podIps, machines);
+      const hosts = { own: this.#ownKubeNode, of: (id: string) => this.#kubeNodes.get(id) };
+      return this.#sidecar.node.status(this.#options.podIps, hosts);
     }
     return {
       demands: [],

@@ -329,7 +329,7 @@ export class CapabilityHost implements ChannelHandler {
     const reason = "the application disconnected before it got the item";
     for (const { lease } of items) {
       const call = this.#calls.open(() => undefined);
-      this.#pump.handle({ type: "leaseAction", call, lease, action: { verb: "release", reason } });
+      this.#pump.handle({ type: "leaseAction", call, lease, action: { kind: "release", reason } });
     }
   }
 

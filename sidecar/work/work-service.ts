@@ -234,16 +234,16 @@ export interface PulledItem {
 
 /** One of the four ways to end a lease, or a heartbeat, which renews it. */
 export type Settlement =
-  | { readonly verb: "complete"; readonly result: Uint8Array }
-  | { readonly verb: "fail"; readonly error: ApplicationErrorView; readonly delayMs?: number }
-  | { readonly verb: "reject"; readonly error: ApplicationErrorView }
+  | { readonly kind: "complete"; readonly result: Uint8Array }
+  | { readonly kind: "fail"; readonly error: ApplicationErrorView; readonly delayMs?: number }
+  | { readonly kind: "reject"; readonly error: ApplicationErrorView }
   | {
-      readonly verb: "release";
+      readonly kind: "release";
       readonly reason: string;
       /** Delays the item, so that other items are tried first. @default 0 */
       readonly delayMs?: number;
     }
-  | { readonly verb: "heartbeat"; readonly progress?: string };
+  | { readonly kind: "heartbeat"; readonly progress?: string };
 
 /** The response to a settlement that took effect. */
 export interface SettlementResult {

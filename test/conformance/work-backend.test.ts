@@ -125,7 +125,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     const outcome = await demand().addWorkItem({ value: "a" }).outcome;
     const unexpected = node.settled[0]?.verb;
     expect(unexpected).toEqual({
-      verb: "fail",
+      kind: "fail",
       error: {
         code: "C".repeat(64),
         message: `${"m".repeat(4_095)}\ufffd`,
@@ -195,7 +195,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     goOn.resolve();
     expect(await ticket.outcome).toMatchObject({ kind: "result" });
     expect(aborted).toBe(false);
-    expect(node.settled.at(-2)?.verb).toEqual({ verb: "heartbeat", progress: "x".repeat(256) });
+    expect(node.settled.at(-2)?.verb).toEqual({ kind: "heartbeat", progress: "x".repeat(256) });
   });
 
   test("aborts the function's signal when the producer cancels", async () => {
@@ -232,7 +232,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     first.cancel();
     expect(await second.outcome).toMatchObject({ kind: "result", result: { value: "b" } });
     expect(await first.outcome).toMatchObject({ system: { code: "CANCELLED" } });
-    expect(node.settled.map(({ verb }) => verb.verb)).toEqual(["release", "complete"]);
+    expect(node.settled.map(({ verb }) => verb.kind)).toEqual(["release", "complete"]);
   });
 
   test("gets the outcome of an item that another object added with the same key", async () => {

@@ -325,12 +325,12 @@ export class MemoryNode implements NodeService, WorkService {
     this.settled.push({ lease, verb });
     const item = this.#ofLease(lease);
     if (item === undefined) return refuse("UNKNOWN_LEASE");
-    if (verb.verb === "heartbeat" && item.lease === lease && item.state === "cancelled") {
+    if (verb.kind === "heartbeat" && item.lease === lease && item.state === "cancelled") {
       return { ok: true, value: { state: "cancelled", cancelled: true } };
     }
-    if (verb.verb !== "heartbeat" && this.#occupied.delete(lease)) this.#tellChange();
+    if (verb.kind !== "heartbeat" && this.#occupied.delete(lease)) this.#tellChange();
     if (item.lease !== lease || item.state !== "leased") return refuse("STALE_LEASE");
-    switch (verb.verb) {
+    switch (verb.kind) {
       case "complete":
         this.#end(item, "done", { run: 1, kind: "result", result: verb.result });
         break;

@@ -4,12 +4,13 @@
  * never twice at the same time. Failures are retried with exponential backoff.
  *
  * States of a key:
- * - absent: nothing to do. Left by `add` (ready) or `addAfter` (delayed).
- * - delayed: waits for a deadline. Left when that passes, or by `add` (ready).
+ * - idle: neither queued nor running. It may have a deadline, from `addAfter` or its last run. Left
+ *   by `add`, or when the deadline passes (ready). An idle key with no deadline and no failures has
+ *   no entry.
  * - ready: waits for a free worker. Namespaces are served round robin, and the keys of each in FIFO
  *   order. Left by `run` (running).
- * - running: a worker has it. Left by `done`: ready if it was added meanwhile, else delayed (after
- *   a failure or a requeue) or absent.
+ * - running: a worker has it. Left by `done`: ready if it was added meanwhile, else idle, with a
+ *   deadline after a failure or a requeue.
  *
  * Source: k8s.io/client-go `util/workqueue` (queue, delaying and rate-limiting queue), with three
  * differences. Thousands of objects in one namespace do not hold up the others. A requeue that a

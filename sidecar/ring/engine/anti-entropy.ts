@@ -76,7 +76,7 @@ interface Source {
 }
 
 /** A request for the next page of the records that this pod lacks. */
-export interface CopyRequest {
+export interface AntiEntropyRequest {
   readonly to: NodeId;
   readonly call: number;
   readonly from: Cursor;
@@ -242,7 +242,7 @@ export class AntiEntropy {
   }
 
   /** Returns the requests that are due. */
-  advance(nowMs: number): readonly CopyRequest[] {
+  advance(nowMs: number): readonly AntiEntropyRequest[] {
     const due = [...this.#sources].filter(([, { dueMs }]) => dueMs <= nowMs);
     return due.map(([to, source]) => this.#request(to, source, nowMs));
   }
@@ -278,7 +278,7 @@ export class AntiEntropy {
     });
   }
 
-  #request(to: NodeId, source: Source, nowMs: number): CopyRequest {
+  #request(to: NodeId, source: Source, nowMs: number): AntiEntropyRequest {
     if (source.call === 0) {
       this.#lastCall += 1;
       source.call = this.#lastCall;

@@ -32,7 +32,7 @@
  * merely missed an epoch must not forget: if two did, one could accept a replaced store again.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import { AntiEntropy, type CopyRequest } from "./anti-entropy.ts";
+import { AntiEntropy, type AntiEntropyRequest } from "./anti-entropy.ts";
 import { Membership, type View } from "./membership.ts";
 import type { FoundEntries, RingRequest, RingResponse } from "./messages.ts";
 import {
@@ -323,7 +323,7 @@ export class Owner {
     return { entries, isComplete: true };
   }
 
-  #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly CopyRequest[] {
+  #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly AntiEntropyRequest[] {
     if ("view" in response) this.#learnFrom(from, response.view, nowMs);
     if (this.#isReplaced) return [];
     if (response.type === "outdated") return this.#antiEntropy.advance(nowMs);
@@ -403,7 +403,7 @@ export class Owner {
     });
   }
 
-  #toEffects(requests: readonly CopyRequest[]): readonly OwnerEffect[] {
+  #toEffects(requests: readonly AntiEntropyRequest[]): readonly OwnerEffect[] {
     return requests.map(({ to, call, from }) => {
       const view = this.#membership.fullView();
       const request = {

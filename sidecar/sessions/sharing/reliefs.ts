@@ -24,7 +24,7 @@ export interface SharingNetwork {
   readonly random: Random;
 }
 
-/** The dependencies of the relief pods of a node. */
+/** What a node needs to store the sessions of shared tiers. */
 export interface ReliefsComponents {
   readonly network: SharingNetwork;
   readonly timers: Timers;
@@ -117,7 +117,7 @@ export class Reliefs {
     const { nodeId, stateFolder, neighbourhood, clock, wallClock, random } = network;
     const folder = join(stateFolder, "sessions");
     const valkey = tier.settings.relief?.valkey;
-    // Most tiers have no server, and never load its client.
+    // The Valkey client is loaded only for a tier that stores its sessions in Valkey.
     const openServer =
       valkey &&
       (await import("./valkey-server.ts")).valkeyOpener(valkey, join(stateFolder, "valkey"), {

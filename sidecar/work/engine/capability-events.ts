@@ -42,16 +42,16 @@ export interface PulledWork {
 
 /** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
 export type LeaseAction =
-  | { readonly verb: "complete"; readonly result: Uint8Array }
-  | { readonly verb: "fail"; readonly error: ApplicationErrorInfo; readonly delayMs?: number }
-  | { readonly verb: "reject"; readonly error: ApplicationErrorInfo }
+  | { readonly kind: "complete"; readonly result: Uint8Array }
+  | { readonly kind: "fail"; readonly error: ApplicationErrorInfo; readonly delayMs?: number }
+  | { readonly kind: "reject"; readonly error: ApplicationErrorInfo }
   | {
-      readonly verb: "release";
+      readonly kind: "release";
       readonly reason: string;
       /** Delays the item, so that other items are granted first. @default 0 */
       readonly delayMs?: number;
     }
-  | { readonly verb: "heartbeat"; readonly progress?: string };
+  | { readonly kind: "heartbeat"; readonly progress?: string };
 
 /**
  * An input of a CapabilityPool. The caller chooses `call`, which is unique among its open calls.

@@ -1,7 +1,11 @@
 /**
- * The provider's side of leases and credit, for one Capability. The pool divides its free slots
- * among the demands as credit, renews its leases, and retains each settlement until the demand has
- * confirmed it. demand-queue.ts explains that protocol, and placement.ts the choice of demands.
+ * The provider's side of leases and credit. A Capability is the resource that declares a kind of
+ * work, and each node that offers it is one provider. A pool is that provider's state machine: the
+ * worker slots of one Capability on one node. Demands see it as a provider.
+ *
+ * The pool divides its free slots among the demands as credit, renews its leases, and retains each
+ * settlement until the demand has confirmed it. demand-queue.ts explains that protocol, and
+ * placement.ts the choice of demands.
  */
 import type { ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
@@ -345,7 +349,7 @@ export class CapabilityPool {
       if (lease.phase !== "running") continue;
       const message = "the application's connection closed while it worked on the item";
       const error = { code: "APPLICATION_GONE", message, retryable: true, details: "" };
-      settle(state, lease, { settlement: { verb: "fail", error }, calls: [] }, nowMs);
+      settle(state, lease, { settlement: { kind: "fail", error }, calls: [] }, nowMs);
     }
   }
 
@@ -391,7 +395,7 @@ export class CapabilityPool {
     if (!state.draining) this.#drain();
     for (const lease of [...state.leases.all()]) {
       if (lease.phase === "running") {
-        settle(state, lease, { settlement: { verb: "release", reason }, calls: [] }, nowMs);
+        settle(state, lease, { settlement: { kind: "release", reason }, calls: [] }, nowMs);
         state.emit({ type: "leaseEnded", lease: lease.token, reason: "DRAINING", detail: reason });
       }
       if (lease.phase === "settling") abandonSettlement(state, lease, reason);

@@ -23,7 +23,7 @@ import { leaseRefusal } from "./ticket.ts";
 /** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;
 
-type Heartbeat = Extract<LeaseAction, { readonly verb: "heartbeat" }>;
+type Heartbeat = Extract<LeaseAction, { readonly kind: "heartbeat" }>;
 type Settlement = Exclude<LeaseAction, Heartbeat>;
 
 /** Handles a settlement or a heartbeat from the application. */
@@ -36,7 +36,7 @@ export function handleLeaseAction(
   const lease = state.leases.get(input.lease);
   if (lease === undefined || lease.phase === "parked") {
     const cached = state.settlementCache.get(input.lease);
-    if (cached !== undefined && "name" in cached && cached.name === action.verb) {
+    if (cached !== undefined && "name" in cached && cached.name === action.kind) {
       state.reply(call, { kind: "settled", state: cached.state, cancelled: false });
     } else {
       const stale = cached !== undefined && "code" in cached ? cached : leaseRefusal(input.lease);
@@ -44,7 +44,7 @@ export function handleLeaseAction(
     }
     return;
   }
-  if (action.verb === "heartbeat") {
+  if (action.kind === "heartbeat") {
     handleHeartbeat(state, lease, { heartbeat: action, call }, nowMs);
     return;
   }
@@ -80,7 +80,7 @@ export function settle(
   nowMs: number,
 ): void {
   const message = settlementMessage(lease, request.settlement);
-  lease.settlement = { name: request.settlement.verb, message, calls: request.calls };
+  lease.settlement = { name: request.settlement.kind, message, calls: request.calls };
   state.leases.setPhase(lease, "settling");
   state.leases.schedule(lease, nowMs + state.options.settlementTimeoutMs);
   state.trySend(lease.target, message);
@@ -178,7 +178,7 @@ function joinSettlement(
   call: number,
   settlement: Settlement,
 ): void {
-  if (lease.settlement?.name !== settlement.verb) {
+  if (lease.settlement?.name !== settlement.kind) {
     refuse(state, call, staleRefusal(lease));
   } else if (lease.settlement.calls.length >= maxCalls) {
     const detail = `${String(maxCalls)} calls are already waiting for this answer.`;
@@ -198,7 +198,7 @@ function handleLateSettlement(
   request: { readonly settlement: Settlement; readonly call: number },
   nowMs: number,
 ): void {
-  if (lease.endReason === "LEASE_LOST" && request.settlement.verb === "complete") {
+  if (lease.endReason === "LEASE_LOST" && request.settlement.kind === "complete") {
     settle(state, lease, { settlement: request.settlement, calls: [request.call] }, nowMs);
     return;
   }
@@ -208,7 +208,7 @@ function handleLateSettlement(
 
 function resultTooLarge(state: CapabilityState, action: LeaseAction): WorkRefusal | undefined {
   const bound = state.options.maxResultBytes;
-  if (action.verb !== "complete" || action.result.length <= bound) return undefined;
+  if (action.kind !== "complete" || action.result.length <= bound) return undefined;
   return {
     code: "PAYLOAD_TOO_LARGE",
     detail: `The result has ${String(action.result.length)} bytes, but at most ${String(bound)} are allowed. Send less, or fail the item.`,
@@ -223,7 +223,7 @@ function refuse(state: CapabilityState, call: number, refusal: WorkRefusal): voi
 
 function settlementMessage(lease: HeldLease, settlement: Settlement): ToDemand {
   const { wire } = lease;
-  switch (settlement.verb) {
+  switch (settlement.kind) {
     case "complete": {
       const { result } = settlement;
       const value = { $typeName: "spillway.work.v1.Complete", lease: wire, result } as const;

@@ -13,7 +13,12 @@ const maxReasonsPerKind = 10;
 /** One thing that blocks an item, or that is happening to it. */
 export type Reason =
   /** The item waits for its delay, or for the backoff after a failed attempt. */
-  | { readonly code: "DELAYED"; readonly remainingMs: number; readonly failed: number }
+  | {
+      readonly code: "DELAYED";
+      readonly remainingMs: number;
+      /** The number of failed attempts in this run. */
+      readonly failed: number;
+    }
   /** An earlier item with the same ordering key has not ended. */
   | {
       readonly code: "ORDERING_KEY_BLOCKED";
@@ -69,7 +74,7 @@ export type Reason =
   | {
       readonly code: "ENDED";
       readonly state: ItemState;
-      /** "result", or the code of the error outcome. */
+      /** The outcome code: "result", or the code of the error. The HTTP API uses this name. */
       readonly word: string;
       /** The finished attempts of this run: the failed ones, and the one that gave the result. */
       readonly attempts: number;
@@ -82,7 +87,7 @@ export interface Explanation {
   readonly reasons: readonly Reason[];
 }
 
-/** Scans all providers of the queue. */
+/** The item's state and the reasons for it. For a ready item, this scans all providers. */
 export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
   return { state: item.state, reasons: reasonsOf(state, item, nowMs) };
 }
@@ -93,7 +98,7 @@ function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[]
       const remainingMs = Math.max(0, item.delayedUntilMs - nowMs);
       return [
         { code: "DELAYED", remainingMs, failed: item.failed },
-        ...closedReasons(state, nowMs),
+        ...queueWideReasons(state, nowMs),
       ];
     }
     case "ready":
@@ -106,18 +111,18 @@ function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[]
 }
 
 function readyReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
-  const closed = closedReasons(state, nowMs);
+  const queueWide = queueWideReasons(state, nowMs);
   const head = state.store.ready.blockedBy(item);
   if (head !== undefined) {
     const { ticket } = head;
-    return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...closed];
+    return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
   }
   // A removed demand dismisses its providers itself, so their absence is not a reason.
-  return state.removed ? closed : [...closed, ...providerReasons(state, nowMs)];
+  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, nowMs)];
 }
 
 /** The reasons that apply to every item of the queue. */
-function closedReasons(state: DemandState, nowMs: number): Reason[] {
+function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
   return [
     ...(state.removed ? [{ code: "DEMAND_REMOVED", remainingMs } as const] : []),

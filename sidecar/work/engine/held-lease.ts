@@ -9,7 +9,7 @@ import type { WorkRefusal } from "./refusal.ts";
 
 /** A settlement that the demand has not confirmed yet. */
 export interface PendingSettlement {
-  readonly name: Exclude<LeaseAction["verb"], "heartbeat">;
+  readonly name: Exclude<LeaseAction["kind"], "heartbeat">;
   readonly message: ToDemand;
   /** The calls that wait for the confirmation. Empty if the sidecar itself settled the lease. */
   readonly calls: number[];

@@ -9,10 +9,11 @@
  *
  * **Choice.** While a provider has chosen fewer than `maxDemands`, it chooses more: first among the
  * demands below `desiredProviders`, then among those below `maxProviders`. Within each group,
- * demands are ranked by provider deficit, latency and error rate, and those on unverified nodes
- * come last. To avoid a thundering herd, the choice among the best three is random, weighted by
- * score, and the channel is opened after a random delay. A provider does not leave a joined demand
- * for a better one.
+ * demands are sorted by a score of provider deficit, latency and error rate, with those on
+ * unverified nodes last. To avoid a thundering herd, the choice among the first three is random,
+ * weighted by score, and the channel is opened after a random delay. So an unverified demand can be
+ * chosen before a verified one when fewer than three verified ones remain in the group. A provider
+ * does not leave a joined demand for a better one.
  *
  * **Admission.** The provider sends Hello with its contract's hash, its slots and the leases that
  * it still holds. The demand responds with Admit, Full, Draining or Incompatible. Admit and Full

@@ -34,8 +34,10 @@
  * items that nobody else has. Items that were running are granted again.
  *
  * **Invariants.**
- * - A complete replica has every change that a reply has reported. Only such a replica is taken
- *   over.
+ * - A complete replica has every change that a reply has reported. A backup takes over only if it
+ *   has had a complete replica of that primary. That replica may be gone: `ReplicaStore.forget`
+ *   leaves `completeNumber` set, so a newer replica that is still filling on the same pod can be
+ *   taken over, without the items that it has not received yet.
  * - An old replica stays in use until its replacement is complete.
  * - After a takeover, the backup rejects records for that replica with TAKEN_OVER (fencing).
  *

@@ -281,7 +281,7 @@ function release(
 ): void {
   presences.settled(lease);
   // A refusal means that the lease has already ended, so it can be ignored.
-  void context.node.work.settle(lease, { verb: "release", reason }).catch((err: unknown) => {
+  void context.node.work.settle(lease, { kind: "release", reason }).catch((err: unknown) => {
     context.logger.error({ err }, "a lease could not be released");
   });
 }
@@ -364,7 +364,7 @@ function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadF
   const refusal = invalidPayload(failure);
   const message = redactedDetail(refusal);
   const error = { code: refusal.code, message, retryable: false, details: "" };
-  void context.node.work.settle(item.lease, { verb: "reject", error }).catch((err: unknown) => {
+  void context.node.work.settle(item.lease, { kind: "reject", error }).catch((err: unknown) => {
     context.logger.error({ ticket: item.ticket, err }, "an item could not be rejected");
   });
 }

@@ -8,7 +8,9 @@ interface Presence {
 }
 
 /**
- * The presences of HTTP workers. It sends `lease-ended` to the event stream that holds the lease.
+ * The presences of HTTP workers. A presence is an event stream that a worker holds open in place of
+ * sending heartbeats: leases that were pulled with its id are renewed until the stream closes. When
+ * such a lease ends and the worker has not settled it, the registry sends `lease-ended` there.
  */
 export class PresenceRegistry {
   readonly #node: WorkContext["node"];

@@ -111,11 +111,11 @@ const missingRoute = {
 };
 
 /** Frees the slot of an item whose lease ended before its exchange did. */
-const endedRelease: Settlement = { verb: "release", reason: "the lease had ended" };
+const endedRelease: Settlement = { kind: "release", reason: "the lease had ended" };
 
 /** Retryable, because another worker may not hit the same bug. */
 const failedByBug: Settlement = {
-  verb: "fail",
+  kind: "fail",
   error: {
     code: "INTERNAL",
     message: "The sidecar failed; its log says why.",
@@ -322,12 +322,12 @@ export class PushDelivery {
         return failedByBug;
       });
       // An ended lease holds its slot until it is settled. A result may still be accepted.
-      const settlement = isHeld || proposed.verb === "complete" ? proposed : endedRelease;
-      metrics.pushed.inc({ capability: this.#target.capability, verb: settlement.verb });
+      const settlement = isHeld || proposed.kind === "complete" ? proposed : endedRelease;
+      metrics.pushed.inc({ capability: this.#target.capability, verb: settlement.kind });
       const settled = await node.work.settle(lease, settlement);
       if (!settled.ok) {
         const { code } = settled.refusal;
-        logger.debug({ ticket, verb: settlement.verb, code }, "a settlement came too late");
+        logger.debug({ ticket, verb: settlement.kind, code }, "a settlement came too late");
       }
     } finally {
       unsubscribe();
@@ -337,7 +337,7 @@ export class PushDelivery {
   /** Posts the item. It must not await the response itself, which would retain the request. */
   async #deliver(item: PulledItem, context: ExchangeContext): Promise<Settlement> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
-    if (!contract.ok) return { verb: "release", reason: contract.refusal.detail };
+    if (!contract.ok) return { kind: "release", reason: contract.refusal.detail };
     const { request, response: codec } = contract.value;
     const holder = context.memory.request;
     const render = () => {
@@ -347,12 +347,12 @@ export class PushDelivery {
     };
     // Other Capabilities may have pulled at the same time, and the JSON may be far larger.
     const body = await holder.withEstimate(item.request.length, render, context.signal);
-    if (body === undefined) return { verb: "release", reason: "the sidecar is ending" };
+    if (body === undefined) return { kind: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
       const refusal = invalidPayload(body.failure);
       const message = redactedDetail(refusal);
       const { code } = refusal;
-      return { verb: "reject", error: { code, message, retryable: false, details: "" } };
+      return { kind: "reject", error: { code, message, retryable: false, details: "" } };
     }
     const pending = this.#post(item, body.value, codec, context);
     return this.#toSettlement(item.ticket, pending, codec);
@@ -364,7 +364,7 @@ export class PushDelivery {
     codec: PayloadCodec,
   ): Promise<Settlement> {
     const response = await pending;
-    if (response.kind === "aborted") return { verb: "release", reason: "the sidecar is ending" };
+    if (response.kind === "aborted") return { kind: "release", reason: "the sidecar is ending" };
     if (!this.#routeWorked && isMissingRoute(response)) {
       this.#missingRoute = noRoute(this.#target, response.status);
       this.#stopPulling(this.#missingRoute);
@@ -381,10 +381,10 @@ export class PushDelivery {
   #releaseForMissingRoute(ticket: string, reason: string): Settlement {
     const cameBack = this.#lastReleased === ticket;
     this.#lastReleased = ticket;
-    if (!cameBack) return { verb: "release", reason };
+    if (!cameBack) return { kind: "release", reason };
     const { delayPerTryMs, minDelayMs, maxDelayMs } = missingRoute;
     const delayMs = Math.min(maxDelayMs, Math.max(minDelayMs, delayPerTryMs * this.#failures));
-    return { verb: "release", reason, delayMs };
+    return { kind: "release", reason, delayMs };
   }
 
   #onResponse(response: PushResponse): void {

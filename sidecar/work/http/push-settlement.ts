@@ -40,14 +40,14 @@ export function settlementOfResponse(
 ): Settlement {
   switch (response.kind) {
     case "refused":
-      return { verb: "release", reason: `the application's port refused: ${response.reason}` };
+      return { kind: "release", reason: `the application's port refused: ${response.reason}` };
     case "lost": {
       const message = `The connection to the application was lost: ${response.reason}`;
-      return { verb: "fail", error: errorOf("CONNECTION_LOST", message, true) };
+      return { kind: "fail", error: errorOf("CONNECTION_LOST", message, true) };
     }
     case "tooLarge": {
       const message = `The response with status ${String(response.status)} is larger than a message.`;
-      return { verb: "reject", error: errorOf("PAYLOAD_TOO_LARGE", message, false) };
+      return { kind: "reject", error: errorOf("PAYLOAD_TOO_LARGE", message, false) };
     }
     case "answered":
       return settlementOfStatus(response, codec, nowEpochMs);
@@ -73,24 +73,24 @@ function settlementOfStatus(
   const { status } = response;
   if (status >= 200 && status < 300) return settlementOfResult(response, codec);
   if (!retryableStatuses.has(status) && status < 500) {
-    return { verb: "reject", error: errorOfBody(response, false) };
+    return { kind: "reject", error: errorOfBody(response, false) };
   }
   const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
   const error = errorOfBody(response, true);
-  return { verb: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
+  return { kind: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
 }
 
 /** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */
 function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadCodec): Settlement {
   if (body.length === 0 && codec.encoding === "json") {
-    return { verb: "complete", result: new TextEncoder().encode("null") };
+    return { kind: "complete", result: new TextEncoder().encode("null") };
   }
   const type = body.length === 0 ? "application/x-protobuf" : contentType;
   const result = payloadFromBytes(codec, body, type);
-  if (result.ok) return { verb: "complete", result: result.value };
+  if (result.ok) return { kind: "complete", result: result.value };
   // `explain` shows this message, also to people who may not see results.
   const message = redactedDetail(result.refusal);
-  return { verb: "fail", error: errorOf(result.refusal.code, message, true) };
+  return { kind: "fail", error: errorOf(result.refusal.code, message, true) };
 }
 
 function errorOf(code: string, message: string, retryable: boolean): ApplicationErrorView {

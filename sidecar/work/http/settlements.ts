@@ -154,11 +154,11 @@ export class Settler {
     const { work } = this.#node;
     const capability = work.capabilityOfLease(lease);
     // No Capability holds the lease, so the service refuses any settlement and says why.
-    if (capability === undefined) return this.#send(lease, { verb: "heartbeat" });
+    if (capability === undefined) return this.#send(lease, { kind: "heartbeat" });
     const contract = contractOf(work, "capability", capability);
     if (!contract.ok) return Promise.resolve(contract);
     const result = encode(contract.value.response);
-    if (result.ok) return this.#send(lease, { verb: "complete", result: result.value });
+    if (result.ok) return this.#send(lease, { kind: "complete", result: result.value });
     work.reportRefusedResult(lease, redactedDetail(result.refusal));
     return Promise.resolve(result);
   }
@@ -211,25 +211,25 @@ export class Settler {
   async #send(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     await afterOtherRequests();
     const settled = await this.#node.work.settle(lease, settlement);
-    if (settlement.verb !== "heartbeat" && settled.ok) this.#presences.settled(lease);
+    if (settlement.kind !== "heartbeat" && settled.ok) this.#presences.settled(lease);
     return settled;
   }
 }
 
 function parseSettlement(
-  verb: SettlementName,
+  kind: SettlementName,
   body: SettlementBody,
   at: string,
 ): Result<Settlement> {
   const { retryable = true, reason = "the application released it", progress } = body;
-  if (verb === "release") return { ok: true, value: { verb, reason } };
-  if (verb === "heartbeat") return { ok: true, value: { verb, progress } };
-  const error = errorOf(body, verb === "fail" && retryable, at);
+  if (kind === "release") return { ok: true, value: { kind, reason } };
+  if (kind === "heartbeat") return { ok: true, value: { kind, progress } };
+  const error = errorOf(body, kind === "fail" && retryable, at);
   if (!error.ok) return error;
-  if (verb === "reject") return { ok: true, value: { verb, error: error.value } };
+  if (kind === "reject") return { ok: true, value: { kind, error: error.value } };
   const delayMs = parseDurationField(body.delay, `${at}delay`);
   if (!delayMs.ok) return delayMs;
-  return { ok: true, value: { verb, error: error.value, delayMs: delayMs.value } };
+  return { ok: true, value: { kind, error: error.value, delayMs: delayMs.value } };
 }
 
 /** The limit of an error's details as JSON, in characters. */

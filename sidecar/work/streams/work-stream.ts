@@ -143,7 +143,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       case "heartbeat": {
         const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
         const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
-        if (lease !== undefined) void this.#work.settle(lease, { verb: "heartbeat", progress });
+        if (lease !== undefined) void this.#work.settle(lease, { kind: "heartbeat", progress });
         return undefined;
       }
       case "drain":
@@ -268,12 +268,12 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     delivery.unsubscribe?.();
     if (kind.case === "complete") this.#complete(delivery, kind.value);
     else if (kind.case === "release")
-      this.#submit(delivery, { verb: "release", reason: kind.value });
+      this.#submit(delivery, { kind: "release", reason: kind.value });
     else if (kind.case === "reject") {
-      this.#submit(delivery, { verb: "reject", error: errorOf(kind.value, false) });
+      this.#submit(delivery, { kind: "reject", error: errorOf(kind.value, false) });
     } else {
       const { error, delayMs } = kind.value;
-      this.#submit(delivery, { verb: "fail", error: errorOf(error, error?.retryable), delayMs });
+      this.#submit(delivery, { kind: "fail", error: errorOf(error, error?.retryable), delayMs });
     }
     return undefined;
   }
@@ -282,7 +282,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     const contract = contractOf(this.#work, "capability", this.#capability);
     const result = contract.ok ? this.#contract.accept(contract.value, bytes) : contract;
     if (result.ok) {
-      this.#submit(delivery, { verb: "complete", result: result.value });
+      this.#submit(delivery, { kind: "complete", result: result.value });
       return;
     }
     this.#work.reportRefusedResult(delivery.lease, redactedDetail(result.refusal));
@@ -307,11 +307,11 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     if (code !== "INVALID_PAYLOAD" && code !== "PAYLOAD_TOO_LARGE") return;
     // Another attempt would give the same result.
     const error = { code, message: redactedDetail(refusal), retryable: false, details: "" };
-    this.#submit({ ...delivery, isCancelled: true }, { verb: "reject", error });
+    this.#submit({ ...delivery, isCancelled: true }, { kind: "reject", error });
   }
 
   #release({ lease }: { readonly lease: string }, reason: string): void {
-    void this.#work.settle(lease, { verb: "release", reason });
+    void this.#work.settle(lease, { kind: "release", reason });
   }
 
   #send(kind: MessageInitShape<typeof WorkEventSchema>["kind"]): void {

@@ -104,7 +104,7 @@ async function answer(work: WorkService, result: Uint8Array): Promise<never> {
   const options = { max: concurrency, waitMs: pullWaitMs, presence };
   for (;;) {
     for (const { lease } of valueOf(await work.pull(name, options))) {
-      void work.settle(lease, { verb: "complete", result }).then(valueOf);
+      void work.settle(lease, { kind: "complete", result }).then(valueOf);
     }
   }
 }

@@ -52,15 +52,15 @@ describe("definitions that are older", () => {
     const { code, stderr } = await cluster.admin.tryKubectl(apply);
     expect(code).not.toBe(0);
     expect(stderr).toContain('conflict with "helm": .spec.versions');
-    const { verdict, text = "" } = (await lineOf(name)) ?? {};
-    expect(verdict).toBe("bad");
+    const { status, text = "" } = (await lineOf(name)) ?? {};
+    expect(status).toBe("bad");
     const [, command = ""] =
       /Update: helm (.+)\. If you set crds\.enabled to false/.exec(text) ?? [];
     expect(command).toMatch(/^upgrade spillway helm\/spillway -n spillway-system /);
 
     await run(command);
 
-    expect(await lineOf(name)).toMatchObject({ verdict: "ok" });
+    expect(await lineOf(name)).toMatchObject({ status: "ok" });
   });
 
   test("are taken over by kubectl once, where the chart is to leave them alone", async () => {
@@ -70,10 +70,10 @@ describe("definitions that are older", () => {
 
     await cluster.admin.kubectl([...apply, "--force-conflicts"]);
 
-    expect(await lineOf(name)).toMatchObject({ verdict: "ok" });
+    expect(await lineOf(name)).toMatchObject({ status: "ok" });
     await cluster.admin.kubectl(apply);
     await run("upgrade spillway helm/spillway -n spillway-system --set crds.enabled=false");
-    expect(await lineOf(name)).toMatchObject({ verdict: "ok" });
+    expect(await lineOf(name)).toMatchObject({ status: "ok" });
     await cluster.admin.kubectl(apply);
   });
 });
@@ -97,7 +97,7 @@ describe.each(["policy", "webhook"])("a release outside the usual namespace, by 
   }
 
   test("is told with the option that names it, and with no other remedy", async () => {
-    const bad = (await check()).filter(({ verdict }) => verdict === "bad");
+    const bad = (await check()).filter(({ status }) => status === "bad");
     expect(bad.length).toBeGreaterThan(11);
     for (const { subject, text } of bad) {
       const isOperator = ["operator", "certificates", "command"].includes(subject);
@@ -107,7 +107,7 @@ describe.each(["policy", "webhook"])("a release outside the usual namespace, by 
   });
 
   test("is as it should be once that is given", async () => {
-    const bad = (await admission()).filter(({ verdict }) => verdict !== "ok");
+    const bad = (await admission()).filter(({ status }) => status !== "ok");
     // The webhook's authorities are the operator's to write.
     const wanting = mode === "webhook" ? [expect.stringContaining("has no caBundle")] : [];
     expect(bad.map(({ text }) => text)).toEqual(wanting);

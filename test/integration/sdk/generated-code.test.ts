@@ -99,7 +99,7 @@ test("a worker gives back, without an attempt, what its code no longer fits", as
   await eventually(() => expect(node.waitingPulls).toBe(1));
   node.changeContract(texts.descriptorSet);
   const { outcome } = producer(texts).demand.addWorkItem({ url: "a", width: "7" });
-  await eventually(() => expect(node.settled).toMatchObject([{ verb: { verb: "release" } }]));
+  await eventually(() => expect(node.settled).toMatchObject([{ verb: { kind: "release" } }]));
   worker(texts);
   expect(await outcome).toMatchObject({ kind: "result", result: { width: "7" } });
   expect(seen).toEqual([]);

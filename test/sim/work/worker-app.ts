@@ -107,7 +107,7 @@ export class WorkerApp {
   leaseEnded(lease: string): void {
     if (!this.#working.has(lease)) return;
     this.#world.after(this.#random.integer(0, 50), () => {
-      this.#finish(lease, { verb: "release", reason: "told to stop" });
+      this.#finish(lease, { kind: "release", reason: "told to stop" });
     });
   }
 
@@ -147,7 +147,7 @@ export class WorkerApp {
     if (reply.kind !== "pulled") return;
     for (const item of reply.items) {
       const call = this.#calls.open(() => undefined);
-      const action = { verb: "release", reason: "the client went away" } as const;
+      const action = { kind: "release", reason: "the client went away" } as const;
       this.#say({ type: "leaseAction", call, lease: item.lease, action });
     }
   }
@@ -159,28 +159,28 @@ export class WorkerApp {
     const quickMs = this.#random.integer(1, 40);
     switch (behaviour) {
       case "quick":
-        this.#after(quickMs, item, { verb: "complete", result: new Uint8Array([1]) });
+        this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([1]) });
         return;
       case "slow":
         this.#beat(item);
         this.#after(this.#random.integer(500, 6_000), item, {
-          verb: "complete",
+          kind: "complete",
           result: new Uint8Array([2]),
         });
         return;
       case "failing":
         if (item.attempt > 2) {
-          this.#after(quickMs, item, { verb: "complete", result: new Uint8Array([3]) });
+          this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([3]) });
         } else {
           const delay = this.#random.chance(0.5) ? { delayMs: this.#random.integer(0, 500) } : {};
-          this.#after(quickMs, item, { verb: "fail", error: simError(true), ...delay });
+          this.#after(quickMs, item, { kind: "fail", error: simError(true), ...delay });
         }
         return;
       case "rejected":
-        this.#after(quickMs, item, { verb: "reject", error: simError(false) });
+        this.#after(quickMs, item, { kind: "reject", error: simError(false) });
         return;
       case "hopeless":
-        this.#after(quickMs, item, { verb: "fail", error: simError(true) });
+        this.#after(quickMs, item, { kind: "fail", error: simError(true) });
         return;
       case "poison":
         this.#world.after(quickMs, () => {
@@ -192,9 +192,9 @@ export class WorkerApp {
         return;
       case "released":
         if (this.#random.chance(0.5)) {
-          this.#after(quickMs, item, { verb: "release", reason: "not now" });
+          this.#after(quickMs, item, { kind: "release", reason: "not now" });
         } else {
-          this.#after(quickMs, item, { verb: "complete", result: new Uint8Array([4]) });
+          this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([4]) });
         }
         return;
     }
@@ -213,7 +213,7 @@ export class WorkerApp {
       const call = this.#calls.open((reply) => {
         if (reply.kind === "refused") this.leaseEnded(item.lease);
       });
-      this.#say({ type: "leaseAction", call, lease: item.lease, action: { verb: "heartbeat" } });
+      this.#say({ type: "leaseAction", call, lease: item.lease, action: { kind: "heartbeat" } });
       this.#world.after(400, beat);
     };
     if (this.#presence === undefined || this.#random.chance(0.5)) beat();

@@ -23,12 +23,12 @@ describe("the API server", () => {
     ["v1.36.1", "ok", "v1.36.1 at https://api"],
     ["v1.30.0", "ok", withFacts("v1.30.0", "https://api", "webhook")],
     ["v1.29.14", "bad", expect.stringContaining("1.30 or later")],
-  ])("%s is %s", (gitVersion, verdict, text) => {
-    expect(checkVersion({ gitVersion }, "https://api")).toMatchObject({ verdict, text });
+  ])("%s is %s", (gitVersion, status, text) => {
+    expect(checkVersion({ gitVersion }, "https://api")).toMatchObject({ status, text });
   });
 
   test("something else that answers is bad", () => {
-    expect(checkVersion("hello", "https://api").verdict).toBe("bad");
+    expect(checkVersion("hello", "https://api").status).toBe("bad");
   });
 });
 
@@ -48,7 +48,7 @@ describe("a definition", () => {
       Object.entries(version?.schema.openAPIV3Schema ?? {}).toReversed(),
     );
     expect(checkDefinition("Demand", installed({ schema: { openAPIV3Schema } }))).toEqual({
-      verdict: "ok",
+      status: "ok",
       subject: "demands.spillway.dev",
       text: `schema ${hashOf(openAPIV3Schema)}`,
     });
@@ -83,7 +83,7 @@ describe("a definition", () => {
     ],
   ])("%s is bad", (_name, definition, text) => {
     const line = checkDefinition("Demand", definition);
-    expect(line).toMatchObject({ verdict: "bad", text: expect.stringMatching(text) });
+    expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 });
 
@@ -99,7 +99,7 @@ describe("the leader", () => {
 
   test("is ok while its Lease is renewed", () => {
     expect(checkLeader(lease(3), "sys", nowEpochMs)).toMatchObject({
-      verdict: "ok",
+      status: "ok",
       text: withFacts("10.0.0.1:17079", "leader", "3 s"),
     });
   });
@@ -110,7 +110,7 @@ describe("the leader", () => {
     ["that was not heard of", lease(31), /leader 10\.0\.0\.1:17079 has been silent for 31 s/],
   ])("%s is bad", (_name, found, text) => {
     const line = checkLeader(found, "sys", nowEpochMs);
-    expect(line).toMatchObject({ verdict: "bad", text: expect.stringMatching(text) });
+    expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 });
 
@@ -125,7 +125,7 @@ describe("certificates", () => {
     });
     const line = checkTrust(config(`${certificatePem}\n${certificatePem}`), "sys", Date.now());
     expect(line).toMatchObject({
-      verdict: "ok",
+      status: "ok",
       text: expect.stringMatching(/^the last of 2 authorities is valid until \d{4}-\d\d-\d\d$/),
     });
     const endMs = Date.parse(new X509Certificate(certificatePem).validTo);
@@ -164,7 +164,7 @@ describe("sidecars", () => {
   test("are counted where nobody lacks one", () => {
     const pods = [injected("a", { ...inject, ...marked }), pod("b", {})];
     expect(check(pods, namespace({}))).toMatchObject({
-      verdict: "ok",
+      status: "ok",
       text: withFacts("1 pod", "none"),
     });
   });
@@ -180,7 +180,7 @@ describe("sidecars", () => {
   test("are judged by their containers; a label that says otherwise is told", () => {
     const pods = [pod("a", { ...marked, "spillway.dev/inject": "maybe" }), injected("b", {})];
     expect(check(pods, namespace({}))).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(
         /^2 with a wrong label spillway\.dev\/injected: shop\/a, shop\/b\. Create them again/,
       ),
@@ -190,7 +190,7 @@ describe("sidecars", () => {
 
   test("are not missed in pods that have ended; ten names are told", () => {
     const ended = { ...pod("a", inject), status: { phase: "Succeeded" } };
-    expect(check([ended], []).verdict).toBe("ok");
+    expect(check([ended], []).status).toBe("ok");
     const many = Array.from({ length: 12 }, (_, n) => pod(`p${n}`, inject));
     expect(check(many, []).text).toMatch(/^12 missing: .*shop\/p9, and 2 more\./);
   });
@@ -198,8 +198,8 @@ describe("sidecars", () => {
 
 test("lines have their columns", () => {
   const lines = [
-    { verdict: "ok", subject: "a", text: "well" },
-    { verdict: "skipped", subject: "long", text: "not allowed" },
+    { status: "ok", subject: "a", text: "well" },
+    { status: "skipped", subject: "long", text: "not allowed" },
   ] as const;
   expect(formatCheckLines(lines)).toBe("ok       a     well\nskipped  long  not allowed\n");
 });

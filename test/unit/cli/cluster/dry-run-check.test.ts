@@ -48,14 +48,14 @@ test.each<[string, string, (pod: ApiObject) => ApiObject | ApiError]>([
     "skipped",
     () => refusal('User "ann" cannot create resource "pods" in API group ""'),
   ],
-])("a pod that %s makes the line %s", async (_, verdict, admit) => {
-  expect((await check(admit)).lines).toMatchObject([{ verdict }]);
+])("a pod that %s makes the line %s", async (_, status, admit) => {
+  expect((await check(admit)).lines).toMatchObject([{ status }]);
 });
 
 test("one namespace that refuses is not hidden by the others", async () => {
   const admit = (pod: ApiObject) => (pod.metadata.namespace === "b" ? webhookDown : injected(pod));
   const { lines } = await check(admit, { labelled: ["a", "b", "c"] });
-  expect(lines).toMatchObject([{ verdict: "bad", text: expect.stringContaining("namespace b,") }]);
+  expect(lines).toMatchObject([{ status: "bad", text: expect.stringContaining("namespace b,") }]);
   expect(lines[0]?.text).toContain(webhookDown.message);
 });
 

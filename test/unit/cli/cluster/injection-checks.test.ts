@@ -31,16 +31,16 @@ describe("the way of injection", () => {
     ["webhook", { ...nothing, hasWebhook: true }],
     ["none", nothing],
   ] as const)("%s is ok with what belongs to it", (way, found) => {
-    expect(checkMode(way, found).verdict).toBe("ok");
+    expect(checkMode(way, found).status).toBe("ok");
   });
 
   test("that is none at all, and what another one left, are bad", () => {
-    expect(checkMode(undefined, nothing).verdict).toBe("bad");
+    expect(checkMode(undefined, nothing).status).toBe("bad");
     expect(checkMode("policy", { hasPolicy: true, hasWebhook: true })).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringContaining("MutatingWebhookConfiguration inject.spillway.dev"),
     });
-    expect(checkMode("none", { ...nothing, hasPolicy: true }).verdict).toBe("bad");
+    expect(checkMode("none", { ...nothing, hasPolicy: true }).status).toBe("bad");
   });
 });
 
@@ -63,11 +63,11 @@ describe("the webhook", () => {
 
   test("as this version writes it, with the authorities of the sidecars, is in force", () => {
     expect(checkWebhook(expected, installed(pem), pem)).toEqual({
-      verdict: "ok",
+      status: "ok",
       subject: "inject.spillway.dev",
       text: withFacts("installed", "this version"),
     });
-    expect(checkWebhook(expected, installed(pem), undefined).verdict).toBe("ok");
+    expect(checkWebhook(expected, installed(pem), undefined).status).toBe("ok");
   });
 
   test.each([
@@ -85,13 +85,13 @@ describe("the webhook", () => {
     ],
   ])("%s is bad", (_, found, text) => {
     const line = checkWebhook(expected, found, pem);
-    expect(line).toMatchObject({ verdict: "bad", text: expect.stringMatching(text) });
+    expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 
   test("of an operator elsewhere is told with where that is", () => {
     const asked = mutatingWebhook({ operatorNamespace: "elsewhere" });
     expect(checkWebhook(asked, installed(pem), pem)).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/in sys, not in elsewhere\..* --operator-namespace/),
     });
   });

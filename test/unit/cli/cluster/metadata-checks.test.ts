@@ -14,13 +14,13 @@ describe("labels and annotations of pods", () => {
       { "spillway.dev/inject": "true", app: "web" },
       { "spillway.dev/shm-size": "1Mi" },
     );
-    expect(checkPodMetadata([known])).toMatchObject({ verdict: "ok" });
+    expect(checkPodMetadata([known])).toMatchObject({ status: "ok" });
   });
 
   test("that look like ours are told with the nearest name", () => {
     const wrong = pod({ "spillway.dev/x": "" }, { "spillway.dev/shm-sise": "1Mi" });
     expect(checkPodMetadata([wrong])).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(
         /^spillway\.dev\/x .*shop\/a.* did you mean spillway\.dev\/shm-size\? .*shop\/a/,
       ),
@@ -48,7 +48,7 @@ describe("namespaces", () => {
   test("that opted in are counted", () => {
     const all = [namespace("shop", { "spillway.dev/inject": "true" }), namespace("bank", {})];
     expect(checkNamespaces(all, [])).toMatchObject({
-      verdict: "ok",
+      status: "ok",
       text: withFacts("1", "label"),
     });
   });
@@ -60,7 +60,7 @@ describe("namespaces", () => {
       namespace("bakery", {}, { "spillway.dev/inject": "true" }),
     ];
     expect(checkNamespaces(all, [])).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(
         /"True" \(on shop\).* did you mean \S+\/inject\? \(on bank\).* annotation \(on bakery\)/,
       ),
@@ -70,7 +70,7 @@ describe("namespaces", () => {
   test("that opted in and are not watched are told", () => {
     const all = ["shop", "bank"].map((name) => namespace(name, { "spillway.dev/inject": "true" }));
     expect(checkNamespaces(all, ["shop"])).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/^bank .* watchNamespaces/),
     });
   });

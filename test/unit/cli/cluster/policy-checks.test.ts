@@ -68,12 +68,12 @@ function lineOf(name: string, found: FoundPolicy) {
 describe("an admission policy", () => {
   test("as this version writes it is in force", () => {
     expect(lineOf(deputyName, installed(deputyName))).toEqual({
-      verdict: "ok",
+      status: "ok",
       subject: "capability-scale.spillway.dev",
       text: withFacts("installed", "this version"),
     });
     expect(lineOf(podsName, installed(podsName))).toEqual({
-      verdict: "ok",
+      status: "ok",
       subject: "operator-pods.spillway.dev",
       text: withFacts("ServiceAccount spillway-operator", "this version"),
     });
@@ -101,7 +101,7 @@ describe("an admission policy", () => {
       policy[field] = value;
     });
     expect(lineOf(deputyName, other)).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringContaining(`differs in ${field}.`),
     });
   });
@@ -116,7 +116,7 @@ describe("an admission policy", () => {
 
   test("that guards another operator is told with whose it is", () => {
     expect(checkPolicy(expected(podsName), installed(podsName), "elsewhere")).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/ of sys, not of elsewhere\..* --operator-namespace/),
     });
   });
@@ -143,12 +143,12 @@ describe("an admission policy", () => {
 describe("the policy that injects", () => {
   test("is in force with both of its bindings", () => {
     expect(lineOf(injectName, installed(injectName))).toMatchObject({
-      verdict: "ok",
+      status: "ok",
       text: withFacts("installed", "this version"),
     });
     const { policy, bindings } = installed(injectName);
     expect(lineOf(injectName, { policy, bindings: [bindings[0], undefined] })).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(
         /^has no effect, because its binding pod\.inject\.spillway\.dev is missing\./,
       ),
@@ -194,7 +194,7 @@ describe("policies that are for an operator elsewhere are told with where it is"
       bindings: one.bindings.map((it) => stored(it, "matchResources")),
     };
     expect(checkPolicy(one, found, "elsewhere")).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/^is for an operator in sys[,:] .* with --operator-namespace\.$/),
     });
   });
@@ -215,7 +215,7 @@ describe("policies that are for an operator elsewhere are told with where it is"
 
 test("there are none before 1.30: they are skipped, and it is said", () => {
   expect(policiesUnsupported(deputyName, { gitVersion: "v1.29.14" })).toEqual({
-    verdict: "skipped",
+    status: "skipped",
     subject: deputyName,
     text: "needs 1.30",
   });

@@ -30,12 +30,12 @@ test("resources that nobody has to do anything about are well", () => {
     demand("paused", "Ready=Unknown Paused", "Progressing=False Paused"),
     demand("unseen"),
   ];
-  expect(checkResources(well)).toMatchObject([{ verdict: "ok" }]);
+  expect(checkResources(well)).toMatchObject([{ status: "ok" }]);
 });
 
 test("too few nodes are told, and fail no check", () => {
   expect(checkResources([demand("small", "Redundant=False TooFewMachines")])).toMatchObject([
-    { verdict: "ok", text: withFacts("TooFewMachines") },
+    { status: "ok", text: withFacts("TooFewMachines") },
   ]);
 });
 
@@ -50,12 +50,12 @@ test("what the operator says of the others is repeated, a line for each namespac
   ];
   expect(checkResources(found)).toEqual([
     {
-      verdict: "bad",
+      status: "bad",
       subject: "resources of bar",
       text: withFacts("Demand far", "not ready", "NoPods", "It is NoPods."),
     },
     {
-      verdict: "bad",
+      status: "bad",
       subject: "resources of shop",
       text: withFacts(
         "Demand cut-off",
@@ -88,7 +88,7 @@ test("a Demand whose pods all belong to Jobs is told: its queue ends with them",
     status: { phase: "Running" },
   });
   expect(checkQueues(found, [pod("a", "Job"), pod("b", "Job")])).toMatchObject([
-    { verdict: "bad", subject: "queues" },
+    { status: "bad", subject: "queues" },
   ]);
   expect(checkQueues(found, [pod("a", "Job"), pod("b", "ReplicaSet")])).toEqual([]);
   expect(checkQueues(found, [])).toEqual([]);
@@ -120,7 +120,7 @@ test("strategy: Recreate is warned of, unless another pod or a claim keeps the q
     return checkRollouts([{ ...demand("thumbs").object, spec }], [deployment], pods);
   };
   expect(check({})).toMatchObject([
-    { verdict: "bad", text: withFacts("strategy: Recreate ends all pods", "shop/web", "thumbs") },
+    { status: "bad", text: withFacts("strategy: Recreate ends all pods", "shop/web", "thumbs") },
   ]);
   expect(check({ type: "RollingUpdate" })).toEqual([]);
   expect(check({ durability: "Disk" })).toEqual([]);
@@ -134,6 +134,6 @@ test("a namespace counts as full only while its event is repeated", () => {
   expect(checkNamespaceQuota([old], Date.parse(now))).toEqual([]);
   const repeated = { ...old, series: { count: 10, lastObservedTime: now } };
   expect(checkNamespaceQuota([repeated], Date.parse(now))).toMatchObject([
-    { verdict: "bad", text: expect.stringContaining("shop") },
+    { status: "bad", text: expect.stringContaining("shop") },
   ]);
 });

@@ -38,19 +38,19 @@ const told = (version: string | undefined): SidecarVersion => ({ ok: true, versi
 
 describe("this command", () => {
   test("of the operator's version is ok", () => {
-    expect(checkCommandVersion("0.2.0", "0.2.0").verdict).toBe("ok");
+    expect(checkCommandVersion("0.2.0", "0.2.0").status).toBe("ok");
   });
 
   test("of another version is told what it compares with, and which to use", () => {
     expect(checkCommandVersion("0.1.0", "0.2.0")).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/^0\.1\.0, the operator is 0\.2\.0: .* Use spillway 0\.2\.0/),
     });
   });
 
   test("says when no operator has told its version", () => {
     expect(checkCommandVersion("0.1.0", undefined)).toMatchObject({
-      verdict: "bad",
+      status: "bad",
       text: expect.stringMatching(/^0\.1\.0\. But the version of the operator is not known/),
     });
   });
@@ -58,8 +58,8 @@ describe("this command", () => {
 
 describe("sidecars", () => {
   test("of the operator's version are ok", () => {
-    expect(lineOf([[pod("a"), told("0.2.0")]]).verdict).toBe("ok");
-    expect(lineOf([]).verdict).toBe("ok");
+    expect(lineOf([[pod("a"), told("0.2.0")]]).status).toBe("ok");
+    expect(lineOf([]).status).toBe("ok");
   });
 
   test("that are older are named with what makes each of them anew, once", () => {
@@ -70,7 +70,7 @@ describe("sidecars", () => {
       [pod("lone"), told("0.1.0")],
       [pod("good"), told("0.2.0")],
     ]);
-    expect(line.verdict).toBe("bad");
+    expect(line.status).toBe("bad");
     expect(line.text).toContain(
       "shop/web-5d4f-a 0.1.9, shop/web-5d4f-b tells none, shop/db-0 0.2.0-rc.1, shop/lone 0.1.0.",
     );
@@ -102,14 +102,14 @@ describe("sidecars", () => {
         [pod("b"), silent],
         [pod("c"), undefined],
       ]),
-    ).toMatchObject({ verdict: "ok", text: expect.stringContaining("2 of 3") });
+    ).toMatchObject({ status: "ok", text: expect.stringContaining("2 of 3") });
     expect(lineOf([[pod("b"), silent]])).toMatchObject({
-      verdict: "skipped",
+      status: "skipped",
       text: expect.stringContaining(silent.reason),
     });
     const forbidden = new ClusterError("FORBIDDEN", { text: "bob may not", remedy: "Ask." });
     expect(lineOf([[pod("b"), undefined]], "0.2.0", forbidden)).toMatchObject({
-      verdict: "skipped",
+      status: "skipped",
       text: expect.stringContaining("bob may not"),
     });
   });

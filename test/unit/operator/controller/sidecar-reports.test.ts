@@ -108,9 +108,9 @@ describe("what a sidecar says", () => {
     [Applied.REFUSED, undefined],
     [Applied.VOLUME_TOO_SMALL, "VolumeTooSmall"],
     [Applied.RESTART_NEEDED, "RestartNeeded"],
-  ])("of what stands in the way of a generation: applied %i", (applied, obstacle) => {
+  ])("of what stands in the way of a generation: applied %i", (applied, blocker) => {
     const known = frontReport(state({ acknowledged: acknowledged(applied, "No room.") }), of);
-    expect(known.acknowledged?.obstacle).toBe(obstacle);
+    expect(known.acknowledged?.blocker).toBe(blocker);
   });
 
   test("of a table becomes its figures", () => {

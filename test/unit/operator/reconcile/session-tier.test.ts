@@ -34,9 +34,9 @@ function messageOf({ conditions }: SessionTierStatus, type: string): string | un
 }
 
 /** A pod whose sidecar could not take generation 1 over. */
-function hindered(name: string, obstacle: "VolumeTooSmall" | "RestartNeeded", refusal: string) {
+function hindered(name: string, blocker: "VolumeTooSmall" | "RestartNeeded", refusal: string) {
   const none = { ...table, entries: 0, capacity: 0 };
-  return reporting(name, none, { acknowledged: { generation: 1, refusal, obstacle } });
+  return reporting(name, none, { acknowledged: { generation: 1, refusal, blocker } });
 }
 
 const needs = "the table needs 80 MiB, the volume has 56 MiB";

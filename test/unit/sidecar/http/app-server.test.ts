@@ -168,7 +168,7 @@ describe("clients that misbehave", () => {
     const image = Buffer.alloc(8 * 1024 * 1024);
     const head = Buffer.from([0x0a, 0x80, 0x80, 0x80, 0x04]);
     const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-    await node.settle(lease, { verb: "complete", result: Buffer.concat([head, image]) });
+    await node.settle(lease, { kind: "complete", result: Buffer.concat([head, image]) });
     const { response } = open(socketPath, { path: "/v1/items/t1" });
     (await response).on("error", () => undefined).pause();
     await eventually(() => time.timerCount > 0);

@@ -25,7 +25,7 @@ async function sidecarWith(budgetBytes: number) {
     await node.add("pictures", new Uint8Array(), {});
     const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
     const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-    await node.settle(lease, { verb: "complete", result });
+    await node.settle(lease, { kind: "complete", result });
   };
   const askWithoutReading = (call: SocketCall) => {
     const { response, abort } = open(socketPath, call);

@@ -14,7 +14,7 @@ function facts(over: Partial<StatusInputs> = {}): StatusInputs {
   return {
     peerAddress: { addresses: ["10.0.0.1"], port: 17_077 },
     multicast: new MulticastProbe({ type: "off", reason: "not asked for" }),
-    machines: { own: "", of: () => undefined },
+    hosts: { own: "", of: () => undefined },
     tiers: [],
     draining: false,
     certificateNotAfterMs: 5,

@@ -41,7 +41,7 @@ test("hundreds of leases are renewed while large results of another worker wait"
     capabilities.onLeaseEnded(lease, (reason) => ended.push(reason));
   }
   const settled = (leases[1] ?? []).map((lease) =>
-    capabilities.settle(lease, { verb: "complete", result }),
+    capabilities.settle(lease, { kind: "complete", result }),
   );
   const beganMs = cluster.time.nowMs();
   for (const each of settled) expect(await cluster.after(each, 60_000)).toMatchObject({ ok: true });
@@ -53,7 +53,7 @@ test("a worker that is removed while its results wait does not end the connectio
   const { cluster, producer, provider, leases } = await rig(1, { small: 0, large: 4 });
   const [session] = provider.node.neighbourhood.connections();
   for (const lease of leases[1] ?? []) {
-    void provider.node.capabilities.settle(lease, { verb: "complete", result });
+    void provider.node.capabilities.settle(lease, { kind: "complete", result });
   }
   const done = (): number => {
     const demand = producer.node.demands.demand("large");

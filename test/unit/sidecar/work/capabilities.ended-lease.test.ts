@@ -27,7 +27,7 @@ describe("the slot of a cancelled item", () => {
     const pulled = pull();
     await cluster.time.elapse(1_000);
     expect(capabilities.capabilities()).toMatchObject([{ running: 1, slots: 1 }]);
-    const release = { verb: "release", reason: "stopped" } as const;
+    const release = { kind: "release", reason: "stopped" } as const;
     const settled = await cluster.after(capabilities.settle(item.lease, release), 100);
     expect(settled).toMatchObject({ ok: false, refusal: { code: "STALE_LEASE" } });
     expect(await cluster.after(pulled, 100)).toMatchObject({ value: [{ ticket: second }] });
@@ -36,7 +36,7 @@ describe("the slot of a cancelled item", () => {
   test("is told of by a heartbeat, which does not free it", async () => {
     const { cluster, capabilities, demands, item } = await busy();
     await cluster.after(demands.cancel(item.ticket), 1_000);
-    const beat = await cluster.after(capabilities.settle(item.lease, { verb: "heartbeat" }), 100);
+    const beat = await cluster.after(capabilities.settle(item.lease, { kind: "heartbeat" }), 100);
     expect(beat).toMatchObject({ ok: true, value: { cancelled: true } });
     expect(capabilities.capabilities()).toMatchObject([{ running: 1 }]);
   });

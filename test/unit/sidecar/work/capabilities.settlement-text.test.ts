@@ -10,8 +10,8 @@ const error = {
   details: `"${half}"`,
 };
 const verbs: readonly Settlement[] = [
-  { verb: "fail", error },
-  { verb: "reject", error },
+  { kind: "fail", error },
+  { kind: "reject", error },
 ];
 
 async function pulled() {
@@ -25,7 +25,7 @@ async function pulled() {
   return { settle, item: () => both.node.demands.item(ticket) };
 }
 
-test.each(verbs)("the error of a $verb is cut to text that can be carried", async (verb) => {
+test.each(verbs)("the error of a $kind is cut to text that can be carried", async (verb) => {
   const { settle, item } = await pulled();
   expect(await settle(verb)).toMatchObject({ ok: true, value: { state: "dead" } });
   const carried = {
@@ -39,5 +39,5 @@ test.each(verbs)("the error of a $verb is cut to text that can be carried", asyn
 
 test("the reason of a release may hold half a character", async () => {
   const { settle } = await pulled();
-  expect(await settle({ verb: "release", reason: half })).toMatchObject({ ok: true });
+  expect(await settle({ kind: "release", reason: half })).toMatchObject({ ok: true });
 });

@@ -17,7 +17,7 @@ async function rig(open: number) {
     for (let done = 0; done < count; done++) {
       await cluster.add(web, "echo", { request });
       const { lease } = await cluster.pull(web, "echo");
-      await cluster.after(capabilities.settle(lease, { verb: "reject", error }), 1_000);
+      await cluster.after(capabilities.settle(lease, { kind: "reject", error }), 1_000);
     }
   };
   await reject(30);

@@ -62,7 +62,7 @@ describe("a removed demand", () => {
     const ticket = await cluster.add(producer, "renamed");
     await cluster.time.elapse(5_000);
     expect(providersOf(producer)).toEqual({ echo: ["provider"], renamed: [] });
-    void provider.node.capabilities.settle(lease, { verb: "complete", result });
+    void provider.node.capabilities.settle(lease, { kind: "complete", result });
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
     expect(providersOf(producer)).toEqual({ echo: [], renamed: ["provider"] });
   });
@@ -82,7 +82,7 @@ describe("a removed demand", () => {
     const { ticket, lease } = await working(cluster, producer, provider);
     producer.configure(absent);
     await cluster.time.elapse(60_000);
-    const settled = provider.node.capabilities.settle(lease, { verb: "complete", result });
+    const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
     expect(producer.node.demands.item(ticket)).toMatchObject({ value: { outcome: { result } } });
   });
@@ -166,7 +166,7 @@ describe("a removed demand", () => {
     await cluster.time.elapse(100);
     const why = expect.stringContaining("the Demand echo was removed");
     expect(reasons).toEqual([why]);
-    const late = provider.node.capabilities.settle(lease, { verb: "complete", result });
+    const late = provider.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(late, 1_000)).toMatchObject({ refusal: { detail: why } });
   });
 
@@ -179,7 +179,7 @@ describe("a removed demand", () => {
     const draining = producer.node.drain().then(() => (drained = true));
     await cluster.time.elapse(5_000);
     expect(drained).toBe(false);
-    void provider.node.capabilities.settle(lease, { verb: "complete", result });
+    void provider.node.capabilities.settle(lease, { kind: "complete", result });
     await cluster.after(draining, 1_000);
     for (const { node } of [provider, producer]) node.close("the test ends");
     await provider.kill();

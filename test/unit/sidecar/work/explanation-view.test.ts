@@ -63,7 +63,7 @@ describe("explain", () => {
     const { lease } = await cluster.pull(provider, "echo");
     const error = { code: "BAD", message: "no", retryable: true, details: "" };
     const failing = provider.node.capabilities.settle(lease, {
-      verb: "fail",
+      kind: "fail",
       error,
       delayMs: 60_000,
     });
@@ -191,7 +191,7 @@ it("tells how far an application is, as the item and its demand do", async () =>
   const ticket = await cluster.add(producer, "echo");
   const { lease } = await cluster.pull(provider, "echo");
   await cluster.time.elapse(5_000);
-  const heartbeat = { verb: "heartbeat", progress: "120 of 500 pages" } as const;
+  const heartbeat = { kind: "heartbeat", progress: "120 of 500 pages" } as const;
   await cluster.after(provider.node.capabilities.settle(lease, heartbeat), 10);
   await cluster.time.elapse(3_000);
   const { reasons } = explain(producer, ticket);
@@ -221,7 +221,7 @@ describe("an item that is over", () => {
     const ticket = await cluster.add(producer, "echo");
     const { lease } = await cluster.pull(provider, "echo");
     const error = { code: "NOT_AN_IMAGE", message: "no picture", retryable: false, details: "" };
-    const rejecting = provider.node.capabilities.settle(lease, { verb: "reject", error });
+    const rejecting = provider.node.capabilities.settle(lease, { kind: "reject", error });
     await cluster.after(rejecting, 1_000);
     expect(explain(producer, ticket).reasons).toEqual([
       {

@@ -55,7 +55,7 @@ describe("a form that has drifted is noticed", () => {
     expectTypeOf<AddOptions>().not.toEqualTypeOf<Omit<AddItemOptions, "submitter">>();
     expectTypeOf<ApiItemState>().not.toEqualTypeOf<ItemState | "parked">();
     expectTypeOf<Settlement>().not.toEqualTypeOf<
-      Exclude<LeaseAction, { readonly verb: "release" }>
+      Exclude<LeaseAction, { readonly kind: "release" }>
     >();
     expectTypeOf<PulledItem>().not.toEqualTypeOf<PulledWork & { readonly more?: string }>();
   });

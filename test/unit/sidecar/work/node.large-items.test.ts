@@ -46,7 +46,7 @@ test.each([
   }
   expect(sessionOf(provider)).toBe(before);
   const settled = leases.map((lease) =>
-    provider.node.capabilities.settle(lease, { verb: "complete", result: body }),
+    provider.node.capabilities.settle(lease, { kind: "complete", result: body }),
   );
   for (const each of settled) {
     expect(await cluster.after(each, 5_000)).toMatchObject({ value: { state: "done" } });

@@ -33,10 +33,10 @@ test("a demand that says its lease is another one's has no result sent for that 
   const own = await cluster.pull(worker, "echo", id);
   expect(own.ticket).toBe(ticket);
   const forged = new Uint8Array([0x10, 0x63]);
-  void pools.settle(held.lease, { verb: "complete", result: forged });
+  void pools.settle(held.lease, { kind: "complete", result: forged });
   await cluster.time.elapse(100);
   expect(victim.node.demands.item(ticket)).toMatchObject({ value: { state: "leased" } });
   const result = new Uint8Array([0x10, 0x01]);
-  await cluster.after(pools.settle(own.lease, { verb: "complete", result }), 1_000);
+  await cluster.after(pools.settle(own.lease, { kind: "complete", result }), 1_000);
   expect(victim.node.demands.item(ticket)).toMatchObject({ value: { outcome: { result } } });
 });

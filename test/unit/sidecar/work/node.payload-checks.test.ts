@@ -14,7 +14,7 @@ async function pair(workerVersion: EchoVersion) {
   const worker = await cluster.start("worker", { capabilities, peers: ["producer"] });
   const complete = (lease: string) =>
     cluster.after(
-      worker.node.capabilities.settle(lease, { verb: "complete", result: invalid }),
+      worker.node.capabilities.settle(lease, { kind: "complete", result: invalid }),
       9_000,
     );
   return { cluster, producer, worker, complete };

@@ -42,7 +42,7 @@ describe("a node", () => {
     expect(item.ticket).toBe(ticket);
     expect([...item.request]).toEqual([0x10, 0x07]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
       1_000,
     );
     expect(settled).toEqual({ ok: true, value: { state: "done", cancelled: false } });
@@ -96,7 +96,7 @@ describe("a node", () => {
     await cluster.add(producer, "echo");
     const next = await cluster.pull(provider, "echo");
     for (const { lease } of [held, next]) {
-      const settled = provider.node.capabilities.settle(lease, { verb: "complete", result });
+      const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
       expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
     }
     provider.configure({ ...spec, capabilities: [{ ...capability, version: 3 }] });
@@ -126,7 +126,7 @@ describe("a node", () => {
     const item = await cluster.pull(both, "echo");
     expect(item.ticket).toBe(ticket);
     await cluster.after(
-      both.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      both.node.capabilities.settle(item.lease, { kind: "complete", result }),
       1_000,
     );
     const view = both.node.demands.item(ticket);
@@ -148,7 +148,7 @@ describe("a node", () => {
     const waits = tickets.map((ticket) => producer.node.demands.waitForItem(ticket, 60_000));
     const leases: string[] = [];
     while (leases.length < count) leases.push((await cluster.pull(provider, "echo")).lease);
-    const verb = { verb: "complete", result } as const;
+    const verb = { kind: "complete", result } as const;
     const settled = leases.map((lease) => provider.node.capabilities.settle(lease, verb));
     await cluster.after(Promise.all(settled), 1_000);
     for (const view of await Promise.all(waits)) {
@@ -166,7 +166,7 @@ describe("a node", () => {
     await cluster.time.elapse(2_000);
     expect(providersOf(producer)).toEqual(["provider"]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
       5_000,
     );
     expect(settled.ok).toBe(true);
@@ -210,7 +210,7 @@ describe("a node", () => {
     provider.configure({ ...spec, capabilities: [{ name: "echo", concurrency: 3 }] });
     await cluster.time.elapse(500);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
       2_000,
     );
     expect(settled.ok).toBe(true);
@@ -226,7 +226,7 @@ describe("a node", () => {
     const ticket = await cluster.add(producer, "echo");
     const item = await cluster.pull(provider, "echo");
     await cluster.after(
-      provider.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
       2_000,
     );
     const view = producer.node.demands.item(ticket);
@@ -279,7 +279,7 @@ describe("a node", () => {
     const refused = await producer.node.demands.add("echo", new Uint8Array(), {});
     expect(!refused.ok && refused.refusal.code).toBe("DRAINING");
     await cluster.after(
-      provider.node.capabilities.settle(item.lease, { verb: "complete", result }),
+      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
       1_000,
     );
     await cluster.after(drained, 1_000);

@@ -61,7 +61,7 @@ test("dead items are read with their request and errors, and redriven by ticket"
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
   const waiting = work.waitForItem(ticket, 10_000);
   const settled = work.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", {
-    verb: "reject",
+    kind: "reject",
     error,
   });
   await cluster.time.elapse(1_000);

@@ -35,7 +35,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
       done: () => demands.hosts.get("echo")?.view().counts.done,
       async completeAll(this: void): Promise<void> {
         for (const lease of leases) {
-          void worker.node.capabilities.settle(lease, { verb: "complete", result });
+          void worker.node.capabilities.settle(lease, { kind: "complete", result });
           await time.elapse(50);
         }
       },

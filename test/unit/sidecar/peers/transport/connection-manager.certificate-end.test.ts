@@ -93,7 +93,7 @@ describe("a connection whose certificates end", () => {
         const pulled = await provider.node.capabilities.pull("echo", { max: 1, waitMs: 100 });
         const [item] = pulled.ok ? pulled.value : [];
         if (item === undefined) continue;
-        const done = { verb: "complete", result: new Uint8Array() } as const;
+        const done = { kind: "complete", result: new Uint8Array() } as const;
         await provider.node.capabilities.settle(item.lease, done);
       }
     };

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { AntiEntropy, type CopyRequest } from "../../../../../sidecar/ring/engine/anti-entropy.ts";
+import {
+  AntiEntropy,
+  type AntiEntropyRequest,
+} from "../../../../../sidecar/ring/engine/anti-entropy.ts";
 import { Membership } from "../../../../../sidecar/ring/engine/membership.ts";
 
 const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));
@@ -10,7 +13,7 @@ function joining(number: number) {
   const membership = new Membership({ number, members, next });
   const antiEntropy = new AntiEntropy("joins", membership);
   antiEntropy.review(0);
-  const respond = ({ to, call }: CopyRequest, inSync: boolean, nowMs: number): void => {
+  const respond = ({ to, call }: AntiEntropyRequest, inSync: boolean, nowMs: number): void => {
     const view = { epoch: membership.epoch, generations: new Map([[to, 1]]) };
     const answered = { type: "copied", call, entries: [], terms: new Map(), view, inSync } as const;
     antiEntropy.copied(to, answered, nowMs);

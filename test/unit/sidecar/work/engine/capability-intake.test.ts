@@ -25,7 +25,7 @@ describe("credit is for free slots that somebody asks for", () => {
     demand.deliver(1);
     rig.pull();
     expect(demand.limit()).toBe(1);
-    rig.verb(rig.pulled(call)[0]?.lease ?? "", { verb: "complete", result: new Uint8Array() });
+    rig.verb(rig.pulled(call)[0]?.lease ?? "", { kind: "complete", result: new Uint8Array() });
     expect(demand.limit()).toBe(2);
   });
 

@@ -38,7 +38,7 @@ describe("a quiesced capability", () => {
     demand.creditTaken();
     rig.pass(1_000);
     expect(rig.snapshot().idleMs).toBe(0);
-    rig.verb(lease, { verb: "complete", result: new Uint8Array() });
+    rig.verb(lease, { kind: "complete", result: new Uint8Array() });
     demand.settled(1);
     rig.pass(3_000);
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 0, idleMs: 3_000 });

@@ -143,7 +143,7 @@ describe("a lost transport", () => {
     const again = rig.lastChannel("web-0");
     again.full();
     expect(again.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }] }]);
-    const call = rig.verb(leases[0] ?? "", { verb: "complete", result: new Uint8Array() });
+    const call = rig.verb(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
     expect(again.said("leave")).toEqual([]);
     again.settled(1);
     expect(rig.reply(call)).toMatchObject({ kind: "settled" });
@@ -168,7 +168,7 @@ describe("drain", () => {
     expect(rig.pulled(waiting)).toEqual([]);
     expect(rig.reply(rig.pull())).toMatchObject({ refusal: { code: "DRAINING" } });
     expect(demand.said("leave")).toEqual([]);
-    rig.verb(leases[0] ?? "", { verb: "complete", result: new Uint8Array() });
+    rig.verb(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
     const effects = demand.settled(1);
     expect(demand.said("leave")).toHaveLength(1);
     expect(effects).toContainEqual({ type: "drained" });

@@ -65,7 +65,7 @@ describe("a tick of many inputs", () => {
     const [first, second] = rig.pulled(call);
     const effects = rig.tick(() => {
       for (const lease of [first?.lease ?? "", second?.lease ?? ""]) {
-        rig.verb(lease, { verb: "complete", result: new Uint8Array() });
+        rig.verb(lease, { kind: "complete", result: new Uint8Array() });
       }
       rig.pull(4, 60_000);
     });
@@ -78,7 +78,7 @@ describe("a tick of many inputs", () => {
     left.deliver(1, 2);
     const calls = rig
       .pulled(call)
-      .map(({ lease }) => rig.verb(lease, { verb: "complete", result: new Uint8Array() }));
+      .map(({ lease }) => rig.verb(lease, { kind: "complete", result: new Uint8Array() }));
     const leases = [1n, 2n].map((sequence) => ({ sequence, delivery: 1 }));
     left.say({
       case: "settled",
@@ -97,7 +97,7 @@ describe("a tick of many inputs", () => {
     left.deliver(1);
     const [item] = rig.pulled(call);
     const effects = rig.tick(() => {
-      rig.verb(item?.lease ?? "", { verb: "complete", result: new Uint8Array() });
+      rig.verb(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
       rig.handle({ type: "close", reason: "the grace is over" });
     });
     expect(saidTo(effects, left)).toEqual(["complete", "leave"]);
@@ -165,10 +165,10 @@ function playFull(script: readonly Step[], endsTurn: (index: number) => boolean)
 }
 
 const verbs: readonly LeaseAction[] = [
-  { verb: "complete", result: new Uint8Array([1]) },
-  { verb: "release", reason: "not now" },
-  { verb: "fail", error: { code: "BAD", message: "no", retryable: true, details: "" } },
-  { verb: "reject", error: { code: "BAD", message: "no", retryable: false, details: "" } },
+  { kind: "complete", result: new Uint8Array([1]) },
+  { kind: "release", reason: "not now" },
+  { kind: "fail", error: { code: "BAD", message: "no", retryable: true, details: "" } },
+  { kind: "reject", error: { code: "BAD", message: "no", retryable: false, details: "" } },
 ];
 
 function playStep(
@@ -186,7 +186,7 @@ function playStep(
   const sequence = Number(wire.sequence);
   if (demand === undefined || verb === undefined) return;
   if (what === "verb") rig.verb(leases[which] ?? "", verb);
-  else if (what === "heartbeat") rig.verb(leases[which] ?? "", { verb: "heartbeat" });
+  else if (what === "heartbeat") rig.verb(leases[which] ?? "", { kind: "heartbeat" });
   else if (what === "accepted") demand.settled(sequence);
   else if (what === "stale") demand.settled(sequence, "ready", SettledStatus.STALE_LEASE);
   else if (what === "cancel") demand.cancel(sequence);

@@ -6,7 +6,7 @@ import { LeaseTokenWriter } from "../../../../../sidecar/work/engine/ticket.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
-const complete: LeaseAction = { verb: "complete", result: new Uint8Array([1]) };
+const complete: LeaseAction = { kind: "complete", result: new Uint8Array([1]) };
 
 /** A pool that works on item 1 of web-0. */
 function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): {
@@ -24,9 +24,9 @@ function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): 
 describe("a verb", () => {
   test.each([
     [complete, "complete", "done"],
-    [{ verb: "fail", error, delayMs: 250 }, "fail", "delayed"],
-    [{ verb: "reject", error }, "reject", "dead"],
-    [{ verb: "release", reason: "later" }, "release", "ready"],
+    [{ kind: "fail", error, delayMs: 250 }, "fail", "delayed"],
+    [{ kind: "reject", error }, "reject", "dead"],
+    [{ kind: "release", reason: "later" }, "release", "ready"],
   ] as const)("is answered once the demand has recorded it: %o", (verb, name, state) => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, verb);
@@ -57,9 +57,9 @@ describe("a verb", () => {
     const { rig, demand, lease } = working();
     rig.verb(lease, complete);
     const stale = { kind: "refused", refusal: { code: "STALE_LEASE" } };
-    expect(rig.reply(rig.verb(lease, { verb: "reject", error }))).toMatchObject(stale);
+    expect(rig.reply(rig.verb(lease, { kind: "reject", error }))).toMatchObject(stale);
     demand.settled(1);
-    expect(rig.reply(rig.verb(lease, { verb: "reject", error }))).toMatchObject(stale);
+    expect(rig.reply(rig.verb(lease, { kind: "reject", error }))).toMatchObject(stale);
   });
 
   test("that the demand calls stale is refused", () => {
@@ -88,7 +88,7 @@ describe("a verb", () => {
 
   test("with a result above the bound changes nothing", () => {
     const { rig, lease } = working({ maxResultBytes: 10 });
-    const call = rig.verb(lease, { verb: "complete", result: new Uint8Array(11) });
+    const call = rig.verb(lease, { kind: "complete", result: new Uint8Array(11) });
     expect(rig.reply(call)).toMatchObject({
       refusal: { code: "PAYLOAD_TOO_LARGE", bound: 10, value: 11 },
     });
@@ -172,7 +172,7 @@ describe("cancel", () => {
       detail: "cancelled",
     });
     expect(rig.snapshot().running).toBe(1);
-    expect(rig.reply(rig.verb(lease, { verb: "heartbeat" }))).toEqual({
+    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toEqual({
       kind: "settled",
       state: "cancelled",
       cancelled: true,
@@ -206,7 +206,7 @@ describe("heartbeat", () => {
   test("renews the lease and reports progress", () => {
     const { rig, demand, lease } = working();
     rig.pass(10_000);
-    expect(rig.reply(rig.verb(lease, { verb: "heartbeat" }))).toMatchObject({ state: "leased" });
+    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ state: "leased" });
     expect(demand.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }], progress: true }]);
     rig.pass(10_000);
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
@@ -214,8 +214,8 @@ describe("heartbeat", () => {
 
   test("says how far its own item is, and renewals of the sidecar say nothing", () => {
     const { rig, demand, lease } = working();
-    rig.verb(lease, { verb: "heartbeat", progress: "half" });
-    rig.verb(lease, { verb: "heartbeat" });
+    rig.verb(lease, { kind: "heartbeat", progress: "half" });
+    rig.verb(lease, { kind: "heartbeat" });
     expect(demand.said("renew")).toMatchObject([
       { leases: [{ sequence: 1n }], progressText: "half" },
       { leases: [{ sequence: 1n }], progressText: "" },
@@ -248,7 +248,7 @@ describe("heartbeat", () => {
     const { rig, lease } = working();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(10_000);
-    rig.verb(lease, { verb: "heartbeat" });
+    rig.verb(lease, { kind: "heartbeat" });
     rig.pass(5_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
@@ -287,7 +287,7 @@ describe("heartbeat", () => {
   test("any other verb after that is stale", () => {
     const { rig, lease } = working();
     rig.pass(15_000);
-    expect(rig.reply(rig.verb(lease, { verb: "heartbeat" }))).toMatchObject({ kind: "refused" });
-    expect(rig.reply(rig.verb(lease, { verb: "fail", error }))).toMatchObject({ kind: "refused" });
+    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ kind: "refused" });
+    expect(rig.reply(rig.verb(lease, { kind: "fail", error }))).toMatchObject({ kind: "refused" });
   });
 });

@@ -58,7 +58,7 @@ test("a node with seven such queues keeps the credit for 10 s in all, not for 10
     const replies = rig.effects.filter((it) => it.type === "reply");
     const reply = replies.at(-1)?.reply;
     const lease = reply?.kind === "pulled" ? (reply.items[0]?.lease ?? "") : "";
-    rig.verb(lease, { verb: "complete", result: new Uint8Array() });
+    rig.verb(lease, { kind: "complete", result: new Uint8Array() });
     other.settled(sequence);
     rig.pull(1, 300_000);
   }
@@ -90,7 +90,7 @@ test("what is held of such a demand is renewed and settled", () => {
   const renewals = keeper.said("renew").length;
   rig.pass(10_000);
   expect(keeper.said("renew").length).toBeGreaterThan(renewals);
-  rig.verb(item?.lease ?? "", { verb: "complete", result: new Uint8Array() });
+  rig.verb(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
   expect(keeper.said("complete")).toHaveLength(1);
 });
 

@@ -50,11 +50,11 @@ test("every message that the provider sends is the same after the wire", () => {
   demand.deliver(1, 2, 3, 4, 5);
   const leases = rig.pulled(call).map(({ lease }) => lease);
   const verbs = [
-    { verb: "complete", result: new Uint8Array([1]) },
-    { verb: "fail", error, delayMs: 5 },
-    { verb: "reject", error },
-    { verb: "release", reason: "x".repeat(5_000) },
-    { verb: "heartbeat", progress: "half" },
+    { kind: "complete", result: new Uint8Array([1]) },
+    { kind: "fail", error, delayMs: 5 },
+    { kind: "reject", error },
+    { kind: "release", reason: "x".repeat(5_000) },
+    { kind: "heartbeat", progress: "half" },
   ] as const;
   for (const [index, verb] of verbs.entries()) rig.verb(leases[index] ?? "", verb);
   const notReady = { kind: "notReady", port: 80, detail: "503" } as const;

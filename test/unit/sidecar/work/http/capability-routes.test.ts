@@ -128,7 +128,7 @@ describe("pull", () => {
     const answer = await pull(fixture, { max: 2 });
     expect(answer.json().items).toMatchObject([{ ticket: "t2" }]);
     expect(fixture.node.settled).toMatchObject([
-      { lease: "t1-1", verb: { verb: "reject", error: { code: "INVALID_PAYLOAD" } } },
+      { lease: "t1-1", verb: { kind: "reject", error: { code: "INVALID_PAYLOAD" } } },
     ]);
   });
 
@@ -160,7 +160,7 @@ describe("pull", () => {
     await socketCall(socketPath, { path: "/v1/demands" });
     held.resolve();
     await eventually(() => node.demands()[0]?.counts.ready === 1);
-    expect(node.settled[0]?.verb).toMatchObject({ verb: "release" });
+    expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
   test("gives its items back when the client closes without reading the answer", async () => {
@@ -171,7 +171,7 @@ describe("pull", () => {
     await eventually(async () => (await answeredPulls(fixture)) === 1);
     client.destroy();
     await eventually(() => fixture.node.demands()[0]?.counts.ready === 1);
-    expect(fixture.node.settled[0]?.verb).toMatchObject({ verb: "release" });
+    expect(fixture.node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
   test("the client that has read its answer keeps the items when it closes", async () => {

@@ -9,7 +9,7 @@ async function withDeadItems(): Promise<ApiFixture> {
   const pulled = await node.pull("resizer", { max: 3, waitMs: 0 });
   const error = { code: "BAD", message: "no", retryable: false, details: "" };
   for (const { lease } of pulled.ok ? pulled.value : []) {
-    await node.settle(lease, { verb: "reject", error });
+    await node.settle(lease, { kind: "reject", error });
   }
   return fixture;
 }

@@ -20,7 +20,7 @@ async function finish(
   await node.add("pictures", new Uint8Array(), { submitter });
   const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
   const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-  await node.settle(lease, { verb: "complete", result });
+  await node.settle(lease, { kind: "complete", result });
 }
 
 const path = "/v1/demands/pictures/outcomes";

@@ -19,7 +19,7 @@ async function workOnce({ node }: ApiFixture, image = "AAE="): Promise<string> {
   const pulled = await node.pull("resizer", { max: 1, waitMs: 1_000 });
   const item = pulled.ok ? pulled.value[0] : undefined;
   const result = Buffer.concat([Buffer.from([0x0a, 2]), Buffer.from(image, "base64")]);
-  await node.settle(item?.lease ?? "", { verb: "complete", result: new Uint8Array(result) });
+  await node.settle(item?.lease ?? "", { kind: "complete", result: new Uint8Array(result) });
   return item?.ticket ?? "";
 }
 
@@ -27,7 +27,7 @@ async function workOnce({ node }: ApiFixture, image = "AAE="): Promise<string> {
 async function rejectOnce({ node }: ApiFixture): Promise<void> {
   const pulled = await node.pull("resizer", { max: 1, waitMs: 1_000 });
   const error = { code: "BAD", message: "not an image", retryable: false, details: "" };
-  await node.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", { verb: "reject", error });
+  await node.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", { kind: "reject", error });
 }
 
 describe("POST items", () => {
@@ -320,7 +320,7 @@ describe("GET items", () => {
       const pulled = await fixture.node.pull("resizer", { max: 1, waitMs: 0 });
       const error = { code: "BAD", message: "bad", retryable: false, details };
       const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
-      await fixture.node.settle(lease, { verb: "reject", error });
+      await fixture.node.settle(lease, { kind: "reject", error });
     }
     const errors = await Promise.all(
       ["t1", "t2", "t3"].map(
@@ -476,7 +476,7 @@ test("an item whose error has details nested thousands deep can be read: they ar
   const details = "[".repeat(8_000) + "]".repeat(8_000);
   const error = { code: "BAD", message: "", retryable: false, details };
   await fixture.node.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", {
-    verb: "reject",
+    kind: "reject",
     error,
   });
   const answer = await fixture.app.inject({ url: "/v1/items/t1" });

@@ -31,7 +31,7 @@ describe("complete", () => {
     });
     expect(binary.statusCode).toBe(200);
     const results = fixture.node.settled.map(({ verb: settled }) =>
-      settled.verb === "complete" ? Buffer.from(settled.result) : undefined,
+      settled.kind === "complete" ? Buffer.from(settled.result) : undefined,
     );
     expect(results[0]).toEqual(results[1]);
   });
@@ -107,7 +107,7 @@ describe("fail, reject, release, heartbeat", () => {
     const answer = await verb(fixture, lease, "fail", { delay: "1m30s", error });
     expect(answer.json()).toEqual({ state: "ready", cancelled: false });
     expect(fixture.node.settled[0]?.verb).toEqual({
-      verb: "fail",
+      kind: "fail",
       delayMs: 90_000,
       error: { code: "BUSY", message: "busy", retryable: true, details: '{"a":[1]}' },
     });
@@ -118,8 +118,8 @@ describe("fail, reject, release, heartbeat", () => {
     await verb(fixture, await leased(fixture), "fail", { retryable: false });
     await verb(fixture, await leased(fixture), "reject", { error: { message: "bad" } });
     expect(fixture.node.settled.map(({ verb: settled }) => settled)).toEqual([
-      { verb: "fail", error: { code: "", message: "", retryable: false, details: "" } },
-      { verb: "reject", error: { code: "", message: "bad", retryable: false, details: "" } },
+      { kind: "fail", error: { code: "", message: "", retryable: false, details: "" } },
+      { kind: "reject", error: { code: "", message: "bad", retryable: false, details: "" } },
     ]);
   });
 
@@ -130,9 +130,9 @@ describe("fail, reject, release, heartbeat", () => {
     await verb(fixture, lease, "heartbeat", { progress: "50 %" });
     expect((await verb(fixture, lease, "release")).json()).toMatchObject({ state: "ready" });
     expect(fixture.node.settled.map(({ verb: settled }) => settled)).toEqual([
-      { verb: "heartbeat" },
-      { verb: "heartbeat", progress: "50 %" },
-      { verb: "release", reason: expect.any(String) },
+      { kind: "heartbeat" },
+      { kind: "heartbeat", progress: "50 %" },
+      { kind: "release", reason: expect.any(String) },
     ]);
   });
 

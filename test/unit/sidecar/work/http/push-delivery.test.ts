@@ -149,7 +149,7 @@ describe("a delivery", () => {
     await eventually(() => node.demands()[0]?.counts.done === 1);
     await node.add("pictures", new Uint8Array([0x0a, 3, 0x62, 0x61, 0x64]), {});
     await eventually(() => node.demands()[0]?.counts.dead === 1);
-    expect(node.settled.map(({ verb }) => verb.verb)).toEqual([
+    expect(node.settled.map(({ verb }) => verb.kind)).toEqual([
       "fail",
       "fail",
       "complete",
@@ -168,7 +168,7 @@ describe("a delivery", () => {
     await node.add("pictures", job, {});
     await eventually(() => node.demands()[0]?.counts.done === 1);
     expect(node.settled[0]?.verb).toMatchObject({
-      verb: "fail",
+      kind: "fail",
       error: { code: "CONNECTION_LOST", retryable: true },
     });
   });
@@ -186,7 +186,7 @@ describe("a delivery", () => {
     await node.add("pictures", job, {});
     await eventually(() => node.demands()[0]?.counts.done === 1);
     expect(node.settled[0]?.verb).toMatchObject({
-      verb: "fail",
+      kind: "fail",
       error: { code: "CONNECTION_LOST" },
     });
   });
@@ -214,7 +214,7 @@ describe("a delivery", () => {
     await node.cancel("t1");
     await eventually(() => cut);
     await eventually(() => node.listenedLeases === 0);
-    expect(node.settled).toMatchObject([{ verb: { verb: "release" } }]);
+    expect(node.settled).toMatchObject([{ verb: { kind: "release" } }]);
   });
 
   test("posts the next item at once when the one in the only slot is cancelled", async () => {
@@ -383,7 +383,7 @@ describe("credit follows the port", () => {
     await app.stop();
     await node.add("pictures", job, {});
     await eventually(() => obstacleOf(node) !== undefined);
-    expect(node.settled[0]?.verb).toMatchObject({ verb: "release" });
+    expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
     await eventually(() => node.waitingPulls === 0);
     await application((_request, response) => void response.end(), app.port);
     await eventually(() => node.demands()[0]?.counts.done === 1);
@@ -405,7 +405,7 @@ describe("a path that the application does not have", () => {
       const told = `POST /work on port ${String(app.port)} answers ${String(status)}`;
       await eventually(() => obstacleOf(node)?.includes(told));
       await eventually(() => calls > 5);
-      expect(node.settled.every(({ verb }) => verb.verb === "release")).toBe(true);
+      expect(node.settled.every(({ verb }) => verb.kind === "release")).toBe(true);
       routed = true;
       await eventually(() => node.demands()[0]?.counts.done === 20);
       expect(node.obstacles.at(-1)).toBeUndefined();
@@ -435,8 +435,8 @@ describe("items that are answered 404 by a new worker", () => {
     await node.add("pictures", bad, {});
     await eventually(() => node.settled.length === 2);
     const [first, second] = node.settled.map(({ verb }) => verb);
-    expect(first).toEqual({ verb: "release", reason: expect.stringContaining("answers 404") });
-    expect(second).toMatchObject({ verb: "release", delayMs: 1_000 });
+    expect(first).toEqual({ kind: "release", reason: expect.stringContaining("answers 404") });
+    expect(second).toMatchObject({ kind: "release", delayMs: 1_000 });
   });
 });
 
@@ -484,7 +484,7 @@ describe("closing", () => {
     await node.add("pictures", job, {});
     await eventually(() => delivery.runningCount === 1);
     await delivery.close(10);
-    expect(node.settled[0]?.verb).toMatchObject({ verb: "release" });
+    expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
     await eventually(() => cut);
   });
 

@@ -32,13 +32,13 @@ describe("2xx completes", () => {
     [200, "application/x-protobuf", new Uint8Array([0x10, 5])],
   ])("%i with %s", (status, contentType, body) => {
     expect(verbOf({ status, contentType, body })).toEqual({
-      verb: "complete",
+      kind: "complete",
       result: new Uint8Array([0x10, 5]),
     });
   });
 
   test("204, or an empty body of any type, is the empty message", () => {
-    const complete = { verb: "complete", result: new Uint8Array() };
+    const complete = { kind: "complete", result: new Uint8Array() };
     expect(verbOf({ status: 204 })).toEqual(complete);
     expect(verbOf({ status: 200, contentType: "text/html" })).toEqual(complete);
   });
@@ -52,7 +52,7 @@ describe("2xx completes", () => {
     "but %s with a body that is no response message is a failed attempt",
     (contentType, body, code) => {
       expect(verbOf({ status: 200, contentType, body })).toMatchObject({
-        verb: "fail",
+        kind: "fail",
         error: { code, retryable: true },
       });
     },
@@ -68,7 +68,7 @@ describe("a result that is refused is not quoted: its error is shown to more peo
     ["application/x-protobuf", "Ann 4111 1111 1111 1111"],
   ])("%s %s", (contentType, body) => {
     const verb = verbOf({ status: 200, contentType, body });
-    const message = verb.verb === "fail" ? verb.error.message : "";
+    const message = verb.kind === "fail" ? verb.error.message : "";
     expect(message).toMatch(/^No valid .*\.$/);
     expect(message).not.toMatch(/Ann|4111/);
   });
@@ -77,13 +77,13 @@ describe("a result that is refused is not quoted: its error is shown to more peo
 describe("other statuses", () => {
   test.each([400, 401, 404, 409, 413, 422, 301, 304])("%i rejects", (status) => {
     expect(verbOf({ status })).toMatchObject({
-      verb: "reject",
+      kind: "reject",
       error: { code: `HTTP_${String(status)}`, retryable: false },
     });
   });
 
   test.each([408, 425, 429, 500, 502, 503, 504, 599])("%i fails, to be tried again", (status) => {
-    expect(verbOf({ status })).toMatchObject({ verb: "fail", error: { retryable: true } });
+    expect(verbOf({ status })).toMatchObject({ kind: "fail", error: { retryable: true } });
   });
 
   test.each([
@@ -93,7 +93,7 @@ describe("other statuses", () => {
     ["Sat, 21 Nov 2026 11:00:00 GMT", 0],
     ["999999999", 24 * 3_600_000],
   ])("Retry-After %s delays by %i ms", (retryAfter, delayMs) => {
-    expect(verbOf({ status: 503, retryAfter })).toMatchObject({ verb: "fail", delayMs });
+    expect(verbOf({ status: 503, retryAfter })).toMatchObject({ kind: "fail", delayMs });
   });
 
   test.each(["soon", "", "-5", "1.5"])("Retry-After %j says nothing", (retryAfter) => {
@@ -120,7 +120,7 @@ describe("the error that the producer sees", () => {
     [json, '{"code":5,"message":null}', ["HTTP_400", unsaid, ""]],
   ])("from %s %s", (contentType, body, [code, message, details]) => {
     expect(verbOf({ status: 400, contentType, body })).toEqual({
-      verb: "reject",
+      kind: "reject",
       error: { code, message, details, retryable: false },
     });
   });
@@ -132,22 +132,22 @@ describe("the error that the producer sees", () => {
       details: "d".repeat(20_000),
     });
     const verb = verbOf({ status: 400, contentType: json, body });
-    expect(verb.verb === "reject" && verb.error.code).toHaveLength(64);
-    expect(verb.verb === "reject" && verb.error.message).toHaveLength(4_096);
-    expect(verb.verb === "reject" && verb.error.message).toMatch(/m \(.*20002.* 16384.*\)$/);
-    expect(verb.verb === "reject" && verb.error.details).toBe("");
+    expect(verb.kind === "reject" && verb.error.code).toHaveLength(64);
+    expect(verb.kind === "reject" && verb.error.message).toHaveLength(4_096);
+    expect(verb.kind === "reject" && verb.error.message).toMatch(/m \(.*20002.* 16384.*\)$/);
+    expect(verb.kind === "reject" && verb.error.details).toBe("");
   });
 });
 
 test.each([
-  [{ kind: "refused", reason: "ECONNREFUSED" }, { verb: "release" }],
+  [{ kind: "refused", reason: "ECONNREFUSED" }, { kind: "release" }],
   [
     { kind: "lost", reason: "reset" },
-    { verb: "fail", error: { code: "CONNECTION_LOST", retryable: true } },
+    { kind: "fail", error: { code: "CONNECTION_LOST", retryable: true } },
   ],
   [
     { kind: "tooLarge", status: 200 },
-    { verb: "reject", error: { code: "PAYLOAD_TOO_LARGE" } },
+    { kind: "reject", error: { code: "PAYLOAD_TOO_LARGE" } },
   ],
 ] as readonly (readonly [FinishedResponse, object])[])("%j becomes %j", (answer, verb) => {
   expect(settlementOfResponse(answer, codec, nowEpochMs)).toMatchObject(verb);
@@ -157,7 +157,7 @@ test("an error whose details are nested thousands deep is told without them", ()
   const details = `${"[".repeat(3_000)}${"]".repeat(3_000)}`;
   const body = `{"code":"BAD","details":${details}}`;
   expect(verbOf({ status: 400, contentType: "application/json", body })).toMatchObject({
-    verb: "reject",
+    kind: "reject",
     error: { code: "HTTP_400", details: "" },
   });
 });

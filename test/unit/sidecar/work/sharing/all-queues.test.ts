@@ -28,7 +28,7 @@ async function withDeadItems() {
   for (const pod of pods.flatMap((it) => [it, it, it])) {
     tickets.push(await cluster.add(pod, "echo"));
     const { lease } = await cluster.pull(worker, "echo");
-    await valueOf(worker.node.capabilities.settle(lease, { verb: "reject", error }));
+    await valueOf(worker.node.capabilities.settle(lease, { kind: "reject", error }));
   }
   const list = async (pod: ClusterNode, limit: number, after?: string) => {
     const page = await valueOf(workOf(pod).items("echo", { state: "dead", limit, after }));
@@ -58,7 +58,7 @@ test("large results end a page sooner, after one item at least", async () => {
   for (let count = 0; count < 2; count += 1) {
     await cluster.add(pods[0], "echo");
     const { lease } = await cluster.pull(worker, "echo");
-    await valueOf(worker.node.capabilities.settle(lease, { verb: "complete", result }));
+    await valueOf(worker.node.capabilities.settle(lease, { kind: "complete", result }));
   }
   const query = { state: "done", limit: 100 } as const;
   for (const page of [

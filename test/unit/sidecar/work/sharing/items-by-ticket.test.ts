@@ -42,7 +42,7 @@ describe("an item of another pod of the Demand", () => {
     const waiting = items.waitForItem(ticket, 60_000);
     await cluster.time.elapse(25_000);
     const item = await cluster.pull(worker, "echo");
-    await at(worker.node.capabilities.settle(item.lease, { verb: "complete", result }));
+    await at(worker.node.capabilities.settle(item.lease, { kind: "complete", result }));
     const outcome = { run: 1, kind: "result", result };
     expect(await at(waiting)).toMatchObject({ value: { state: "done", outcome } });
     expect(await at(items.cancel(ticket))).toMatchObject({ refusal: { code: "ALREADY_ENDED" } });
@@ -55,7 +55,7 @@ describe("an item of another pod of the Demand", () => {
     expect(explained).toEqual(first.node.demands.explain(ticket));
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
     const item = await cluster.pull(worker, "echo");
-    await at(worker.node.capabilities.settle(item.lease, { verb: "reject", error }));
+    await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
     const deadLetter = { request: new Uint8Array(), errors: [{ code: "BAD" }] };
     expect(await at(items.item(ticket))).toMatchObject({ value: { state: "dead", deadLetter } });
     expect(await at(items.redrive(ticket))).toMatchObject({ value: { state: "ready" } });
@@ -283,7 +283,7 @@ describe("a program that waits for an item", () => {
       if (where === "second") await stop(cluster, pods.first);
       else await cluster.after(pods.first.node.drain(), 5_000);
       await cluster.time.elapse(1_000);
-      await at(worker.node.capabilities.settle(lease, { verb: "complete", result }));
+      await at(worker.node.capabilities.settle(lease, { kind: "complete", result }));
       expect(await cluster.after(waiting, 4_000)).toMatchObject({ value: { outcome: { result } } });
     },
   );

@@ -100,7 +100,7 @@ test("hundreds of items that failed with long texts have a copy", async () => {
   const error = { code: "BAD", message: text.slice(0, 4_096), retryable: false, details: text };
   for (let count = 0; count < 300; count += 1) {
     const { lease } = await cluster.pull(worker, "echo");
-    const settled = worker.node.capabilities.settle(lease, { verb: "reject", error });
+    const settled = worker.node.capabilities.settle(lease, { kind: "reject", error });
     await cluster.after(settled, 1_000);
   }
   await cluster.after(web.node.stopping(), 1_000);

@@ -31,11 +31,11 @@ describe("the queue of a pod that ends", () => {
     const { cluster, first, third, worker, at } = await threePods();
     const ended = await cluster.add(first, "echo", { request });
     const done = await cluster.pull(worker, "echo");
-    await at(worker.node.capabilities.settle(done.lease, { verb: "complete", result }));
+    await at(worker.node.capabilities.settle(done.lease, { kind: "complete", result }));
     const dead = await cluster.add(first, "echo", { request });
     const bad = await cluster.pull(worker, "echo");
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
-    await at(worker.node.capabilities.settle(bad.lease, { verb: "reject", error }));
+    await at(worker.node.capabilities.settle(bad.lease, { kind: "reject", error }));
     const running = await cluster.add(first, "echo", { request });
     const presence = worker.node.capabilities.openPresence("echo");
     const held = await cluster.pull(worker, "echo", presence.ok ? presence.value.id : "");
@@ -59,14 +59,14 @@ describe("the queue of a pod that ends", () => {
       value: { state: "leased", provider: "worker", attempts: { acquired: 1, failed: 0 } },
     });
     await cluster.time.elapse(60_000);
-    const settled = worker.node.capabilities.settle(held.lease, { verb: "complete", result });
+    const settled = worker.node.capabilities.settle(held.lease, { kind: "complete", result });
     expect(await at(settled)).toMatchObject({ value: { state: "done" } });
     expect(await at(items.item(running))).toMatchObject({
       value: { state: "done", attempts: { acquired: 1, failed: 0 }, outcome: { run: 1 } },
     });
     for (const _ of waiting) {
       const { lease } = await cluster.pull(worker, "echo");
-      await at(worker.node.capabilities.settle(lease, { verb: "complete", result }));
+      await at(worker.node.capabilities.settle(lease, { kind: "complete", result }));
     }
     for (const ticket of waiting) {
       expect(await at(items.item(ticket))).toMatchObject({ value: { state: "done" } });
