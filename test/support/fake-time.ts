@@ -49,7 +49,7 @@ export class FakeTime extends FakeClock implements Timers, TickScheduler {
     this.advanceTo(endMs);
   }
 
-  /** Lets time pass in steps of 1 ms until the condition holds; fails after `timeoutMs`. */
+  /** Lets time pass in steps of 1 ms until the condition holds; fails after `withinMs`. */
   async until(condition: () => boolean, withinMs: number, what: string): Promise<void> {
     for (let passedMs = 0; passedMs <= withinMs; passedMs++) {
       await this.elapse(passedMs === 0 ? 0 : 1);

@@ -1,4 +1,4 @@
-/** Builders for what a reconcile is shown. Time is Unix ms; the leader started at `offsetMs`. */
+/** Builders for what a reconcile is shown. Time is Unix ms; the leader started at `startMs`. */
 import type {
   ObservedPod,
   PoolReport,

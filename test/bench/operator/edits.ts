@@ -90,7 +90,7 @@ export function quantile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN;
 }
 
-/** Does something for each number below `count`, `batchSize` at a time. */
+/** Does something for each number below `count`, `atOnce` at a time. */
 export async function forEachOf(
   count: number,
   atOnce: number,
