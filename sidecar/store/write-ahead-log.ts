@@ -6,12 +6,12 @@
  * space must be reclaimed. The volume must never fill up, because that would end the pod.
  *
  * **Layout.** The log is a series of *segments*, the files `queues.00000001` and so on. Only the
- * *active* segment is appended to. It is *sealed* (synced and closed) when it reaches 16 MiB or the
- * log closes, and each process starts a new one. A segment consists of checksummed *frames*
- * (log-frames.ts), each with changes of one queue. An entry is the complete new state of an item,
- * or a tombstone. A *snapshot* frame first deletes all items of its queue. The last entry of an
- * item is *live*, and all earlier ones are garbage. An index in memory has the location of each
- * live entry.
+ * *active* segment is appended to. It is *sealed* (synced and closed) when the log closes, or at
+ * 16 MiB or an eighth of the capacity, whichever is less. Each process starts a new one. A segment
+ * consists of checksummed *frames* (log-frames.ts), each with changes of one queue. An entry is the
+ * complete new state of an item, or a tombstone. A *snapshot* frame first deletes all items of its
+ * queue. The last entry of an item is *live*, and all earlier ones are garbage. An index in memory
+ * has the location of each live entry.
  *
  * **Commit.** `write` resolves when the kernel has the frames, and the queue holds back its replies
  * until then. A timer syncs the active segment a second later. Changes that happen during a write
@@ -42,8 +42,9 @@
  *   segment at an impossible length. It saves the segment as `NAME.unreadable`, logs an error, and
  *   truncates it after its last valid frame.
  * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
- *   rejects. A failed background sync makes the next append fail. The queue then refuses adds, and
- *   retries the write (sidecar/work/queue-on-disk.ts).
+ *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, stops
+ *   holding back its replies, and retries that write (sidecar/work/queue-on-disk.ts). Earlier
+ *   writes that the failed sync covered are not repeated.
  * - Compaction fails: it is logged, and tried again after the next write.
  *
  * The design is that of a log-structured store. See M. Rosenblum, J. Ousterhout, "The Design and
@@ -135,7 +136,7 @@ export class WriteAheadLog {
   #syncTimer: NodeJS.Timeout | undefined;
   /** The number of background syncs in flight. */
   #syncs = 0;
-  /** The error of a background sync, which the next append throws. */
+  /** The error of a background sync, which the next write throws. */
   #syncError: Error | undefined;
 
   /**
@@ -236,6 +237,8 @@ export class WriteAheadLog {
     const isFull = (): boolean => addsData && this.#totalBytes + bytes.length > this.#capacityBytes;
     if (isFull()) await this.#compaction;
     if (isFull()) throw new Error("the volume is full");
+    // Only a write reports a failed sync. Compaction could not pass the error on to the queue.
+    this.#throwSyncError();
     await this.#appendLock.run(() => this.#append(frame, bytes));
     this.#compaction ??= this.#compact().finally(() => {
       this.#compaction = undefined;
@@ -245,7 +248,6 @@ export class WriteAheadLog {
   async #append(frame: Frame, bytes = encodeFrame(frame)): Promise<void> {
     const { segment, handle } = await this.#activeFor(bytes.length);
     try {
-      this.#throwSyncError();
       // A write to the page cache is fast. During a sync it could block the event loop.
       const written = this.#syncs > 0 ? 0 : writeSync(handle.fd, bytes);
       if (written < bytes.length) await handle.appendFile(bytes.subarray(written));

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { WriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
+import { eventually } from "../../../support/eventually.ts";
 import { SeededRandom } from "../../../support/seeded-random.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
@@ -110,7 +111,8 @@ test("after a power cut everything is there that was written a second before", a
   }
 });
 
-test("a second after a write the disk has it", async () => {
+/** Fakes the timers too, so that the test decides when the log syncs. */
+async function spyOnSync() {
   const handle = await open(import.meta.filename);
   const prototype = Object.getPrototypeOf(handle) as { datasync: () => Promise<void> };
   await handle.close();
@@ -120,6 +122,32 @@ test("a second after a write the disk has it", async () => {
     vi.useRealTimers();
     vi.restoreAllMocks();
   });
+  return datasync;
+}
+
+test("a failed sync fails the next write, even if a compaction comes first", async () => {
+  const folder = temporaryFolder();
+  const write = (log: WriteAheadLog, key: string) =>
+    log.write("thumbs", { items: [item(key, "1")], isSnapshot: false }, 0);
+  // Each start leaves a segment, and one more than these starts a compaction.
+  for (let start = 0; start < 16; start += 1) {
+    const log = new WriteAheadLog(folder, silentLogger);
+    await write(log, `${start}`);
+    await log.close();
+  }
+  const [oldest] = filesOf(folder);
+  const datasync = await spyOnSync();
+  const log = opened(folder);
+  await write(log, "unsynced");
+  datasync.mockRejectedValueOnce(new Error("EIO"));
+  vi.advanceTimersByTime(1_000);
+  vi.useRealTimers();
+  await eventually(() => !filesOf(folder).includes(oldest ?? ""), { what: "the compaction" });
+  await expect(write(log, "next")).rejects.toThrow("the disk");
+});
+
+test("a second after a write the disk has it", async () => {
+  const datasync = await spyOnSync();
   const log = opened(temporaryFolder());
   await log.write("thumbs", { items: [item("a", "1")], isSnapshot: false }, 0);
   expect(datasync).not.toHaveBeenCalled();
