@@ -75,7 +75,9 @@ export function publicTypes(folder: string): string {
       const declarations = declarationsOf(filesFrom(path));
       const mentioned = new Set(exported);
       for (const name of mentioned) {
-        for (const [word] of (declarations.get(name) ?? "").matchAll(/\b[A-Za-z]\w+\b(?!\??:)/g)) {
+        // A word in a string literal, such as "refused", does not refer to a declaration.
+        const code = (declarations.get(name) ?? "").replaceAll(/"[^"]*"/g, "");
+        for (const [word] of code.matchAll(/\b[A-Za-z]\w+\b(?!\??:)/g)) {
           if (declarations.has(word)) mentioned.add(word);
         }
       }
