@@ -85,7 +85,7 @@ describe("a call through a port forward", () => {
     kubelet.opsPorts.set("shop/web-0", (silent.address() as AddressInfo).port);
     expect(await call({ ...get, timeoutMs: 100 })).toEqual({
       ok: false,
-      reason: withFacts("no answer", "100 ms"),
+      reason: withFacts("no response", "100 ms"),
     });
     silent.closeAllConnections();
     silent.close();
