@@ -8,7 +8,8 @@
  * - idle: before `start`.
  * - following: another candidate leads, or none. Left when our write succeeds (leading).
  * - leading: left when a renewal is too late or another holder is found (ended), or by `release`.
- * - releasing: a last write clears the holder. Left by its response or after 3 s (ended).
+ * - releasing: a last write clears the holder, and is repeated after a conflict. Left by any other
+ *   response or after 3 s (ended).
  * - ended: final, and the process should exit. A new leader starts with fresh caches.
  *
  * The timestamps in the Lease are never compared with our clock, so clock skew does not matter.
@@ -237,8 +238,12 @@ export class LeaseElector {
     const request = this.#inFlight;
     if (request === undefined) return [];
     this.#inFlight = undefined;
+    if (conflict && request === "write") {
+      // A renewal that timed out may have been applied, so a release can meet a conflict too.
+      if (this.#state.type === "releasing") this.#state.sent = false;
+      return [this.#read(nowMs)];
+    }
     if (this.#state.type === "releasing") return this.#end(undefined);
-    if (conflict && request === "write") return [this.#read(nowMs)];
     this.#nextRequestMs = this.#retryAtMs(nowMs);
     return [];
   }
@@ -262,7 +267,7 @@ export class LeaseElector {
     return this.#inFlight === undefined ? [lost, ...this.#clearHolder(nowMs)] : [lost];
   }
 
-  /** Clears the holder with a single attempt, and then ends. */
+  /** Clears the holder and then ends. Only a conflict leads to another attempt. */
   #clearHolder(nowMs: number): ElectionEffect[] {
     if (this.#state.type !== "releasing") return [];
     const ours = this.#record?.holder === this.identity;

@@ -152,6 +152,20 @@ describe("a leader", () => {
     expect(effects.at(-1)).toEqual({ type: "ended" });
   });
 
+  it("releases the Lease although a renewal that timed out has changed its version", () => {
+    const me = leader();
+    me.advance(2_000);
+    me.handle(failed, 6_000);
+    me.handle({ type: "release" }, 6_100);
+    expect(me.handle(conflict, 6_200)).toEqual([{ type: "read" }]);
+    expect(me.handle({ type: "seen", record: note("me", 2) }, 6_300)).toEqual([
+      { type: "write", purpose: "release", resourceVersion: "2" },
+    ]);
+    me.handle(conflict, 6_400);
+    const effects = me.handle({ type: "seen", record: note("other", 3) }, 6_500);
+    expect(effects.at(-1), "another holder's Lease stays").toEqual({ type: "ended" });
+  });
+
   it("does not wait for ever until it is given back", () => {
     const me = leader();
     me.handle({ type: "release" }, 100);
