@@ -367,7 +367,7 @@ export class CapabilityPool {
     state.contract = contract;
     state.options = options;
     for (const channel of [...state.channels.values()]) {
-      abandonChannel(state, channel, "the capability was configured anew");
+      abandonChannel(state, channel, "the capability was reconfigured");
     }
     for (const target of state.targets.values()) target.retryAtMs = 0;
     leaveSurplus(state);

@@ -97,8 +97,8 @@ test("a descriptor set of another contract than the hash names proves nothing", 
 test("no descriptor set that a peer sends throws", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (descriptorSet) => {
-      const verdict = compareContracts(base, { ...base, descriptorSet });
-      expect(verdict.isVerified).toBe(false);
+      const result = compareContracts(base, { ...base, descriptorSet });
+      expect(result.isVerified).toBe(false);
     }),
   );
 });

@@ -5,13 +5,13 @@ import { resolveDuplicate } from "../../../../../sidecar/peers/transport/connect
 test("the newer incarnation stays, whoever dialled and whoever came first", () => {
   fc.assert(
     fc.property(fc.boolean(), fc.boolean(), fc.boolean(), (first, second, candidateIsNewer) => {
-      const verdict = resolveDuplicate(
+      const result = resolveDuplicate(
         { localId: "a", peerId: "b" },
         { incarnation: candidateIsNewer ? 1 : 2, dialled: first },
         { incarnation: candidateIsNewer ? 2 : 1, dialled: second },
       );
-      expect(verdict.code).toBe("SUPERSEDED");
-      expect(verdict.loser).toBe(candidateIsNewer ? "existing" : "candidate");
+      expect(result.code).toBe("SUPERSEDED");
+      expect(result.loser).toBe(candidateIsNewer ? "existing" : "candidate");
     }),
   );
 });
@@ -23,14 +23,14 @@ test("when both dialled, both nodes keep the lower one's connection, in either o
       const lower = names[0] !== undefined && names[1] !== undefined && names[0] < names[1];
       for (const [localId, peerId] of [names, names.toReversed()] as [string, string][]) {
         for (const existingIsOwn of [true, false]) {
-          const verdict = resolveDuplicate(
+          const result = resolveDuplicate(
             { localId, peerId },
             { incarnation: 1, dialled: existingIsOwn },
             { incarnation: 1, dialled: !existingIsOwn },
           );
-          expect(verdict.code).toBe("DUPLICATE_SESSION");
-          const keptIsOwn = existingIsOwn === (verdict.loser === "candidate");
-          expect(keptIsOwn ? localId : peerId).toBe(lower ? names[0] : names[1]);
+          expect(result.code).toBe("DUPLICATE_SESSION");
+          const winnerIsOwn = existingIsOwn === (result.loser === "candidate");
+          expect(winnerIsOwn ? localId : peerId).toBe(lower ? names[0] : names[1]);
         }
       }
     }),
