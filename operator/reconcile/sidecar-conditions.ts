@@ -73,12 +73,12 @@ export function readyGraceMs(
   const isRollingOut =
     it.applied.length === 0 && it.behind.length > 0 && refusalOf(it) === undefined;
   if (ready?.status !== "True" || !isRollingOut) return 0;
-  // A new leader has no reports yet. The condition holds until the sidecars had time to reconnect.
-  if (it.settling) return it.changesAfterMs;
   const progressing = previous.find(({ type }) => type === "Progressing");
   const begun = progressing?.status === "True" && progressing.reason === "ConfigNotApplied";
   const sinceMs = begun ? Date.parse(progressing.lastTransitionTime) : nowMs;
-  return Math.max(0, Math.min(rolloutGraceMs, sinceMs + rolloutGraceMs - nowMs));
+  // After a change of leader, sidecars must reconnect before they can receive the generation. The
+  // time since `Progressing` became true then includes time in which they could not.
+  return Math.max(it.settlesAfterMs, Math.min(rolloutGraceMs, sinceMs + rolloutGraceMs - nowMs));
 }
 
 /** The condition `Progressing`: whether selected sidecars still use an older generation. */

@@ -37,6 +37,8 @@ export interface Survey<Part> {
   readonly behind: readonly SelectedPod<Part>[];
   /** Some pods that predate this leader may still reconnect to it. */
   readonly settling: boolean;
+  /** How much longer this leader counts as new. It is 0 after `settleMs`. */
+  readonly settlesAfterMs: number;
   /** When time alone changes this survey. Infinity if it never does. */
   readonly changesAfterMs: number;
 }
@@ -80,6 +82,7 @@ export function survey<Part>(
     applied,
     behind: [...fresh.filter((it) => !appliedPods.has(it)), ...(settling ? older : [])],
     settling,
+    settlesAfterMs: Math.max(0, settleEndMs - nowMs),
     changesAfterMs: Math.min(...deadlines.map((deadlineMs) => deadlineMs - nowMs)),
   };
 }

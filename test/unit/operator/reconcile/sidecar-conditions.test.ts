@@ -1,7 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { notApplied, sidecarsMissing } from "../../../../operator/reconcile/sidecar-conditions.ts";
+import { formatTime } from "../../../../operator/reconcile/conditions.ts";
+import {
+  notApplied,
+  readyGraceMs,
+  sidecarsMissing,
+} from "../../../../operator/reconcile/sidecar-conditions.ts";
 import { survey } from "../../../../operator/reconcile/survey.ts";
-import { pod, startMs } from "../../../support/reconcile-rig.ts";
+import { pod, reporting, startMs } from "../../../support/reconcile-rig.ts";
 
 const at = { generation: 1, leaderSinceMs: startMs, nowMs: startMs + 15_000 };
 const restart = (name: string): string => `kubectl rollout restart deployment/${name} -n shop`;
@@ -33,4 +38,19 @@ test("a selector that matches nothing is repeated, to compare it with the pods' 
     reason: "NoPods",
     message: expect.stringContaining("matches the selector app=shopp,tier in (a,b)."),
   });
+});
+
+test("an edit during a change of leader does not end Ready before sidecars can receive it", () => {
+  // The rollout began under the previous leader, long before this one was elected.
+  const since = { lastTransitionTime: formatTime(startMs - 20_000), observedGeneration: 1 };
+  const previous = [
+    { type: "Ready", status: "True", reason: "Serving", message: "", ...since },
+    { type: "Progressing", status: "True", reason: "ConfigNotApplied", message: "", ...since },
+  ] as const;
+  const graceAtMs = (nowMs: number): number => {
+    const surveyed = survey([reporting("web", {})], { ...at, generation: 2, nowMs });
+    return readyGraceMs(surveyed, previous, nowMs);
+  };
+  expect(graceAtMs(startMs + 1_000)).toBeGreaterThan(0);
+  expect(graceAtMs(startMs + 60_000)).toBe(0);
 });
