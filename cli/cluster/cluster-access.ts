@@ -16,8 +16,8 @@ import { ClusterError, toClusterError } from "./cluster-error.ts";
 
 const pageLimit = 500;
 
-/** A longer list is truncated. */
-const maxObjects = 5_000;
+/** A longer list is refused. A part of it would give results that look complete. */
+const maxObjects = 50_000;
 
 /** For one request including its retries. Short, because a person is waiting. */
 const timeoutMs = 6_000;
@@ -81,6 +81,7 @@ export class ClusterAccess {
       if (isMissing(error)) return undefined;
       throw this.#toClusterError(error);
     }
+    if (continueToken !== undefined) throw tooMany(type.plural);
     return objects;
   }
 
@@ -118,6 +119,12 @@ export class ClusterAccess {
 
 function isMissing(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "NOT_FOUND";
+}
+
+function tooMany(plural: string): ClusterError {
+  const text = `there are more than ${String(maxObjects)} ${plural}, too many to read`;
+  const remedy = "Read the resources with kubectl get spillway.";
+  return new ClusterError("TOO_MANY_OBJECTS", { text, remedy });
 }
 
 function noKubeconfig(): ClusterError {

@@ -28,6 +28,8 @@ export type ClusterErrorCode =
   | "FORWARD_REFUSED"
   /** The port forward could not be opened, or was interrupted. */
   | "FORWARD_FAILED"
+  /** A list is too long to read. */
+  | "TOO_MANY_OBJECTS"
   /** The API server sent an unexpected response. */
   | "API_FAILED";
 

@@ -82,9 +82,9 @@ describe("a list", () => {
     ]);
   });
 
-  test("ends at its bound, whatever the server says", async () => {
-    const access = await accessTo((_request, response) => void response.end(pods(0, 2_500, "on")));
-    expect(await access.list(types.pods, {})).toHaveLength(5_000);
+  test("that does not end is refused, and not truncated", async () => {
+    const access = await accessTo((_request, response) => void response.end(pods(0, 9_000, "on")));
+    await expect(access.list(types.pods, {})).rejects.toMatchObject({ code: "TOO_MANY_OBJECTS" });
   });
 
   test("of a type that is not served is undefined, so is an object that is not there", async () => {
