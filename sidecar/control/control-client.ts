@@ -174,7 +174,7 @@ export class ControlClient {
         void this.#readFreshToken(effect.resend);
         break;
       case "createRequest":
-        void this.#createRequest();
+        this.#enqueue(() => this.#createRequest());
         break;
       case "useCertificate":
         this.#enqueue(() => this.#useCertificate(effect));
