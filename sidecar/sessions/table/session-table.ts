@@ -246,34 +246,24 @@ export class SessionTable<Value extends Uint8Array> {
    * @returns Whether the entry existed.
    */
   touch(key: TableKey, ttlMs: number, nowMs: number, keepsTtl = false): boolean | typeof busy {
-    const endMs = this.#expiryAfterTouch(key, ttlMs, nowMs, keepsTtl);
-    if (endMs === undefined) return false;
-    if (endMs === busy || endMs === 0) return endMs === 0 ? true : busy;
+    const found = this.#read(key, nowMs, "nothing");
+    if (found === busy) return busy;
+    if (found === undefined || found === revoked) return false;
+    const readTtlMs = (keepsTtl ? this.#readTtlMs : undefined) ?? ttlMs;
+    const moveMs = Math.abs(nowMs + readTtlMs - this.#readExpiresAtMs);
+    if (moveMs < readTtlMs * minTouchFraction) return true;
     if (!this.#keyLock.acquire(key, false)) return busy;
     try {
       const { set, way } = this.#keyLock;
       const at = this.#slots.at(set, Math.max(way, 0));
       if (way < 0 || !this.#slots.isAlive(at, nowMs)) return false;
+      // Another process may have replaced the entry since it was read, with another TTL.
+      const endMs = nowMs + ((keepsTtl ? this.#slots.ownTtlMs(at) : undefined) ?? ttlMs);
       this.#slots.setExpiry(at, Math.min(endMs, this.#slots.hardExpiresAtMs(at)));
       return true;
     } finally {
       this.#keyLock.release();
     }
-  }
-
-  /** The expiry after a touch. 0 if the touch can be skipped, undefined if there is no entry. */
-  #expiryAfterTouch(
-    key: TableKey,
-    ttlMs: number,
-    nowMs: number,
-    keepsTtl: boolean,
-  ): number | undefined | typeof busy {
-    const found = this.#read(key, nowMs, "nothing");
-    if (found === busy) return busy;
-    if (found === undefined || found === revoked) return undefined;
-    const effectiveTtlMs = (keepsTtl ? this.#readTtlMs : undefined) ?? ttlMs;
-    const endMs = nowMs + effectiveTtlMs;
-    return Math.abs(endMs - this.#readExpiresAtMs) < effectiveTtlMs * minTouchFraction ? 0 : endMs;
   }
 
   /**
