@@ -85,6 +85,15 @@ const giveTimeoutMs = 6_000;
 /** How long a queue without open items waits for a pod that takes its outcomes. */
 const outcomesWaitMs = 3_000;
 
+/** The inputs that nobody repeats, so that a paused queue must not ignore them. */
+const deferredInputs: ReadonlySet<DemandInput["type"]> = new Set([
+  "configure",
+  "remove",
+  "pause",
+  "resume",
+  "drain",
+]);
+
 /**
  * A `DemandQueue` with its backup and its write-ahead log, and this pod's replicas of other queues.
  */
@@ -114,6 +123,8 @@ export class ReplicatedQueue {
   #hasLostItems = false;
   /** The queue is paused, so that the backup can catch up for the hand-over. */
   #isPaused = false;
+  /** The changes of configuration that came during the pause. They are applied if it ends. */
+  readonly #deferred: DemandInput[] = [];
   /** Until when the hand-over waits for providers. Undefined before that wait begins. */
   #providersUntilMs: number | undefined;
   #isDrained = false;
@@ -297,7 +308,8 @@ export class ReplicatedQueue {
 
   #takeOwn(input: DemandInput, nowMs: number): void {
     if (this.#isPaused) {
-      this.#replyWhilePaused(input);
+      if (deferredInputs.has(input.type)) this.#deferred.push(input);
+      else this.#replyWhilePaused(input);
       return;
     }
     if (input.type === "close" && input.code === "SHUTDOWN") {
@@ -418,6 +430,7 @@ export class ReplicatedQueue {
     this.#providersUntilMs = undefined;
     // Messages from providers were ignored during the pause. They resend them on new channels.
     this.queue.closeChannels(nowMs);
+    for (const input of this.#deferred.splice(0)) this.#takeOwn(input, nowMs);
   }
 
   /** Advances takeovers: those of other pods' queues, and another pod's takeover of this queue. */

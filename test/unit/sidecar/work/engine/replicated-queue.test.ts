@@ -439,3 +439,16 @@ test("a pod that starts again and again fills no list of those that keep its que
   tick(50, { type: "primaryLost", nodeId: "web-1" });
   expect(whole.lostPods().length).toBe(10);
 });
+
+test("a queue that resumes after a refused hand-over applies what was configured meanwhile", () => {
+  const { queue, whole, tick } = replicated("copy");
+  const acknowledged = { case: "kept", value: create(KeptSchema) } as const;
+  tick(1, answerTo(tick(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
+  tick(3, answerTo(tick(2, add(1)), acknowledged));
+  const give = tick(4, { type: "handOver" });
+  expect(whole.isHandedOver).toBe(true);
+  tick(5, { type: "remove", untilMs: 60_000 });
+  expect(queue.removedUntilMs).not.toBe(60_000);
+  tick(6, answerTo(give, { case: "refused", value: create(RefusedSchema) }));
+  expect(queue.removedUntilMs).toBe(60_000);
+});
