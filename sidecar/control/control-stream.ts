@@ -17,6 +17,12 @@ const streamLimits = {
   maxMessageBytes: 1024 * 1024,
   /** Messages that may be queued while the operator does not read. */
   maxQueuedMessages: 256,
+  /**
+   * The time for the TCP handshake. After a change of leader, a standby or the Service may still
+   * lead to the old leader's pod, and the address of a deleted pod does not even refuse. A sidecar
+   * that waits there does not learn of new pods, while a rollout continues.
+   */
+  connectTimeoutMs: 1_000,
   /** A ping is sent after this long without traffic. */
   pingIntervalMs: 10_000,
   /** The stream ends if a ping is not answered within this time. */
@@ -124,7 +130,7 @@ export class ControlStream {
 
   #connect({ address, cas }: ControlStreamOptions): TLSSocket {
     const colon = address.lastIndexOf(":");
-    this.#socket = connect({
+    const socket = connect({
       host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
       port: Number(address.slice(colon + 1)),
       ca: cas.slice(),
@@ -133,9 +139,16 @@ export class ControlStream {
       minVersion: "TLSv1.3",
       ALPNProtocols: ["h2"],
     });
-    destroyOnError(this.#socket);
-    if (this.#closed) this.#socket.destroy();
-    return this.#socket;
+    this.#socket = socket;
+    destroyOnError(socket);
+    // The time begins after the name is resolved, because DNS may be slow.
+    socket.once("connectionAttempt", () => socket.setTimeout(streamLimits.connectTimeoutMs));
+    socket.once("connect", () => socket.setTimeout(0));
+    socket.once("timeout", () => {
+      this.#end({ refusal: undefined, reason: `no operator accepts a connection at ${address}` });
+    });
+    if (this.#closed) socket.destroy();
+    return socket;
   }
 
   async #run(baseUrl: string): Promise<void> {

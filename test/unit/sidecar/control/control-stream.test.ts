@@ -1,5 +1,7 @@
+import { once } from "node:events";
 import { createSecureServer } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
+import { Worker } from "node:worker_threads";
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
@@ -12,6 +14,7 @@ import {
   type ControlStreamOptions,
   type StreamEnd,
 } from "../../../../sidecar/control/control-stream.ts";
+import { callTimeoutMs } from "../../../../sidecar/sessions/engine/router.ts";
 import { issueLeaf } from "../../../../runtime/certificate.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeOperator } from "../../../support/fake-operator.ts";
@@ -59,7 +62,34 @@ async function attached(operator: FakeOperator, over?: Partial<ControlStreamOpti
   return opened;
 }
 
+/** An address that drops connection requests: its listener never accepts, and its backlog is full. */
+async function unresponsiveAddress(): Promise<string> {
+  const listener = new Worker(
+    `const server = require("node:net").createServer();
+    server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+      require("node:worker_threads").parentPort.postMessage(server.address().port);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    });`,
+    { eval: true },
+  );
+  const [port] = (await once(listener, "message")) as [number];
+  const backlog = [connect(port, "127.0.0.1"), connect(port, "127.0.0.1")];
+  onTestFinished(async () => {
+    for (const socket of backlog) socket.destroy();
+    await listener.terminate();
+  });
+  await Promise.all(backlog.map((socket) => once(socket, "connect")));
+  return `127.0.0.1:${port}`;
+}
+
 describe("a control stream", () => {
+  it("gives up on the address of a deleted pod before a call for a session would fail", async () => {
+    const address = await unresponsiveAddress();
+    const { ends } = open(await operatorOf(), { address });
+    await eventually(() => ends.length === 1, { timeoutMs: callTimeoutMs });
+    expect(ends[0]?.reason).toContain(address);
+  });
+
   it("carries messages both ways", async () => {
     const operator = await operatorOf();
     const { stream } = await attached(operator);
