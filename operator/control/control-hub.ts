@@ -48,8 +48,9 @@
  * Failures:
  * - The operator fails: sidecars keep working with their cached configuration, and reconnect with
  *   jitter. A quiesce order expires by its TTL. The new leader learns peer addresses as sidecars
- *   return, so for `settlePeersMs` it sends no peers to a sidecar whose cached set it does not
- *   know. Otherwise it would remove peers that have not reconnected yet.
+ *   return, so for `settlePeersMs` it only adds to a cached set of peers that it does not know.
+ *   Otherwise it would remove peers that have not reconnected yet. The additions cannot wait,
+ *   because a rollout may replace a majority of a tier's relief pods in that time.
  * - A sidecar fails: its last report and its peer address are retained until the pod is deleted.
  *   After a restart it attaches with a new incarnation, and the old report shows how many items
  *   were lost.

@@ -9,6 +9,9 @@ export interface Delta<T> extends Difference<T> {
   readonly version: Version;
 }
 
+/** The digest of a set that is no snapshot: what the sidecar had, with additions. */
+const mixedDigest = "00".repeat(32);
+
 /**
  * Tracks which version of a set one sidecar has, and builds the delta to the latest version. Deltas
  * are built when the sidecar can accept one, not when the set changes. A slow reader gets fewer and
@@ -22,6 +25,8 @@ export class DeltaTracker<T> {
   #digest: string | undefined;
   /** The snapshot that the sidecar has. Undefined while at most its digest is known. */
   #snapshot: Snapshot<T> | undefined;
+  /** The snapshot whose parts `nextAdditions` has last sent. */
+  #added: Snapshot<T> | undefined;
 
   /** @param cached The version that the sidecar named in its Hello. */
   constructor(cached: Version | undefined) {
@@ -57,8 +62,23 @@ export class DeltaTracker<T> {
     const base = from === undefined ? undefined : versionOf(this.#number, from.digest);
     this.#number += 1n;
     this.#snapshot = history.latest;
+    this.#added = undefined;
     this.#digest = history.latest.digest;
     return { ...changes, base, version: versionOf(this.#number, this.#digest) };
+  }
+
+  /**
+   * Like `next`, but the delta removes nothing. It is for a sidecar with an unknown version, whose
+   * version stays unknown, so `next` later sends it a full snapshot.
+   */
+  nextAdditions(history: SnapshotHistory<T>): Delta<T> | undefined {
+    const { changed } = history.toLatest(this.#added);
+    this.#added = history.latest;
+    if (changed.length === 0 || this.#digest === undefined) return undefined;
+    const base = versionOf(this.#number, this.#digest);
+    this.#number += 1n;
+    this.#digest = mixedDigest;
+    return { changed, removed: [], base, version: versionOf(this.#number, mixedDigest) };
   }
 
   #baseSnapshot(history: SnapshotHistory<T>): Snapshot<T> | undefined {

@@ -17,7 +17,7 @@ export interface HubOptions {
   /** Sidecars report at most this often. @default 200 ms */
   readonly minReportIntervalMs?: number;
   /**
-   * How long a new leader sends no peers to sidecars whose cached peers it does not know. It must
+   * How long a new leader removes no peers from a cached set that it does not know. It must
    * exceed the 5 s of jitter with which sidecars reconnect. @default 10 s
    */
   readonly settlePeersMs?: number;

@@ -123,8 +123,8 @@ function nextPeersDelta(
 ): ResponseKind | undefined {
   if (peers === undefined) return undefined;
   // A new leader does not know all peers yet, so the sidecar keeps its cached ones for now.
-  if (!isSettled && attachment.peers.hasUnknownVersion(peers)) return undefined;
-  const delta = attachment.peers.next(peers);
+  const keepsCached = !isSettled && attachment.peers.hasUnknownVersion(peers);
+  const delta = keepsCached ? attachment.peers.nextAdditions(peers) : attachment.peers.next(peers);
   if (delta === undefined) return undefined;
   const { base, version, changed, removed } = delta;
   const value = create(PeersDeltaSchema, {

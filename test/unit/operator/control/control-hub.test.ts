@@ -1,12 +1,17 @@
-import { toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
 import { controlLimits } from "../../../../operator/control/control-limits.ts";
+import {
+  PeerSchema,
+  PeersDeltaSchema,
+} from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ResourceSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import { ConfigCache } from "../../../../sidecar/control/protocol/config-cache.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 import { testCapability, testDemand, testPod, testTier } from "../../../support/control-rig.ts";
 import { HubRig, kinds, only } from "../../../support/hub-rig.ts";
 
-const digest = new Uint8Array(32);
+const digest = new Uint8Array(32).fill(1);
 
 describe("what a sidecar is told", () => {
   test("welcome, descriptor sets before the delta that names them, then peers", () => {
@@ -246,6 +251,28 @@ describe("peers", () => {
     const delta = only(rig.takeAll(stream), "peersDelta");
     expect(delta.base).toBeUndefined();
     expect(delta.version?.number).toBe(10n);
+  });
+
+  test("a new leader adds each at once, and removes the others when it has settled", () => {
+    const rig = HubRig.leading();
+    const peers = [create(PeerSchema, { nodeId: "cached" })];
+    const version = { number: 9n, digest };
+    const cache = new ConfigCache({ peers: create(PeersDeltaSchema, { version, peers }) });
+    const provider = rig.assign(testPod("p"), { capabilities: [testCapability()] });
+    const stream = rig.attach(provider, { peersVersion: version });
+    const peersAfter = (ms: number): string[] => {
+      rig.elapse(ms);
+      expect(cache.applyPeers(only(rig.takeAll(stream), "peersDelta"))).toBe("applied");
+      return cache.peers().map((it) => it.nodeId);
+    };
+    const added: string[] = [];
+    for (const name of ["a", "b"]) {
+      const host = rig.assign(testPod(name), { demands: [testDemand()] });
+      rig.attach(host, { peerAddress: address });
+      added.push(host.uid);
+      expect(peersAfter(200)).toEqual(["cached", ...added]);
+    }
+    expect(peersAfter(10_000).toSorted()).toEqual(added.toSorted());
   });
 });
 

@@ -1187,9 +1187,9 @@ export const TrustBundleSchema: GenMessage<TrustBundle> = /*@__PURE__*/
  * A removed peer is not dialled again. An open connection to it stays open, because the connection
  * proves that the peer is alive.
  *
- * A newly elected operator waits before it updates a sidecar that already has peers, so that the
+ * A newly elected operator at first only adds to the peers that a sidecar already has, so that the
  * other sidecars have time to attach. Otherwise it would remove peers that it merely does not know
- * yet.
+ * yet. The digest of such a version is all zeros.
  *
  * @generated from message spillway.control.v1.PeersDelta
  */
