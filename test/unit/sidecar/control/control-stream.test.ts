@@ -62,7 +62,7 @@ async function attached(operator: FakeOperator, over?: Partial<ControlStreamOpti
   return opened;
 }
 
-/** An address that drops connection requests: its listener never accepts, and its backlog is full. */
+/** An address that drops connection requests, because its listener has a full backlog. */
 async function unresponsiveAddress(): Promise<string> {
   const listener = new Worker(
     `const server = require("node:net").createServer();
