@@ -5,6 +5,7 @@
  * Membership changes in steps. First any new pods are started. Then writes go to both the old and
  * the new members, and then to the new members alone. Finally, surplus pods are removed.
  */
+import { nextMembership } from "../../runtime/pure/next-membership.ts";
 import type { FrontReport } from "./observed.ts";
 
 /** The membership of a ring. */
@@ -71,24 +72,35 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   }
   const { epoch, members, next, pods } = ring;
   const { reliefPods } = observed;
-  const areRunning = (count: number): boolean =>
-    reliefPods.length >= count && reliefPods.slice(members, count).every(({ isReady }) => isReady);
-  // Abort the change: writes also wait for the joining pods, and the old members have everything.
-  if (!areRunning(next)) return { ...ring, epoch: epoch + 1, next: members };
   const participants = reliefPods.slice(0, Math.max(members, next));
-  if (!participants.every(({ stored }) => stored?.wholeEpoch === epoch)) return ring;
-  if (next !== members) return { ...ring, epoch: epoch + 1, members: next };
+  // Kubernetes restarts a pod that is leaving, so the operator can wait for those too.
+  const areInSync = participants.every(({ stored }) => stored?.wholeEpoch === epoch);
+  const stepTowards = (desired: number): Ring => {
+    const step = nextMembership(
+      { members: ordinals(members), next: next === members ? undefined : ordinals(next) },
+      {
+        desired: ordinals(desired),
+        isRunning: (ordinal) => reliefPods[ordinal]?.isReady === true,
+        isInSync: () => areInSync,
+      },
+    );
+    if (step === undefined) return ring;
+    const counts = { members: step.members.length, next: (step.next ?? step.members).length };
+    return { ...ring, ...counts, epoch: epoch + 1 };
+  };
+  if (next !== members) return stepTowards(next);
+  if (!areInSync) return ring;
   const desired = desiredMembers(ring, observed);
   const isCoolingDown = observed.nowMs - observed.grownAtMs < shrinkCooldownMs;
   const isShrinking = desired <= members && desired < Math.min(pods, observed.maxReplicas);
   if (isCoolingDown && isShrinking) return ring;
   // Start the pods before they join, because the cluster may have no capacity for them.
   if (desired > pods || (desired === members && pods > members)) return { ...ring, pods: desired };
-  if (desired === members) return ring;
-  // One joins at a time, so that two owners of a partition are never both new. At most two leave,
-  // so that each partition has an owner that stays, and that takes over before they go.
-  const count = Math.max(members - 2, Math.min(desired, members + 1));
-  return areRunning(count) ? { ...ring, epoch: epoch + 1, next: count } : ring;
+  return stepTowards(desired);
+}
+
+function ordinals(length: number): number[] {
+  return Array.from({ length }, (_, ordinal) => ordinal);
 }
 
 function desiredMembers(

@@ -7,6 +7,7 @@
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { installBreak } from "./breaks/install-break.ts";
+import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
@@ -17,6 +18,10 @@ import type { SimResult } from "./result.ts";
 
 /** A simulation by name: its breaks, and how to load it (after a break was installed). */
 const simulations = {
+  membership: {
+    breaks: membershipBreaks,
+    load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
+  },
   queues: {
     breaks: queuesBreaks,
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,

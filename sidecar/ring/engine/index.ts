@@ -22,3 +22,15 @@ export {
 } from "./owner.ts";
 export { type Epoch, isMajority, type Member, membersOf, type Owners, ringOf } from "./owners.ts";
 export { digestBytes, type Digests } from "./digests.ts";
+export {
+  type AcceptorState,
+  type ChangeRefusal,
+  Consensus,
+  type ConsensusEffect,
+  type ConsensusInput,
+  maxMembers,
+  type NodeState,
+  requestTimeoutMs,
+  type RingChange,
+  type RingEpoch,
+} from "./consensus.ts";

@@ -15,7 +15,7 @@ export interface Member {
   readonly zone?: string;
 }
 
-/** One version of the membership. Only the operator, or `spillway up`, creates epochs. */
+/** One version of the membership. The operator, `spillway up` or consensus.ts creates epochs. */
 export interface Epoch {
   /** At least 1. A later epoch has a higher number. */
   readonly number: number;
