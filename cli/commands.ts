@@ -1,5 +1,6 @@
 import { Command } from "commander";
 import { configMapYaml, loadManifests } from "./up/index.ts";
+import { certsCommand } from "./certs-command.ts";
 import { checkCommand } from "./check-command.ts";
 import type { CommandContext } from "./command-context.ts";
 import { reportingErrors, exitCode, exitCodeHelp } from "./exit-code.ts";
@@ -23,6 +24,7 @@ export function createCommands(context: CommandContext): Command {
   upCommand(program, context);
   workCommands(program, context);
   contractCommand(program, context);
+  certsCommand(program, context);
   checkCommand(program, context);
   injectCommand(program, context);
   tableCommand(program, context);

@@ -1,5 +1,6 @@
 /**
- * The identity in a node's certificate: one SAN URI, `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`.
+ * The identity in a node's certificate: one SAN URI, `spiffe://CLUSTER/ns/NAMESPACE/node/NODEID`,
+ * or `spiffe://CLUSTER/ns/NAMESPACE/service/NAME` for one that processes share (pure/node-id.ts).
  * Both issuers and verifiers use this file to build and parse it.
  */
 
@@ -9,7 +10,7 @@ export interface CertificateName {
   readonly clusterId: string;
   /** `[-a-z0-9]{1,63}`. */
   readonly namespace: string;
-  /** `[-A-Za-z0-9.]{1,63}`. */
+  /** `[-A-Za-z0-9.]{1,63}`. For a service, at most 54 of these characters, and then `~`. */
   readonly nodeId: string;
 }
 
@@ -30,15 +31,19 @@ export function serverNameOfRole(role: string): string {
   return `${role}.spillway.dev`;
 }
 
-const namePattern =
-  /^spiffe:\/\/([-a-z0-9.]{1,63})\/ns\/([-a-z0-9]{1,63})\/node\/([-A-Za-z0-9.]{1,63})$/;
+const namePattern = new RegExp(
+  "^spiffe://([-a-z0-9.]{1,63})/ns/([-a-z0-9]{1,63})/" +
+    "(?:node/([-A-Za-z0-9.]{1,63})|service/([-A-Za-z0-9.]{1,54}))$",
+);
 
 /**
  * @returns the SAN URI of a node, or undefined if a part has invalid characters or length. This
  *   prevents one name from being parsed as another.
  */
 export function certificateUri(name: CertificateName): string | undefined {
-  const uri = `spiffe://${name.clusterId}/ns/${name.namespace}/node/${name.nodeId}`;
+  const { clusterId, namespace, nodeId } = name;
+  const subject = nodeId.endsWith("~") ? `service/${nodeId.slice(0, -1)}` : `node/${nodeId}`;
+  const uri = `spiffe://${clusterId}/ns/${namespace}/${subject}`;
   return parseCertificateUri(uri) === undefined ? undefined : uri;
 }
 
@@ -46,8 +51,8 @@ export function certificateUri(name: CertificateName): string | undefined {
 export function parseCertificateUri(uri: string): CertificateName | undefined {
   const match = namePattern.exec(uri);
   if (match === null) return undefined;
-  const [, clusterId = "", namespace = "", nodeId = ""] = match;
-  return { clusterId, namespace, nodeId };
+  const [, clusterId = "", namespace = "", node, service = ""] = match;
+  return { clusterId, namespace, nodeId: node ?? `${service}~` };
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The basic types that all pure modules share. */
 
-/** A node's stable name in its cluster: `[-A-Za-z0-9.]{1,63}`. */
+/** A node's name in its cluster, of at most 63 characters. See node-id.ts. */
 export type NodeId = string;
 
 /**

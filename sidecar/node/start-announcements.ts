@@ -18,7 +18,7 @@ import {
   type RootLogger,
 } from "../../runtime/index.ts";
 import type { AnnouncementKey } from "../peers/signed-announcement.ts";
-import { Announcements } from "../peers/announcements.ts";
+import { Announcements, type AnnouncementsComponents } from "../peers/announcements.ts";
 import type { Node } from "../work/node.ts";
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
@@ -37,6 +37,7 @@ export interface AnnouncementsDependencies {
   readonly metrics: Metrics;
   readonly health: Health;
   readonly key: AnnouncementKey;
+  readonly onNamesake?: AnnouncementsComponents["onNamesake"];
   /** The host's discovery agent, if there is one. */
   readonly agent: { readonly address: AgentAddress; readonly security: AgentSecurity } | undefined;
 }
@@ -98,6 +99,7 @@ function createAnnouncements(
       timers: realTimers,
       random: realRandom,
       logger: dependencies.logger.forComponent("sidecar:announcements"),
+      onNamesake: dependencies.onNamesake,
       updateNeighbours: (input) => {
         node.notify(input);
       },

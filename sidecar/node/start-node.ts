@@ -26,6 +26,8 @@ import type { Announcements } from "../peers/announcements.ts";
 import type { Incompatible } from "../work/host-components.ts";
 import { loadAnnouncementKey, loadCredentials } from "./identity.ts";
 import { collectNodeMetrics, nodeMetrics, observeItemTimes } from "../work/metrics.ts";
+import { GossipHost } from "../peers/gossip-host.ts";
+import { certifiedName } from "../../runtime/pure/node-id.ts";
 import { LazyWriteAheadLog } from "../store/write-ahead-log.ts";
 import { type NamedPeer, Neighbourhood } from "../peers/neighbourhood.ts";
 import { createWorkService, Node } from "../work/node.ts";
@@ -59,6 +61,8 @@ export interface StartNodeComponents {
   readonly incarnation?: number;
   /** Called once for each peer and reason, in addition to the log entry. */
   readonly onIncompatible?: (incompatible: Incompatible) => void;
+  /** Called if another process has this node's certificate and was first. Close the node then. */
+  readonly onDuplicate?: (error: NodeError) => void;
 }
 
 export interface RunningNode {
@@ -153,7 +157,17 @@ async function openListener(
 ) {
   const logger = components.logger.forComponent("sidecar:transport");
   const real = { clock: realClock, timers: realTimers, random: realRandom };
-  const transport = new ConnectionManager({ ...real, factory, logger }, { local: self });
+  const onOlderNamesake = (address: string): void => {
+    const message =
+      `another process (at ${address}) already runs as ${self.nodeId}, and a node certificate is ` +
+      "for one process. Give each process its own, or share one from `spillway certs --service`";
+    // Deferred, because the transport is in the middle of a handshake.
+    queueMicrotask(() => components.onDuplicate?.(new NodeError("IDENTITY_INVALID", message)));
+  };
+  const transport = new ConnectionManager(
+    { ...real, factory, logger, onOlderNamesake },
+    { local: self },
+  );
   const { host, port } = config.listeners?.peer ?? { host: "", port: 0 };
   const peerAddress = await transport.listen({ host: host === "" ? "0.0.0.0" : host, port });
   return { transport, peerAddress };
@@ -171,11 +185,11 @@ async function assembleNode(
   const { self, factory, transport, peerAddress } = open;
   const announcer = new DemandAnnouncer();
   const queueFile = new LazyWriteAheadLog(config, components.logger.forComponent("sidecar:node"));
-  const usesMulticast = config.discovery?.multicast !== undefined;
-  const node = createNode(components, { ...open, queueFile, usesMulticast }, announcer);
+  const discoversPeers = (config.discovery?.multicast ?? config.discovery?.gossip) !== undefined;
+  const node = createNode(components, { ...open, queueFile, discoversPeers }, announcer);
   node.configure(resources, config.discovery?.staticPeers ?? []);
-  const announcing = await announce(config, components, { ...open, node });
-  announcer.connect(announcing?.announcements);
+  const { gossip, announcing } = await discover(config, components, { ...open, node });
+  announcer.connect(announcing?.announcements, gossip);
   const network = { ...self, stateFolder: config.stateFolder, neighbourhood: node.neighbourhood };
   const location = { folder: config.sharedMemoryFolder, network };
   const tiers = await startTiers(location, resources.tiers, components);
@@ -199,9 +213,7 @@ async function assembleNode(
       node.sharing.directory.confirmTerminated(terminated);
       for (const host of node.demands.hosts.values()) host.podsEnded(nodeIds);
     },
-    quiesce: (capabilities) => {
-      node.capabilities.quiesce(capabilities);
-    },
+    quiesce: (capabilities) => node.capabilities.quiesce(capabilities),
     updateCredentials: async (credentials) => {
       const { identity } = await readCredentials(credentials);
       checkIdentity(identity, self);
@@ -225,6 +237,7 @@ async function assembleNode(
       // Close the tiers first, because the fronts say goodbye on their channels.
       const tiersClosed = tiers.close();
       node.close(reason);
+      gossip?.close();
       node.neighbourhood.close();
       await Promise.all([queueFile.close(), tiersClosed]);
       await announcing?.announcements.stop();
@@ -251,7 +264,7 @@ function serviceOf(
 
 function createNode(
   components: StartNodeComponents,
-  open: OpenNode & { readonly queueFile: LazyWriteAheadLog; readonly usesMulticast: boolean },
+  open: OpenNode & { readonly queueFile: LazyWriteAheadLog; readonly discoversPeers: boolean },
   announcer: DemandAnnouncer,
 ): Node {
   const { self, transport, handles, queueFile } = open;
@@ -264,7 +277,7 @@ function createNode(
     wallClock: realWallClock,
     endsRemoved: components.endsRemoved ?? false,
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
-    usesMulticast: open.usesMulticast,
+    discoversPeers: open.discoversPeers,
     memory: components.memory,
     openStore: queueFile.open,
     isPersistent: queueFile.isPersistent,
@@ -285,24 +298,61 @@ function createNode(
 class DemandAnnouncer {
   #demands: readonly DemandSummary[] = [];
   #announcements: Announcements | undefined;
+  #gossip: GossipHost | undefined;
 
   setDemands(demands: readonly DemandSummary[]): void {
     this.#demands = demands;
     this.#announcements?.setDemands(demands);
+    this.#gossip?.describe({ demands: [...demands] });
   }
 
-  connect(announcements: Announcements | undefined): void {
+  connect(announcements: Announcements | undefined, gossip: GossipHost | undefined): void {
     this.#announcements = announcements;
-    announcements?.setDemands(this.#demands);
+    this.#gossip = gossip;
+    this.setDemands(this.#demands);
   }
+}
+
+async function discover(
+  config: NodeConfig,
+  components: StartNodeComponents,
+  open: OpenNode & { readonly node: Node },
+) {
+  const gossip = startGossip(config, components, open);
+  return { gossip, announcing: await announce(config, components, { ...open, gossip }) };
+}
+
+/** Starts gossip if it is configured. */
+function startGossip(
+  { discovery }: NodeConfig,
+  { logger, health }: StartNodeComponents,
+  { self, transport, peerAddress, node }: OpenNode & { readonly node: Node },
+): GossipHost | undefined {
+  if (discovery?.gossip === undefined) return undefined;
+  const { advertiseAddresses, gossip: settings } = discovery;
+  const gossip = new GossipHost(
+    { ...self, ...peerAddress, advertiseAddresses, isPassive: settings.passive },
+    {
+      neighbourhood: node.neighbourhood,
+      transport,
+      health,
+      clock: realClock,
+      timers: realTimers,
+      random: realRandom,
+      logger: logger.forComponent("sidecar:gossip"),
+    },
+  );
+  gossip.setSeeds(settings.seeds.map(({ host, port }) => ({ host, port })));
+  return gossip;
 }
 
 /** Starts announcements if multicast or a discovery agent is configured. */
 async function announce(
   config: NodeConfig,
   components: StartNodeComponents,
-  { self, factory, peerAddress, node }: OpenNode & { readonly node: Node },
+  open: OpenNode & { readonly node: Node; readonly gossip: GossipHost | undefined },
 ): Promise<StartedAnnouncements | undefined> {
+  const { self, factory, peerAddress, node, gossip } = open;
   const { agent: agentAddress, credentials } = components;
   if (config.discovery?.multicast === undefined && agentAddress === undefined) return undefined;
   const { fingerprint } = factory.identity;
@@ -313,7 +363,12 @@ async function announce(
     agentAddress === undefined || credentials === undefined
       ? undefined
       : { address: agentAddress, security: await securityOf(credentials) };
-  return startAnnouncements(config, announced, { ...components, key, agent });
+  return startAnnouncements(config, announced, {
+    ...components,
+    key,
+    agent,
+    onNamesake: (endpoints) => gossip?.probeNamesake(endpoints),
+  });
 }
 
 /** A node authenticates to the agent with the same credentials as to its peers. */
@@ -342,7 +397,7 @@ function checkIdentity(
   self: { readonly clusterId: string; readonly namespace: string; readonly nodeId: string },
 ): void {
   for (const part of ["clusterId", "namespace", "nodeId"] as const) {
-    if (certified[part] !== self[part]) {
+    if (certified[part] !== certifiedName(self[part])) {
       throw new NodeError(
         "IDENTITY_INVALID",
         `the certificate names ${part} ${certified[part]}, the configuration ${self[part]}`,

@@ -5,6 +5,9 @@ import {
   type AnnouncementSource,
   type AnnouncerEffect,
   type AnnouncerInput,
+  discoveryLimits,
+  type Endpoint,
+  endpointsOf,
   type NeighbourInput,
 } from "./discovery/index.ts";
 import { assertNever, type Clock, type Random } from "../../runtime/pure/ports.ts";
@@ -42,6 +45,8 @@ export interface AnnouncementsComponents {
   readonly logger: Logger;
   /** Passes an input to the neighbour list. */
   readonly updateNeighbours: (input: NeighbourInput) => void;
+  /** Called when another process announces itself under this node's id. */
+  readonly onNamesake?: ((endpoints: readonly Endpoint[]) => void) | undefined;
 }
 
 /** Sends packets by multicast or through the agent. Its owner passes received ones to `receive`. */
@@ -152,6 +157,11 @@ export class Announcements {
     }
     const receivedAtEpochMs = this.#components.wallClock.nowEpochMs();
     const { announcement } = verified;
+    const { nodeId, incarnation } = this.#options;
+    if (announcement.nodeId === nodeId && Number(announcement.incarnation) !== incarnation) {
+      const endpoints = endpointsOf(announcement, fromAddress);
+      this.#components.onNamesake?.(endpoints.slice(0, discoveryLimits.addressesPerNode));
+    }
     this.#pump.handle({ type: "received", source, announcement, fromAddress, receivedAtEpochMs });
   }
 

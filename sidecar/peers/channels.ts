@@ -60,6 +60,9 @@ const backlogCostBytes = 64;
 /** The wire channel on which both sides report which demands they hold. */
 const announcementChannel = 0;
 
+/** Gossip uses every connection, so its channels do not keep one open. */
+export const gossipService = "gossip";
+
 interface ConnectionEntry {
   readonly connection: PeerConnection;
   readonly stream: DataStream;
@@ -286,10 +289,13 @@ export class Channels {
     }
   }
 
-  /** Whether the connection carries any channel. */
+  /** Whether the connection carries any channel besides those of gossip. */
   inUse(connection: PeerConnection): boolean {
     const entry = this.#entries.get(connection.peer.nodeId);
-    return entry?.connection === connection && entry.byWireChannel.size > 0;
+    if (entry?.connection !== connection) return false;
+    return [...entry.byWireChannel.keys()].some(
+      (it) => entry.stream.serviceOf(it) !== gossipService,
+    );
   }
 
   #adopt(connection: PeerConnection, stream: DataStream): void {

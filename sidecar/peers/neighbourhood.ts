@@ -11,6 +11,7 @@ import {
   Dialler,
   type DiallerEffect,
   type DiallerInput,
+  formatEndpoint,
   type Neighbour,
   type NeighbourEffect,
   type NeighbourInput,
@@ -51,6 +52,12 @@ export interface NeighbourhoodEvents {
   readonly dialFailed: (nodeId: NodeId) => void;
 }
 
+/** Follows single nodes. It learns of a lost connection from its own channels. */
+export type NodeObserver = (
+  event: "neighbour" | "neighbourGone" | "connected" | "dialFailed",
+  nodeId: NodeId,
+) => void;
+
 /** Handshake failures that the same peer would repeat. Any other failure may be transient. */
 const permanentFailures: ReadonlySet<TransportErrorCode> = new Set([
   "IDENTITY_MISMATCH",
@@ -65,6 +72,7 @@ export class Neighbourhood {
   readonly channels: Channels;
   readonly #components: NeighbourhoodComponents;
   #events: NeighbourhoodEvents | undefined;
+  #observer: NodeObserver | undefined;
   readonly #list: NeighbourList;
   readonly #neighbours: EnginePump<NeighbourInput, NeighbourEffect>;
   readonly #dialler: EnginePump<DiallerInput, DiallerEffect>;
@@ -113,6 +121,13 @@ export class Neighbourhood {
   /** Sets the one listener for changes of neighbours and connections. Nothing is replayed. */
   listen(events: NeighbourhoodEvents): void {
     this.#events = events;
+  }
+
+  /** Sets the one observer, and reports to it what is there already. */
+  observe(observer: NodeObserver): void {
+    this.#observer = observer;
+    for (const { nodeId } of this.neighbours()) observer("neighbour", nodeId);
+    for (const nodeId of this.#connections.keys()) observer("connected", nodeId);
   }
 
   /** Passes a source's report to the neighbour list. */
@@ -184,11 +199,13 @@ export class Neighbourhood {
       case "appeared":
       case "changed":
         this.#dialler.handle({ type: "neighbour", ...endpointsOf(effect.neighbour) });
+        this.#observer?.("neighbour", effect.neighbour.nodeId);
         this.#events?.demandsChanged();
         break;
       case "vanished":
         this.#whyNotConnected.delete(effect.nodeId);
         this.#dialler.handle({ type: "neighbourGone", nodeId: effect.nodeId });
+        this.#observer?.("neighbourGone", effect.nodeId);
         this.#events?.demandsChanged();
         break;
       case "refused":
@@ -232,6 +249,7 @@ export class Neighbourhood {
       this.#recordFailure(nodeId, reason);
       this.#dialler.handle({ type: "dialFailed", nodeId, refused: permanentFailures.has(code) });
       this.#events?.dialFailed(nodeId);
+      this.#observer?.("dialFailed", nodeId);
     }
   }
 
@@ -264,6 +282,7 @@ export class Neighbourhood {
       this.channels.announceTo(connection, this.#ownAnnouncement);
     }
     this.#events?.connectionUp(connection);
+    this.#observer?.("connected", nodeId);
   }
 
   #lost(connection: PeerConnection, reason: string): void {
@@ -309,9 +328,7 @@ export class Neighbourhood {
 
   #viewOf(neighbour: Neighbour): PeerView {
     const connection = this.#connections.get(neighbour.nodeId);
-    const addresses = neighbour.endpoints.map(({ host, port }) =>
-      host.includes(":") ? `[${host}]:${String(port)}` : `${host}:${String(port)}`,
-    );
+    const addresses = neighbour.endpoints.map(formatEndpoint);
     const base = { id: neighbour.nodeId, addresses, sources: neighbour.sources };
     if (connection === undefined) {
       const notConnected = this.#whyNotConnected.get(neighbour.nodeId) ?? "no connection is needed";

@@ -3,6 +3,7 @@
  * Capability. The SDK reads no environment variables.
  */
 import { isIP } from "node:net";
+import { parseEndpoint } from "../../runtime/endpoint.ts";
 import { SdkError } from "./sdk-error.ts";
 import type { WarningListener } from "./warning.ts";
 import { emitNodeWarning } from "./warning.ts";
@@ -10,7 +11,9 @@ import { emitNodeWarning } from "./warning.ts";
 /** The certificate of this program, for use without a sidecar. */
 export interface Credentials {
   /**
-   * The certificate in PEM format. It needs the SAN URI spiffe://CLUSTER/ns/NAMESPACE/node/NODEID.
+   * The certificate in PEM format, from `spillway certs` or your own CA. With the SAN URI
+   * spiffe://CLUSTER/ns/NAMESPACE/service/NAME, any number of processes may share it. With
+   * …/node/NODEID it is for one process, and a second one fails with `NODE_FAILED`.
    */
   readonly certificate: string;
   /** The private key in PEM format. */
@@ -47,15 +50,42 @@ export interface MulticastSettings {
   readonly interfaces?: readonly string[];
 }
 
+/** The options of `setListen`. */
+export interface ListenOptions {
+  /**
+   * The IP addresses that other programs should connect to, at most 8.
+   * @default those at which the program listens, except those of container networks
+   */
+  readonly advertise?: readonly string[];
+}
+
+/** The part of a pino logger that the SDK uses. */
+export type SdkLogger = Readonly<
+  Record<"debug" | "info" | "warn" | "error", (fields: object, message: string) => void>
+>;
+
+/** A host and a port. */
+interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The optional settings of a program without a sidecar. */
+export interface NodeSettings {
+  readonly peers?: readonly Address[];
+  readonly listen?: Address & ListenOptions;
+  readonly logger?: SdkLogger;
+}
+
 /** The validated configuration. */
 export type ResolvedConfig =
   | { readonly mode: "sidecar"; readonly socketPath: string }
-  | {
+  | (NodeSettings & {
       readonly mode: "embedded";
       /** Absent in the development mode. */
       readonly credentials?: Credentials;
       readonly multicast: MulticastSettings;
-    };
+    });
 
 /** Source: sockaddr_un(7), minus the terminating zero. */
 const socketPathLimitBytes = 107;
@@ -66,7 +96,8 @@ export class Config {
   #noCa = false;
   #multicast: MulticastSettings = {};
   #socketPath: string | undefined;
-  #warn: WarningListener = emitNodeWarning;
+  #node: NodeSettings = {};
+  #warn: WarningListener | undefined;
   #inUse = false;
 
   /**
@@ -85,19 +116,12 @@ export class Config {
 
   /**
    * Works without a sidecar and without certificates. Use it only for development: connections are
-   * encrypted, but identities are not checked. It prints a warning at every start.
-   * @throws {SdkError} `INVALID_OPTION` unless `development` is true, `CONFIG_IN_USE`.
+   * encrypted, but identities are not checked. It wins over `setCredentials`, and warns at every
+   * start.
+   * @throws {SdkError} `CONFIG_IN_USE`.
    */
-  setNoCAMode(options: { readonly development: true }): void {
+  setNoCAMode(): void {
     this.#checkUnused("setNoCAMode");
-    // Untyped callers may pass nothing, but the opt-in must be explicit.
-    const given: { readonly development?: unknown } | undefined = options;
-    if (given?.development !== true) {
-      throw new SdkError(
-        "INVALID_OPTION",
-        "setNoCAMode switches off all identity checks. Confirm this with { development: true }. In production, call setCredentials instead.",
-      );
-    }
     this.#noCa = true;
   }
 
@@ -131,6 +155,55 @@ export class Config {
   }
 
   /**
+   * Names other programs, for networks without multicast. One that runs is enough: programs tell
+   * each other about all others. The list may include this program.
+   * @param addresses each as `HOST:PORT`, where that program listens by `setListen`.
+   * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
+   */
+  setPeers(addresses: readonly string[]): void {
+    this.#checkUnused("setPeers");
+    const peers = [addresses].flat().map((address) => {
+      const peer = parseEndpoint(address);
+      if (peer !== undefined && peer.port > 0) return peer;
+      const message = `setPeers: "${address}" is not an address. Write HOST:PORT, such as 10.0.0.1:7700.`;
+      throw new SdkError("INVALID_OPTION", message);
+    });
+    this.#node = { ...this.#node, peers };
+  }
+
+  /**
+   * Sets where other programs connect to this one.
+   * @param address `IP:PORT`. Port 0 takes a free one. @default 0.0.0.0:0
+   * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
+   */
+  setListen(address: string, { advertise }: ListenOptions = {}): void {
+    this.#checkUnused("setListen");
+    const listen = parseEndpoint(address);
+    if (listen === undefined || isIP(listen.host) === 0) {
+      const message = `setListen: "${address}" is not an address. Write IP:PORT, such as 0.0.0.0:7700.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    if (advertise && (advertise.length > 8 || advertise.some((it) => isIP(it) === 0))) {
+      const message = `setListen: advertise is ${advertise.join()}. Write at most 8 IP addresses.`;
+      throw new SdkError("INVALID_OPTION", message);
+    }
+    this.#node = {
+      ...this.#node,
+      listen: { ...listen, ...(advertise && { advertise: [...advertise] }) },
+    };
+  }
+
+  /**
+   * Writes the SDK's log to a pino logger: its warnings unless `onWarning` takes them, and without
+   * a sidecar also its connections and their errors. It never has requests or responses.
+   * @throws {SdkError} `CONFIG_IN_USE`.
+   */
+  setLogger(logger: SdkLogger): void {
+    this.#checkUnused("setLogger");
+    this.#node = { ...this.#node, logger };
+  }
+
+  /**
    * Uses the sidecar that listens on this unix socket. Credentials and multicast settings of the
    * program are then ignored, because the sidecar has its own.
    * @throws {SdkError} `INVALID_OPTION`, `CONFIG_IN_USE`.
@@ -157,7 +230,10 @@ export class Config {
   /** Passes a warning to the listener. @internal */
   readonly warn: WarningListener = (warning) => {
     try {
-      this.#warn(warning);
+      const { logger } = this.#node;
+      if (this.#warn !== undefined) this.#warn(warning);
+      else if (logger === undefined) emitNodeWarning(warning);
+      else logger.warn({ code: warning.code, err: warning.cause }, warning.message);
     } catch (error) {
       // A listener that throws must not stop the work that the warning is about.
       emitNodeWarning({ ...warning, cause: error });
@@ -183,16 +259,13 @@ export class Config {
     if (this.#socketPath !== undefined) {
       return { mode: "sidecar", socketPath: this.#socketPath };
     }
-    if (this.#credentials !== undefined) {
-      return { mode: "embedded", credentials: this.#credentials, multicast: this.#multicast };
-    }
-    if (this.#noCa) {
-      return { mode: "embedded", multicast: this.#multicast };
-    }
+    const embedded = { mode: "embedded", multicast: this.#multicast, ...this.#node } as const;
+    if (this.#noCa) return embedded;
+    if (this.#credentials !== undefined) return { ...embedded, credentials: this.#credentials };
     throw new SdkError(
       "NOT_CONFIGURED",
       "The SDK is not configured. Before you create a Demand or a Capability, call " +
-        "CML.Config.useSidecar(path) or CML.Config.setCredentials({ certificate, privateKey }). In development, you can call CML.Config.setNoCAMode({ development: true }).",
+        "CML.Config.useSidecar(path) or CML.Config.setCredentials({ certificate, privateKey }). In development, you can call CML.Config.setNoCAMode().",
     );
   }
 

@@ -13,7 +13,7 @@ export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
 export { RejectError, RetryableError } from "./work-error.ts";
 export type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
 export type { CloseOptions } from "./close-options.ts";
-export type { Config, Credentials, MulticastOptions } from "./config.ts";
+export type { Config, Credentials, ListenOptions, MulticastOptions, SdkLogger } from "./config.ts";
 export type {
   ContractOptions,
   JsonContractOptions,

@@ -1,3 +1,4 @@
+import { isNodeId } from "../../runtime/pure/node-id.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type {
   AddOptions,
@@ -374,7 +375,7 @@ function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: Prepare
  */
 function parseUntrustedTicket(text: string): TicketParts | undefined {
   const parts = parseTicket(text);
-  return parts && validName.test(parts.demand) && validName.test(parts.nodeId) ? parts : undefined;
+  return parts && validName.test(parts.demand) && isNodeId(parts.nodeId) ? parts : undefined;
 }
 
 const validName = /^[-A-Za-z0-9.]{1,63}$/;

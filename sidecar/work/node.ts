@@ -35,8 +35,8 @@ export interface NodeComponents extends Omit<HostComponents, "tickets" | "channe
   readonly announceDemands: (demands: readonly DemandSummary[]) => void;
   /** The peers that the operator has listed. Absent if there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
-  /** Whether the node discovers others by multicast. @default false */
-  readonly usesMulticast?: boolean;
+  /** Whether the node discovers others by multicast or gossip. @default false */
+  readonly discoversPeers?: boolean;
   /** See `DemandsComponents`. */
   readonly endsRemoved?: DemandsComponents["endsRemoved"];
 }
@@ -271,14 +271,14 @@ export class Node {
    * are expected if there is a way to discover them, or if the Demand wants a backup.
    */
   #expectsPods(demand: string): boolean {
-    const { self, usesMulticast = false } = this.#components;
+    const { self, discoversPeers = false } = this.#components;
     if (this.#controlPeers !== undefined) {
       return !this.#controlPeers.some(
         ({ nodeId, incarnation }) => nodeId === self.nodeId && incarnation === self.incarnation,
       );
     }
     const wantsBackup = this.demands.hosts.get(demand)?.isRedundant !== undefined;
-    return usesMulticast || this.#hasStaticPeers || wantsBackup;
+    return discoversPeers || this.#hasStaticPeers || wantsBackup;
   }
 
   #ownDemands(): DemandSummary[] {

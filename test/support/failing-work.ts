@@ -10,7 +10,7 @@ const [, program = "", how = "", role] = process.argv;
 const contract = { name: "fails", request: Text, response: Text };
 const lease = { durationMs: 1_000 };
 
-CML.Config.setNoCAMode({ development: true });
+CML.Config.setNoCAMode();
 CML.Config.setMulticast("239.255.77.61", { port: 7_161, interfaces: ["127.0.0.1"] });
 CML.Config.onWarning(() => undefined);
 

@@ -1,7 +1,7 @@
+import type { DialOrProbe } from "../../sidecar/peers/transport/ports.ts";
 import type { Timers } from "../../runtime/index.ts";
 import {
   type CertificateIdentity,
-  type DialTarget,
   type RawConnection,
   type RawConnectionFactory,
   type RawListener,
@@ -103,14 +103,14 @@ export class MemoryNetwork {
     };
   }
 
-  #dial(node: MemoryNode, target: DialTarget, signal: AbortSignal): Promise<RawConnection> {
+  #dial(node: MemoryNode, target: DialOrProbe, signal: AbortSignal): Promise<RawConnection> {
     const { promise, resolve, reject } = Promise.withResolvers<RawConnection>();
     const where = `node ${target.nodeId} at ${target.host}:${target.port}`;
     signal.addEventListener("abort", () => {
       reject(new TransportError("DIAL_FAILED", `${where}: given up`));
     });
     const listening = this.#listening.get(`${target.host}:${target.port}`);
-    const to = listening?.node.nodeId ?? target.nodeId;
+    const to = listening?.node.nodeId ?? target.nodeId ?? "";
     const roundTripMs = this.#delayMs(node.nodeId, to) + this.#delayMs(to, node.nodeId);
     // During a partition nobody answers, so only the caller's timeout ends the dial.
     if (!this.#isReachable(node.nodeId, to) || !this.#isReachable(to, node.nodeId)) return promise;
@@ -119,7 +119,7 @@ export class MemoryNetwork {
       const now = this.#listening.get(`${target.host}:${target.port}`);
       if (now === undefined) {
         reject(new TransportError("DIAL_FAILED", `${where}: nobody listens there`));
-      } else if (now.node.nodeId !== target.nodeId) {
+      } else if (target.nodeId !== undefined && now.node.nodeId !== target.nodeId) {
         const reason = `the certificate names node ${now.node.nodeId}`;
         reject(new TransportError("IDENTITY_MISMATCH", `${where}: ${reason}`));
       } else {
@@ -129,7 +129,7 @@ export class MemoryNetwork {
     return promise;
   }
 
-  #connect(dialler: MemoryNode, listening: Listening, target: DialTarget): RawConnection {
+  #connect(dialler: MemoryNode, listening: Listening, target: DialOrProbe): RawConnection {
     const acceptor = listening.node;
     const { certificateTtlMs } = this.#options;
     const pipe = new MemoryPipe({

@@ -4,6 +4,7 @@ import type {
 } from "../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import { discoveryLimits } from "./discovery-limits.ts";
+import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import type { AnnouncementRefusal } from "./refusal.ts";
 import { ReplayWindow } from "./replay-window.ts";
 import { demandKey, type Endpoint, type Sighting } from "./sighting.ts";
@@ -177,7 +178,7 @@ function sightingOf(received: ReceivedAnnouncement, incarnation: Incarnation, se
  * Puts the source address first, because the packet got through from there. That address is not
  * authenticated, so it is used only if the signed announcement names it too, or names no address.
  */
-function endpointsOf(announcement: Announcement, fromAddress: string): Endpoint[] {
+export function endpointsOf(announcement: Announcement, fromAddress: string): Endpoint[] {
   const { addresses, sessionPort: port } = announcement;
   if (addresses.length === 0) return [{ host: fromAddress, port }];
   const sourceFirst = addresses.toSorted(
@@ -194,7 +195,7 @@ function isWithinLimits(a: Announcement): boolean {
   const limits = discoveryLimits;
   const portOk = a.sessionPort <= 65_535 && (a.goodbye || a.sessionPort > 0);
   return (
-    isName(a.nodeId) &&
+    isNodeId(a.nodeId) &&
     a.incarnation <= BigInt(Number.MAX_SAFE_INTEGER) &&
     a.sequence >= 1n &&
     a.sequence <= BigInt(Number.MAX_SAFE_INTEGER) &&
@@ -211,7 +212,7 @@ function isWithinLimits(a: Announcement): boolean {
   );
 }
 
-/** Whether a string is a valid name for a node or a demand. */
+/** Whether a string is a valid name for a demand. */
 export function isName(name: string): boolean {
   return name.length <= discoveryLimits.nameLength && namePattern.test(name);
 }

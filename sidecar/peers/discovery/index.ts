@@ -52,3 +52,13 @@ export {
   type Endpoint,
   type Sighting,
 } from "./sighting.ts";
+export { endpointsOf } from "./announcement-intake.ts";
+export {
+  type Description,
+  Gossip,
+  type GossipEffect,
+  type GossipInput,
+  gossipLimits,
+  type GossipOptions,
+} from "./gossip.ts";
+export { formatEndpoint } from "./sighting.ts";

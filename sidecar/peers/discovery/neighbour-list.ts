@@ -11,7 +11,7 @@
  * - `control`: the operator.
  * - `multicast` and `agent`: signed announcements, received directly or through the discovery agent
  *   of the host (packet-relay.ts).
- * - `gossip`: reserved for reports of other peers.
+ * - `gossip`: what connected peers have heard (gossip.ts).
  * - `static`: the configuration.
  *
  * The first two are *authenticated*: they know the node by its certificate or its token.

@@ -76,3 +76,8 @@ export function demandKey(demand: DemandSummary): string {
 export function endpointKey(endpoint: Endpoint): string {
   return `${endpoint.host} ${endpoint.port}`;
 }
+
+/** `HOST:PORT`, with brackets around an IPv6 address. */
+export function formatEndpoint({ host, port }: Endpoint): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${String(port)}`;
+}

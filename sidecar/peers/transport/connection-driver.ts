@@ -18,7 +18,7 @@ import type { ByteStream, RawConnection } from "./raw-connection.ts";
 import { SignallingStream } from "./signalling-stream.ts";
 import { MuxStream } from "./mux-stream.ts";
 import type {
-  DialTarget,
+  DialOrProbe,
   DataStream,
   PeerIdentity,
   PeerConnection,
@@ -49,7 +49,7 @@ export interface ConnectionEvents {
   admit(connection: ConnectionDriver, hello: HelloContent): ConnectionRefusal | undefined;
   opened(connection: ConnectionDriver): void;
   /** Asks for a new connection that replaces this one. Only the dialler calls it. */
-  replace(connection: ConnectionDriver, target: DialTarget): void;
+  replace(connection: ConnectionDriver, target: DialOrProbe): void;
   ended(connection: ConnectionDriver, end: ConnectionEnd): void;
   /** The raw connection has closed too. Follows `ended`. */
   disconnected(connection: ConnectionDriver): void;
@@ -63,7 +63,7 @@ export interface ConnectionRefusal {
 export interface ConnectionDriverOptions {
   readonly raw: RawConnection;
   /** The node that was dialled. Absent for an accepted connection. */
-  readonly target?: DialTarget;
+  readonly target?: DialOrProbe;
   /** When the dial began or the connection was accepted. The handshake timeout starts there. */
   readonly startedAtMs: number;
   readonly events: ConnectionEvents;
@@ -79,7 +79,7 @@ export class ConnectionDriver implements PeerConnection {
   readonly #components: ConnectionComponents;
   readonly #raw: RawConnection;
   readonly #events: ConnectionEvents;
-  readonly #target: DialTarget | undefined;
+  readonly #target: DialOrProbe | undefined;
   readonly #protocol: ConnectionProtocol;
   readonly #scheduler: Scheduler;
   readonly #endListeners: ((end: ConnectionEnd) => void)[] = [];
@@ -105,6 +105,7 @@ export class ConnectionDriver implements PeerConnection {
       certificate: raw.peer,
       certificateTtlMs: raw.certificateTtlMs,
       ...(target === undefined ? {} : { expectedNodeId: target.nodeId }),
+      isProbe: this.isProbe,
       offer: components.offer,
       timing: components.timing,
       nowMs: options.startedAtMs,
@@ -119,8 +120,16 @@ export class ConnectionDriver implements PeerConnection {
     });
   }
 
+  /** Whether either side has dialled only to learn the other's identity. */
+  get isProbe(): boolean {
+    return this.#target === undefined
+      ? this.#hello?.isProbe === true
+      : this.#target.nodeId === undefined;
+  }
+
   get peer(): PeerIdentity {
-    const { clusterId, namespace, nodeId, fingerprint } = this.#raw.peer;
+    const { clusterId, namespace, fingerprint } = this.#raw.peer;
+    const nodeId = this.#hello?.nodeId ?? this.#target?.nodeId ?? this.#raw.peer.nodeId;
     const incarnation = this.#hello?.incarnation ?? 0;
     const address = this.#raw.remoteAddress;
     return { clusterId, namespace, nodeId, incarnation, fingerprint, address };

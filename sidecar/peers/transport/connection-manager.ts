@@ -20,7 +20,13 @@ import {
   type ConnectionEvents,
   type ConnectionRefusal,
 } from "./connection-driver.ts";
-import type { ConnectionEnd, DialTarget, PeerConnection, PeerTransport } from "./ports.ts";
+import type {
+  ConnectionEnd,
+  DialOrProbe,
+  DialTarget,
+  PeerConnection,
+  PeerTransport,
+} from "./ports.ts";
 import { TransportError } from "./transport-error.ts";
 import { realTickScheduler, type TickScheduler } from "./tick-scheduler.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
@@ -32,6 +38,8 @@ export interface TransportComponents {
   readonly logger: Logger;
   /** @default realTickScheduler */
   readonly ticks?: TickScheduler;
+  /** Called when a probe shows that an older process with this node's id and certificate runs. */
+  readonly onOlderNamesake?: (address: string) => void;
 }
 
 export interface TransportOptions {
@@ -73,11 +81,13 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
   readonly #shared: ConnectionComponents;
   readonly #logger: Logger;
   readonly #maxConnections: number;
+  readonly #onOlderNamesake: TransportComponents["onOlderNamesake"];
   /** Admitted connections, one for each node. */
   readonly #open = new Map<NodeId, ConnectionDriver>();
   /** All connections whose raw connection still exists, including opening and closing ones. */
   readonly #all = new Set<ConnectionDriver>();
-  readonly #dials = new Map<NodeId, Dial>();
+  /** By node id. A probe is listed by its address. */
+  readonly #dials = new Map<string, Dial>();
   readonly #resolvers = new Map<ConnectionDriver, DialResolvers>();
   /** Dials whose connection lost against a duplicate. They resolve when the winner opens. */
   readonly #waitingForWinner = new Map<NodeId, DialResolvers>();
@@ -90,6 +100,7 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     const { factory, clock, timers, logger, ticks = realTickScheduler } = components;
     this.#factory = factory;
     this.#logger = logger;
+    this.#onOlderNamesake = components.onOlderNamesake;
     this.#maxConnections = options.maxConnections ?? 1_024;
     this.receiveBudget = new ByteBudget(options.receiveBudgetBytes ?? receiveBudgetBytes);
     this.#shared = {
@@ -123,12 +134,19 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     const { nodeId } = target;
     const open = this.#open.get(nodeId);
     if (open !== undefined) return Promise.resolve(open);
-    const refusal = this.#dialRefusal(nodeId);
+    return this.#dialOnce(target);
+  }
+
+  async identify(address: { readonly host: string; readonly port: number }): Promise<NodeId> {
+    return (await this.#dialOnce({ ...address, nodeId: undefined })).peer.nodeId;
+  }
+
+  #dialOnce(target: DialOrProbe): Promise<PeerConnection> {
+    const key = keyOf(target);
+    const refusal = this.#dialRefusal(key);
     if (refusal !== undefined) return Promise.reject(refusal);
-    const inFlight = this.#dials.get(nodeId);
-    if (inFlight !== undefined) return inFlight.promise;
-    const dial = this.#startDial(target);
-    this.#dials.set(nodeId, dial);
+    const dial = this.#dials.get(key) ?? this.#startDial(target);
+    this.#dials.set(key, dial);
     return dial.promise;
   }
 
@@ -151,6 +169,7 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
 
   admit(connection: ConnectionDriver, hello: HelloContent): ConnectionRefusal | undefined {
     if (this.#closed) return { code: "SHUTDOWN", reason: "the node is stopping" };
+    if (connection.isProbe) return this.#endProbe(connection, hello);
     const existing = this.#open.get(hello.nodeId);
     if (existing === undefined) {
       this.#open.set(hello.nodeId, connection);
@@ -169,6 +188,16 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     return undefined;
   }
 
+  #endProbe(connection: ConnectionDriver, hello: HelloContent): ConnectionRefusal {
+    const { nodeId, incarnation } = this.#shared.local;
+    if (hello.nodeId === nodeId && hello.incarnation < incarnation) {
+      this.#onOlderNamesake?.(connection.peer.address);
+    }
+    this.#resolvers.get(connection)?.resolve(connection);
+    this.#resolvers.delete(connection);
+    return { code: "IDLE", reason: "the connection was only a probe" };
+  }
+
   opened(connection: ConnectionDriver): void {
     const { nodeId: peer, incarnation, address } = connection.peer;
     const { dialled } = connection;
@@ -181,8 +210,8 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
   }
 
   /** Dials the node again. The old connection is closed when the new one is admitted. */
-  replace(connection: ConnectionDriver, target: DialTarget): void {
-    const { nodeId } = target;
+  replace(connection: ConnectionDriver, target: DialOrProbe): void {
+    const { nodeId } = connection.peer;
     if (this.#open.get(nodeId) !== connection || this.#dials.has(nodeId)) return;
     if (this.#dialRefusal(nodeId) !== undefined) return;
     const dial = this.#startDial(target);
@@ -207,7 +236,8 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     const { code, reason, clean } = end;
     const fields = { peer, address, code, reason, clean };
     const expected = clean && code !== "MALFORMED" && code !== "INTERNAL";
-    if (expected) this.#logger.info(fields, "disconnected from another sidecar");
+    if (expected && connection.isProbe) this.#logger.debug(fields, "probed another sidecar");
+    else if (expected) this.#logger.info(fields, "disconnected from another sidecar");
     else this.#logger.warn(fields, "disconnected from another sidecar");
     if (this.#open.get(peer) === connection) this.#open.delete(peer);
     const resolvers = this.#resolvers.get(connection);
@@ -232,9 +262,10 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     return undefined;
   }
 
-  #startDial(target: DialTarget): Dial {
-    const { nodeId, host, port } = target;
-    const where = `node ${nodeId} at ${host}:${port}`;
+  #startDial(target: DialOrProbe): Dial {
+    const { host, port } = target;
+    const nodeId = keyOf(target);
+    const where = target.nodeId === undefined ? nodeId : `node ${nodeId} at ${host}:${port}`;
     const controller = new AbortController();
     const { promise, resolve, reject } = Promise.withResolvers<PeerConnection>();
     let connection: ConnectionDriver | undefined;
@@ -283,7 +314,7 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
   #startDriver(
     raw: RawConnection,
     startedAtMs: number,
-    dialled?: { readonly target: DialTarget; readonly resolvers: DialResolvers },
+    dialled?: { readonly target: DialOrProbe; readonly resolvers: DialResolvers },
   ): ConnectionDriver {
     const connection = new ConnectionDriver(this.#shared, {
       raw,
@@ -322,6 +353,10 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
     };
     return promise;
   }
+}
+
+function keyOf({ nodeId, host, port }: DialOrProbe): string {
+  return nodeId ?? `${host}:${port}`;
 }
 
 function dialError(where: string, error: unknown): TransportError {

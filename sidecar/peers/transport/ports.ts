@@ -115,6 +115,9 @@ export interface DialTarget {
   readonly port: number;
 }
 
+/** Without a node id it is a probe, which accepts any node of the namespace. */
+export type DialOrProbe = Omit<DialTarget, "nodeId"> & { readonly nodeId: NodeId | undefined };
+
 /** Dials and accepts peer connections, and keeps at most one for each node. */
 export interface PeerTransport {
   /** The memory for data that peers have sent and that this node has not passed on yet. */
@@ -130,6 +133,11 @@ export interface PeerTransport {
    * @throws {TransportError} within 5 s: `DIAL_FAILED`, or the close code of a refused handshake.
    */
   dial(target: DialTarget): Promise<PeerConnection>;
+  /**
+   * Probes an address for the id of the node that listens there, which may be this one.
+   * @throws {TransportError} like `dial`.
+   */
+  identify(address: { readonly host: string; readonly port: number }): Promise<NodeId>;
   /**
    * Sets the only receiver of open connections that no call of `dial` asked for: those that a peer
    * dialled, and those that replace a connection before its certificates expire.

@@ -4,7 +4,7 @@
  * handshake, framing, flow control and heartbeats are built on top, once for both.
  */
 
-import type { DialTarget } from "./ports.ts";
+import type { DialOrProbe } from "./ports.ts";
 
 /** A bidirectional byte stream of a raw connection. */
 export interface ByteStream {
@@ -104,5 +104,5 @@ export interface RawConnectionFactory {
    * @throws {TransportError} `DIAL_FAILED` with the address and the cause, or `IDENTITY_MISMATCH`
    *   if the certificate names another node.
    */
-  dial(target: DialTarget, signal: AbortSignal): Promise<RawConnection>;
+  dial(target: DialOrProbe, signal: AbortSignal): Promise<RawConnection>;
 }

@@ -22,5 +22,9 @@ export interface EmbeddedNode {
   close(): Promise<void>;
 }
 
-/** Starts the node. */
-export type OpenNode = (config: EmbeddedConfig, warn: WarningListener) => Promise<EmbeddedNode>;
+/** Starts the node. @param onFailure Called if the node cannot continue. It must be closed then. */
+export type OpenNode = (
+  config: EmbeddedConfig,
+  warn: WarningListener,
+  onFailure: (error: Error) => void,
+) => Promise<EmbeddedNode>;

@@ -1,5 +1,6 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { nameInSubjectAltName, type CertificateName } from "../../../runtime/certificate-name.ts";
+import { isOfService } from "../../../runtime/pure/node-id.ts";
 import type { Credentials } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 
@@ -40,15 +41,23 @@ export function identityOf(
       "setCredentials: there is no certificate authority to check other programs. Pass `ca`, or a certificate with its chain.";
     throw new SdkError("INVALID_OPTION", message);
   }
-  const name = nameInSubjectAltName(new X509Certificate(leaf).subjectAltName ?? "");
+  const { subjectAltName = "", validToDate } = new X509Certificate(leaf);
+  const name = nameInSubjectAltName(subjectAltName);
   if (name === undefined) {
     const message =
       "setCredentials: the certificate names no node; its SAN needs one URI " +
-      "spiffe://CLUSTER/ns/NAMESPACE/node/NODEID.";
+      "spiffe://CLUSTER/ns/NAMESPACE/node/NODEID, or …/service/NAME. `spillway certs` makes one.";
     throw new SdkError("INVALID_OPTION", message);
   }
+  if (validToDate.getTime() <= Date.now()) {
+    const message =
+      `setCredentials: the certificate expired at ${validToDate.toISOString()}. Renew it, for ` +
+      "example with `spillway certs`";
+    throw new SdkError("INVALID_OPTION", message);
+  }
+  const nodeId = isOfService(name.nodeId) ? name.nodeId + randomId().slice(0, 8) : name.nodeId;
   return {
-    name: { ...name, clusterId: clusterIdOf(credentials, name) },
+    name: { ...name, clusterId: clusterIdOf(credentials, name), nodeId },
     ca: caCertificates.join("\n"),
     clusterKey: clusterKeyOf(credentials.clusterKey, ca),
   };

@@ -3,6 +3,7 @@
  * when the first Demand or Capability starts, so a program that uses a sidecar never loads it.
  * Tests: test/conformance/work-backend.test.ts.
  */
+import { setMaxListeners } from "node:events";
 import { realTimers as timers } from "../../../runtime/clock.ts";
 import type { WorkService } from "../../work/work-service.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -22,12 +23,17 @@ export class EmbeddedBackend implements WorkBackend {
   readonly #options: EmbeddedBackendOptions;
   readonly #demands = new Map<string, DemandSpec>();
   readonly #capabilities = new Map<string, CapabilitySpec>();
+  /** Aborts with the error if the node cannot continue. */
+  readonly #failed = new AbortController();
   #node: Promise<EmbeddedNode> | undefined;
+  #closing: Promise<void> | undefined;
   /** Serializes the calls of `configure`. */
   #configuring: Promise<unknown> = Promise.resolve();
 
   constructor(options: EmbeddedBackendOptions) {
     this.#options = options;
+    // Each Demand and each Capability listens.
+    setMaxListeners(0, this.#failed.signal);
   }
 
   openDemand(spec: DemandSpec): ReturnType<WorkBackend["openDemand"]> {
@@ -38,7 +44,7 @@ export class EmbeddedBackend implements WorkBackend {
       return (stream: Parameters<typeof produceHandler>[0]) => produceHandler(stream, context);
     };
     return {
-      open: (listener) => new LocalStream(ready(), listener),
+      open: (listener) => new LocalStream(ready(), listener, this.#failed.signal),
       close: () => this.#unregister(this.#demands, spec),
     };
   }
@@ -51,12 +57,17 @@ export class EmbeddedBackend implements WorkBackend {
       return (stream: Parameters<typeof workHandler>[0]) => workHandler(stream, context);
     };
     return {
-      open: (listener) => new LocalStream(ready(), listener),
+      open: (listener) => new LocalStream(ready(), listener, this.#failed.signal),
       close: () => this.#unregister(this.#capabilities, spec),
     };
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
     try {
       await (await this.#node)?.close();
     } catch {
@@ -67,8 +78,12 @@ export class EmbeddedBackend implements WorkBackend {
   /** Starts the node if necessary, and applies the current Demands and Capabilities. */
   async #configured(): Promise<WorkService> {
     const { config, warn, openNode } = this.#options;
-    this.#node ??= openNode(config, warn);
+    this.#node ??= openNode(config, warn, (error) => {
+      this.#failed.abort(error);
+      void this.close();
+    });
     const node = await this.#node;
+    this.#failed.signal.throwIfAborted();
     const specs = (): EmbeddedSpecs => ({
       demands: [...this.#demands.values()],
       capabilities: [...this.#capabilities.values()],
@@ -84,7 +99,8 @@ export class EmbeddedBackend implements WorkBackend {
     spec: S,
   ): Promise<void> {
     specs.delete(spec.name);
-    if (this.#node !== undefined && this.#demands.size + this.#capabilities.size > 0) {
+    const isRunning = this.#node !== undefined && !this.#failed.signal.aborted;
+    if (isRunning && this.#demands.size + this.#capabilities.size > 0) {
       await this.#configured();
     }
   }

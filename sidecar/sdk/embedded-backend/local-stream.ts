@@ -23,15 +23,25 @@ export class LocalStream<Command, Event> implements ClientStream<Command> {
   #handler: StreamHandler<Command, Event> | undefined;
   #isEnded = false;
 
-  /** @param ready resolves when the node has started, and rejects if it cannot. */
-  constructor(ready: Promise<HandlerFactory<Command, Event>>, listener: StreamListener<Event>) {
+  readonly #stopListening: () => void;
+
+  /**
+   * @param ready resolves when the node has started, and rejects if it cannot.
+   * @param failed aborts with an error if the node fails later.
+   */
+  constructor(
+    ready: Promise<HandlerFactory<Command, Event>>,
+    listener: StreamListener<Event>,
+    failed?: AbortSignal,
+  ) {
     this.#listener = listener;
-    ready.then(
-      (createHandler) => this.#start(createHandler),
-      (error: unknown) => {
-        this.#end({ kind: "failed", code: "NODE_FAILED", message: errorMessage(error) });
-      },
-    );
+    const fail = (error: unknown): void => {
+      this.#end({ kind: "failed", code: "NODE_FAILED", message: errorMessage(error) });
+    };
+    const onFailed = (): void => fail(failed?.reason);
+    failed?.addEventListener("abort", onFailed);
+    this.#stopListening = () => failed?.removeEventListener("abort", onFailed);
+    ready.then((createHandler) => this.#start(createHandler), fail);
   }
 
   send(command: Command): void {
@@ -80,6 +90,7 @@ export class LocalStream<Command, Event> implements ClientStream<Command> {
   #endByHandler(refusal: Refusal | undefined): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#stopListening();
     this.#handler?.onClose([]);
     const { code = "", detail: message = "" } = refusal ?? {};
     setImmediate(() => {
@@ -91,6 +102,7 @@ export class LocalStream<Command, Event> implements ClientStream<Command> {
   #end(end: ClientStreamEnd): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#stopListening();
     this.#handler?.onClose(this.#events.takeAll());
     this.#listener.onEnd(end);
   }

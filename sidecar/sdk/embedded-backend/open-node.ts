@@ -7,7 +7,7 @@ import {
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { Incompatible, StartNodeComponents, NodeResources } from "../../node/index.ts";
 import type { ContractSource } from "../../work/work-resource.ts";
-import type { MulticastSettings } from "../config.ts";
+import type { MulticastSettings, NodeSettings, SdkLogger } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { SdkWarning, WarningListener } from "../warning.ts";
 import type { ContractSpec } from "../work-backend.ts";
@@ -22,6 +22,7 @@ import { errorMessage } from "../../../runtime/error-message.ts";
 export async function openNode(
   config: EmbeddedConfig,
   warn: WarningListener,
+  onFailure: (error: Error) => void,
 ): Promise<EmbeddedNode> {
   const { startNode } = await import("../../node/index.ts");
   const { createLogger, createMetrics, Health } = await import("../../../runtime/index.ts");
@@ -31,11 +32,17 @@ export async function openNode(
       "CML.Config.setNoCAMode: identities are not checked. Anybody on the network can connect to this program.";
     warn({ code: "NO_CA_MODE", message });
   }
-  const nodeConfig = nodeConfigOf(identity, config.multicast);
+  const nodeConfig = nodeConfigOf(identity, config.multicast, config);
+  const { logger } = config;
+  const write = logger === undefined ? logToWarning(warn) : logTo(logger);
   const resources = nodeResourcesOf({ demands: [], capabilities: [] });
   try {
     const node = await startNode(nodeConfig, resources, {
-      logger: createLogger({ level: "error", destination: { write: logToWarning(warn) } }),
+      logger: createLogger({
+        level: logger === undefined ? "error" : "debug",
+        destination: { write },
+      }),
+      onDuplicate: onFailure,
       metrics: createMetrics(),
       health: new Health(),
       onIncompatible: (incompatible) => warn(incompatibleWarning(incompatible)),
@@ -84,20 +91,42 @@ function incompatibleWarning(it: Incompatible): SdkWarning {
 /** Turns the node's error logs into warnings, because the SDK has no log. */
 function logToWarning(warn: WarningListener): (line: string) => void {
   return (line) => {
-    const entry: unknown = JSON.parse(line);
-    const text =
-      typeof entry === "object" && entry !== null && "msg" in entry ? String(entry.msg) : line;
-    warn({ code: "NODE", message: text, cause: entry });
+    const { message, fields } = parseLine(line);
+    const reason = typeof fields["reason"] === "string" ? `: ${fields["reason"]}` : "";
+    warn({ code: "NODE", message: message + reason, cause: fields });
   };
 }
 
+function logTo(logger: SdkLogger): (line: string) => void {
+  return (line) => {
+    const { level, message, fields } = parseLine(line);
+    const known = (["debug", "info", "warn"] as const).find((it) => it === level);
+    logger[known ?? "error"](fields, message);
+  };
+}
+
+/** Leaves out the fields that every logger adds itself. */
+function parseLine(line: string) {
+  const entry: unknown = JSON.parse(line);
+  const all: Readonly<Record<string, unknown>> = typeof entry === "object" ? { ...entry } : {};
+  const { level, msg, time: _time, pid: _pid, ...fields } = all;
+  return { level, message: String(msg), fields };
+}
+
 /** The node's identity, listener and discovery settings. */
-export function nodeConfigOf(identity: EmbeddedIdentity, multicast: MulticastSettings): NodeConfig {
+export function nodeConfigOf(
+  identity: EmbeddedIdentity,
+  multicast: MulticastSettings,
+  { peers = [], listen = { host: "0.0.0.0", port: 0 } }: NodeSettings = {},
+): NodeConfig {
+  const { host, port, advertise = host === "0.0.0.0" || host === "::" ? [] : [host] } = listen;
   return create(NodeConfigSchema, {
     ...identity.name,
     identity: { noCa: identity.ca === undefined },
-    listeners: { peer: { host: "0.0.0.0", port: 0 } },
+    listeners: { peer: { host, port } },
     discovery: {
+      gossip: { seeds: [...peers] },
+      advertiseAddresses: [...advertise],
       multicast: {
         group: multicast.group,
         port: multicast.port,

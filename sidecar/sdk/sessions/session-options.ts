@@ -62,7 +62,7 @@ export interface LruOptions {
   readonly manage_section?: boolean;
   /** The table's name and geometry. */
   readonly cache?: {
-    /** Names the table. Processes that give the same path use the same table. */
+    /** Processes that give the same path use the same table. Without it, `seed` names the table. */
     readonly token_path?: string;
     /** Like `manage_section`. */
     readonly am_initializer?: boolean;
@@ -117,14 +117,15 @@ export function fromLruOptions(options: LruOptions): SessionCacheOptions {
     throw invalid(`\`${newer}\` cannot be combined with \`cache\`. Use only the new option names`);
   }
   const { manage_section, cache = {} } = options;
-  const { token_path = "sessions", am_initializer, seed, record_size, el_count } = cache;
+  const { token_path, am_initializer, seed, record_size, el_count } = cache;
   if (seed !== undefined && !(Number.isSafeInteger(seed) && seed >= 0)) {
     throw invalid(
       `\`cache.seed\` is ${String(seed)}. It must be a whole number from 0 to ` +
         String(Number.MAX_SAFE_INTEGER),
     );
   }
-  const name = createHash("sha256").update(resolve(token_path)).digest("hex").slice(0, 16);
+  const key = token_path === undefined ? `seed ${String(seed)}` : resolve(token_path);
+  const name = createHash("sha256").update(key).digest("hex").slice(0, 16);
   return {
     table: `${memoryFolder}/spillway-${name}`,
     create: manage_section ?? am_initializer ?? false,

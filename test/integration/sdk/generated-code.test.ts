@@ -127,7 +127,7 @@ test("programs without a sidecar are told whose code does not fit, and the field
   const told: SdkWarning[] = [];
   const program = (): Program => {
     const made = new Program();
-    made.config.setNoCAMode({ development: true });
+    made.config.setNoCAMode();
     made.config.setMulticast("239.255.77.62", { port, interfaces: ["127.0.0.1"] });
     made.config.onWarning((warning) => {
       if (warning.code === "CONTRACT_MISMATCH") told.push(warning);

@@ -12,7 +12,7 @@ switch (mode) {
     CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
     break;
   case "development":
-    CML.Config.setNoCAMode({ development: true });
+    CML.Config.setNoCAMode();
     CML.Config.setMulticast(group, { port: Number(port), interfaces: ["127.0.0.1"] });
     break;
   case "credentials": {

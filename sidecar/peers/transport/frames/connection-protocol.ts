@@ -16,6 +16,9 @@
  * its result. The acceptor compares these with the certificate and with its own result, admits the
  * connection, and answers with its own HELLO, which the dialler checks in the same way.
  *
+ * A *probe* is a handshake that only finds out who listens at an address. Neither side admits it,
+ * so it disturbs no open connection.
+ *
  * **States.**
  * - `handshake`: waits for the peer's preface, then goes to `hello`.
  * - `hello`: waits for the peer's HELLO, then goes to `admission`.
@@ -65,6 +68,7 @@
  */
 import { assertNever } from "../../../../runtime/pure/ports.ts";
 import type { CloseCode } from "./close-code.ts";
+import { certifiedName } from "../../../../runtime/pure/node-id.ts";
 import { frameType, readU32, writeU32 } from "./frame.ts";
 import { type ConnectionTiming, Liveness } from "./liveness.ts";
 import {
@@ -123,7 +127,9 @@ export interface ConnectionProtocolOptions {
   /** The time from `nowMs` until the first of the two certificates expires. May be Infinity. */
   readonly certificateTtlMs: number;
   /** The node that was dialled. */
-  readonly expectedNodeId?: string;
+  readonly expectedNodeId?: string | undefined;
+  /** This side has dialled only to learn the peer's identity. @default false */
+  readonly isProbe?: boolean;
   readonly offer: FeatureOffer;
   readonly timing: ConnectionTiming;
   /** When the connection was made, on the clock of `handle`. */
@@ -265,14 +271,15 @@ export class ConnectionProtocol {
     const mismatch = state.agreed.mismatch(hello.negotiated);
     if (mismatch !== undefined) return this.#goodbye(nowMs, "NEGOTIATION_MISMATCH", mismatch);
     this.#state = { type: "admission", agreed: state.agreed, hello };
-    return [{ type: "identified", hello }];
+    const isProbed = hello.isProbe === true && !this.#options.dialled;
+    return [...(isProbed ? [this.#ownHello(state.agreed)] : []), { type: "identified", hello }];
   }
 
   /** HELLO must match the certificate, the node that was dialled, and our cluster and namespace. */
   #identityMismatch(hello: HelloContent): string | undefined {
     const { certificate, local, expectedNodeId } = this.#options;
     for (const field of ["clusterId", "namespace", "nodeId"] as const) {
-      if (hello[field] !== certificate[field]) {
+      if (certifiedName(hello[field]) !== certificate[field]) {
         return `HELLO says ${field} ${hello[field]}, but the certificate has ${certificate[field]}`;
       }
     }
@@ -281,7 +288,8 @@ export class ConnectionProtocol {
         return `the peer has ${field} ${hello[field]}, but this node has ${local[field]}`;
       }
     }
-    if (hello.nodeId === local.nodeId) return `node ${hello.nodeId} is this node itself`;
+    if (hello.nodeId === local.nodeId && hello.isProbe !== true && this.#options.isProbe !== true)
+      return `node ${hello.nodeId} is this node itself`;
     if (expectedNodeId !== undefined && hello.nodeId !== expectedNodeId) {
       return `node ${expectedNodeId} was dialled, but ${hello.nodeId} answered`;
     }
@@ -378,7 +386,8 @@ export class ConnectionProtocol {
   }
 
   #ownHello(agreed: AgreedValues): ConnectionEffect {
-    const hello = encodeHello({ ...this.#options.local, negotiated: agreed.shared });
+    const { local, isProbe = false } = this.#options;
+    const hello = encodeHello({ ...local, isProbe, negotiated: agreed.shared });
     return { type: "send-frame", frameType: frameType.hello, body: hello };
   }
 

@@ -7,6 +7,7 @@ import {
 } from "../../../../proto/gen/spillway/transport/v1/session_pb.ts";
 import { readMessage } from "../../../../runtime/pure/read-message.ts";
 import { isCloseCode, type CloseCode } from "./close-code.ts";
+import { isNodeId } from "../../../../runtime/pure/node-id.ts";
 
 export interface NodeName {
   readonly clusterId: string;
@@ -17,6 +18,8 @@ export interface NodeName {
 /** What a node says about itself in HELLO. */
 export interface HelloContent extends NodeName {
   readonly incarnation: number;
+  /** The dialler only wants to know who listens here. @default false */
+  readonly isProbe?: boolean;
   readonly negotiated: readonly { readonly name: string; readonly value: Uint8Array }[];
 }
 
@@ -34,6 +37,7 @@ export function encodeHello(hello: HelloContent): Uint8Array {
       namespace: hello.namespace,
       nodeId: hello.nodeId,
       incarnation: BigInt(hello.incarnation),
+      probe: hello.isProbe === true,
       negotiated: hello.negotiated.map(({ name, value }) => ({ name, value })),
     }),
   );
@@ -48,10 +52,18 @@ export function decodeHello(body: Uint8Array): HelloContent | undefined {
     return undefined;
   }
   const { clusterId, namespace, nodeId, negotiated } = hello;
-  if (![clusterId, namespace, nodeId].every((name) => namePattern.test(name))) return undefined;
+  const areNames = namePattern.test(clusterId) && namePattern.test(namespace);
+  if (!areNames || !isNodeId(nodeId)) return undefined;
   if (negotiated.length > maxNegotiated) return undefined;
   if (hello.incarnation > BigInt(Number.MAX_SAFE_INTEGER)) return undefined;
-  return { clusterId, namespace, nodeId, incarnation: Number(hello.incarnation), negotiated };
+  const content = {
+    clusterId,
+    namespace,
+    nodeId,
+    incarnation: Number(hello.incarnation),
+    negotiated,
+  };
+  return hello.probe ? { ...content, isProbe: true } : content;
 }
 
 export function encodeGoodbye(code: CloseCode, reason: string): Uint8Array {

@@ -2,7 +2,7 @@ import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { TransportError } from "../transport-error.ts";
 import type { ClientHttp2Session } from "node:http2";
 import type { CertificateIdentity } from "../raw-connection.ts";
-import type { DialTarget } from "../ports.ts";
+import type { DialOrProbe } from "../ports.ts";
 import type { Credentials } from "./credentials.ts";
 import { http2WindowBytes, openTimeoutMs, packageOptions, sessionPath } from "./limits.ts";
 import type { WebTransportPackage } from "./load-package.ts";
@@ -32,7 +32,7 @@ export interface DialComponents {
  */
 export async function dialPeer(
   components: DialComponents,
-  target: DialTarget,
+  target: DialOrProbe,
   signal: AbortSignal,
 ): Promise<WebTransportConnection> {
   const attempt = new DialAttempt(components, target);
@@ -42,7 +42,7 @@ export async function dialPeer(
 /** One dial. It either yields a connection, or fails and releases all its resources. */
 class DialAttempt {
   readonly #components: DialComponents;
-  readonly #target: DialTarget;
+  readonly #target: DialOrProbe;
   readonly #address: string;
   #socket: TLSSocket | undefined;
   #client: HttpClient | undefined;
@@ -54,7 +54,7 @@ class DialAttempt {
   #resolve: (connection: WebTransportConnection) => void = () => undefined;
   #reject: (error: TransportError) => void = () => undefined;
 
-  constructor(components: DialComponents, target: DialTarget) {
+  constructor(components: DialComponents, target: DialOrProbe) {
     this.#components = components;
     this.#target = target;
     const host = target.host.includes(":") ? `[${target.host}]` : target.host;
@@ -237,7 +237,7 @@ class DialAttempt {
   }
 
   #where(): string {
-    return `dialling ${this.#target.nodeId} at ${this.#address}`;
+    return `dialling ${this.#target.nodeId ?? "a peer"} at ${this.#address}`;
   }
 }
 

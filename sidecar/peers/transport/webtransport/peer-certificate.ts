@@ -1,6 +1,7 @@
 import type { PeerCertificate } from "node:tls";
 import { nameInSubjectAltName } from "../../../../runtime/certificate-name.ts";
 import { realWallClock } from "../../../../runtime/clock.ts";
+import { certifiedName } from "../../../../runtime/pure/node-id.ts";
 import type { CertificateIdentity } from "../raw-connection.ts";
 import { type Credentials, plainFingerprint } from "./credentials.ts";
 
@@ -45,7 +46,7 @@ export function identityMismatch(
   if (peer.namespace !== own.namespace) {
     return `the peer is in namespace ${peer.namespace}, but this node is in ${own.namespace}`;
   }
-  if (dialledNodeId !== undefined && peer.nodeId !== dialledNodeId) {
+  if (dialledNodeId !== undefined && peer.nodeId !== certifiedName(dialledNodeId)) {
     return `node ${dialledNodeId} was dialled, but ${peer.nodeId} answered`;
   }
   return undefined;

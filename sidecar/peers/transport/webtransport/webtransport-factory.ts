@@ -5,7 +5,7 @@ import type {
   RawListener,
   CertificateIdentity,
 } from "../raw-connection.ts";
-import type { DialTarget } from "../ports.ts";
+import type { DialOrProbe } from "../ports.ts";
 import { type CredentialOptions, type Credentials, readCredentials } from "./credentials.ts";
 import { dialPeer } from "./dial.ts";
 import { type ListenComponents, listenForPeers, type WebTransportListener } from "./listen.ts";
@@ -103,7 +103,7 @@ export class WebTransportFactory implements RawConnectionFactory {
     };
   }
 
-  async dial(target: DialTarget, signal: AbortSignal): Promise<RawConnection> {
+  async dial(target: DialOrProbe, signal: AbortSignal): Promise<RawConnection> {
     return dialPeer(
       {
         library: this.#library,

@@ -10,32 +10,30 @@ describe("CML.Config", () => {
     expect(() => new Config().use()).toThrow(/useSidecar.*setCredentials.*setNoCAMode/);
   });
 
-  test("takes the development mode only with the word spelled out", () => {
+  test("takes the development mode", () => {
     const config = new Config();
-    expect(() => config.setNoCAMode(undefined as never)).toThrow(/development: true/);
-    expect(() => config.setNoCAMode({ development: false } as never)).toThrow(/development: true/);
-    config.setNoCAMode({ development: true });
+    config.setNoCAMode();
     expect(config.use()).toEqual({ mode: "embedded", multicast: {} });
   });
 
   test("prefers the sidecar: what else is set is the sidecar's own", () => {
     const config = new Config();
-    config.setNoCAMode({ development: true });
+    config.setNoCAMode();
     config.setMulticast("239.1.2.3");
     config.useSidecar("/run/spillway/app.sock");
     expect(config.use()).toEqual({ mode: "sidecar", socketPath: "/run/spillway/app.sock" });
   });
 
-  test("prefers credentials to the development mode", () => {
+  test("prefers the development mode to credentials", () => {
     const config = new Config();
-    config.setNoCAMode({ development: true });
+    config.setNoCAMode();
     config.setCredentials({ certificate, privateKey });
-    expect(config.use()).toMatchObject({ credentials: { certificate, privateKey } });
+    expect(config.use()).not.toHaveProperty("credentials");
   });
 
   test.each(["224.0.0.1", "239.255.77.77"])("takes the group %s", (group) => {
     const config = new Config();
-    config.setNoCAMode({ development: true });
+    config.setNoCAMode();
     config.setMulticast(group, { port: 7_078, interfaces: ["lo"] });
     const multicast = { group, port: 7_078, interfaces: ["lo"] };
     expect(config.use()).toEqual({ mode: "embedded", multicast });

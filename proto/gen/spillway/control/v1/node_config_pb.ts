@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/control/v1/node_config.proto.
  */
 export const file_spillway_control_v1_node_config: GenFile = /*@__PURE__*/
-  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyLOAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyIi4KC1F1ZXVlUm9zdGVyEg0KBW5vZGVzGAEgAygJEhAKCHN0cmFuZGVkGAIgAygJIpgBCgdTaGFyaW5nEg4KBmZyb250cxgBIAMoCRIqCgZvd25lcnMYAiADKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLk93bmVyEi8KC25leHRfb3duZXJzGAMgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchINCgVlcG9jaBgEIAEoBBIRCgloYXNoX3NlZWQYBSABKAkiJgoFT3duZXISDAoEbmFtZRgBIAEoCRIPCgdub2RlX2lkGAIgASgJIngKCElkZW50aXR5EhgKEGNlcnRpZmljYXRlX2ZpbGUYASABKAkSGAoQcHJpdmF0ZV9rZXlfZmlsZRgCIAEoCRIPCgdjYV9maWxlGAMgASgJEhgKEGNsdXN0ZXJfa2V5X2ZpbGUYBCABKAkSDQoFbm9fY2EYBSABKAgizQEKCUxpc3RlbmVycxIwCgRwZWVyGAEgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCmFwcF9zb2NrZXQYAiABKAkSMQoFYWRtaW4YAyABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLlNvY2tldEFkZHJlc3MSEgoKcmVhZHlfZmlsZRgFIAEoCRISCgpvcHNfc29ja2V0GAYgASgJEhQKDHVuc2F2ZWRfZmlsZRgHIAEoCUoECAQQBVIDb3BzIisKDVNvY2tldEFkZHJlc3MSDAoEaG9zdBgBIAEoCRIMCgRwb3J0GAIgASgNIpIBCglEaXNjb3ZlcnkSMQoJbXVsdGljYXN0GAEgASgLMh4uc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3QSNQoMc3RhdGljX3BlZXJzGAIgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5TdGF0aWNQZWVyEhsKE2FkdmVydGlzZV9hZGRyZXNzZXMYAyADKAkigAEKCU11bHRpY2FzdBINCgVncm91cBgBIAEoCRIMCgRwb3J0GAIgASgNEhIKCmludGVyZmFjZXMYAyADKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW50ZXJmYWNlcxgFIAEoCSI5CgpTdGF0aWNQZWVyEg8KB25vZGVfaWQYASABKAkSDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNIi4KDURlc2NyaXB0b3JTZXQSDAoEaGFzaBgBIAEoCRIPCgdjb250ZW50GAIgASgMYgZwcm90bzM", [file_google_protobuf_duration]);
+  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyLOAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyIi4KC1F1ZXVlUm9zdGVyEg0KBW5vZGVzGAEgAygJEhAKCHN0cmFuZGVkGAIgAygJIpgBCgdTaGFyaW5nEg4KBmZyb250cxgBIAMoCRIqCgZvd25lcnMYAiADKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLk93bmVyEi8KC25leHRfb3duZXJzGAMgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchINCgVlcG9jaBgEIAEoBBIRCgloYXNoX3NlZWQYBSABKAkiJgoFT3duZXISDAoEbmFtZRgBIAEoCRIPCgdub2RlX2lkGAIgASgJIngKCElkZW50aXR5EhgKEGNlcnRpZmljYXRlX2ZpbGUYASABKAkSGAoQcHJpdmF0ZV9rZXlfZmlsZRgCIAEoCRIPCgdjYV9maWxlGAMgASgJEhgKEGNsdXN0ZXJfa2V5X2ZpbGUYBCABKAkSDQoFbm9fY2EYBSABKAgizQEKCUxpc3RlbmVycxIwCgRwZWVyGAEgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCmFwcF9zb2NrZXQYAiABKAkSMQoFYWRtaW4YAyABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLlNvY2tldEFkZHJlc3MSEgoKcmVhZHlfZmlsZRgFIAEoCRISCgpvcHNfc29ja2V0GAYgASgJEhQKDHVuc2F2ZWRfZmlsZRgHIAEoCUoECAQQBVIDb3BzIisKDVNvY2tldEFkZHJlc3MSDAoEaG9zdBgBIAEoCRIMCgRwb3J0GAIgASgNIr8BCglEaXNjb3ZlcnkSMQoJbXVsdGljYXN0GAEgASgLMh4uc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3QSNQoMc3RhdGljX3BlZXJzGAIgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5TdGF0aWNQZWVyEhsKE2FkdmVydGlzZV9hZGRyZXNzZXMYAyADKAkSKwoGZ29zc2lwGAQgASgLMhsuc3BpbGx3YXkuY29udHJvbC52MS5Hb3NzaXAiTAoGR29zc2lwEjEKBXNlZWRzGAEgAygLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEg8KB3Bhc3NpdmUYAiABKAgigAEKCU11bHRpY2FzdBINCgVncm91cBgBIAEoCRIMCgRwb3J0GAIgASgNEhIKCmludGVyZmFjZXMYAyADKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW50ZXJmYWNlcxgFIAEoCSI5CgpTdGF0aWNQZWVyEg8KB25vZGVfaWQYASABKAkSDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNIi4KDURlc2NyaXB0b3JTZXQSDAoEaGFzaBgBIAEoCRIPCgdjb250ZW50GAIgASgMYgZwcm90bzM", [file_google_protobuf_duration]);
 
 /**
  * The configuration of one sidecar. Changes of `resources` and `descriptor_sets` are applied at run
@@ -463,6 +463,13 @@ export type Discovery = Message<"spillway.control.v1.Discovery"> & {
    * @generated from field: repeated string advertise_addresses = 3;
    */
   advertiseAddresses: string[];
+
+  /**
+   * What connected peers know of other nodes; absent: off.
+   *
+   * @generated from field: spillway.control.v1.Gossip gossip = 4;
+   */
+  gossip?: Gossip | undefined;
 };
 
 /**
@@ -471,6 +478,34 @@ export type Discovery = Message<"spillway.control.v1.Discovery"> & {
  */
 export const DiscoverySchema: GenMessage<Discovery> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 8);
+
+/**
+ * Discovery by gossip.
+ *
+ * @generated from message spillway.control.v1.Gossip
+ */
+export type Gossip = Message<"spillway.control.v1.Gossip"> & {
+  /**
+   * Addresses of some peers. A host may be a name.
+   *
+   * @generated from field: repeated spillway.control.v1.SocketAddress seeds = 1;
+   */
+  seeds: SocketAddress[];
+
+  /**
+   * The node only listens to its seeds, and others do not learn of it.
+   *
+   * @generated from field: bool passive = 2;
+   */
+  passive: boolean;
+};
+
+/**
+ * Describes the message spillway.control.v1.Gossip.
+ * Use `create(GossipSchema)` to create a new message.
+ */
+export const GossipSchema: GenMessage<Gossip> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_node_config, 9);
 
 /**
  * Multicast discovery.
@@ -519,7 +554,7 @@ export type Multicast = Message<"spillway.control.v1.Multicast"> & {
  * Use `create(MulticastSchema)` to create a new message.
  */
 export const MulticastSchema: GenMessage<Multicast> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 9);
+  messageDesc(file_spillway_control_v1_node_config, 10);
 
 /**
  * A peer that is named in the configuration.
@@ -554,7 +589,7 @@ export type StaticPeer = Message<"spillway.control.v1.StaticPeer"> & {
  * Use `create(StaticPeerSchema)` to create a new message.
  */
 export const StaticPeerSchema: GenMessage<StaticPeer> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 10);
+  messageDesc(file_spillway_control_v1_node_config, 11);
 
 /**
  * A google.protobuf.FileDescriptorSet.
@@ -582,5 +617,5 @@ export type DescriptorSet = Message<"spillway.control.v1.DescriptorSet"> & {
  * Use `create(DescriptorSetSchema)` to create a new message.
  */
 export const DescriptorSetSchema: GenMessage<DescriptorSet> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 11);
+  messageDesc(file_spillway_control_v1_node_config, 12);
 

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/transport/v1/session.proto.
  */
 export const file_spillway_transport_v1_session: GenFile = /*@__PURE__*/
-  fileDesc("CiNzcGlsbHdheS90cmFuc3BvcnQvdjEvc2Vzc2lvbi5wcm90bxIVc3BpbGx3YXkudHJhbnNwb3J0LnYxIpcBCgxTZXNzaW9uSGVsbG8SEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRITCgtpbmNhcm5hdGlvbhgEIAEoBBI6CgpuZWdvdGlhdGVkGAUgAygLMiYuc3BpbGx3YXkudHJhbnNwb3J0LnYxLk5lZ290aWF0ZWRWYWx1ZSIuCg9OZWdvdGlhdGVkVmFsdWUSDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoDCInCgdHb29kYnllEgwKBGNvZGUYASABKAkSDgoGcmVhc29uGAIgASgJYgZwcm90bzM");
+  fileDesc("CiNzcGlsbHdheS90cmFuc3BvcnQvdjEvc2Vzc2lvbi5wcm90bxIVc3BpbGx3YXkudHJhbnNwb3J0LnYxIqYBCgxTZXNzaW9uSGVsbG8SEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRITCgtpbmNhcm5hdGlvbhgEIAEoBBI6CgpuZWdvdGlhdGVkGAUgAygLMiYuc3BpbGx3YXkudHJhbnNwb3J0LnYxLk5lZ290aWF0ZWRWYWx1ZRINCgVwcm9iZRgGIAEoCCIuCg9OZWdvdGlhdGVkVmFsdWUSDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoDCInCgdHb29kYnllEgwKBGNvZGUYASABKAkSDgoGcmVhc29uGAIgASgJYgZwcm90bzM");
 
 /**
  * The first frame of each side after the feature advertisements. The dialler sends it first, and
@@ -57,6 +57,13 @@ export type SessionHello = Message<"spillway.transport.v1.SessionHello"> & {
    * @generated from field: repeated spillway.transport.v1.NegotiatedValue negotiated = 5;
    */
   negotiated: NegotiatedValue[];
+
+  /**
+   * The dialler only wants to know who listens here. The acceptor sends its HELLO and closes.
+   *
+   * @generated from field: bool probe = 6;
+   */
+  probe: boolean;
 };
 
 /**

@@ -1,0 +1,137 @@
+/** Programs without sidecars on several hosts, which are network namespaces. */
+import { execFileSync, spawn } from "node:child_process";
+import { cpSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { usersFolder } from "../support/packed-package.ts";
+import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
+import { top } from "../tidy/tree.ts";
+
+const folder = usersFolder();
+const ip = (command: string): void => void execFileSync("ip", command.split(" "));
+let hostCount = 0;
+
+/** Hosts on one bridge, at 10.78.0.1, 10.78.0.2 and so on. */
+function makeHosts(length: number): string[] {
+  const [bridge = "", ...hosts] = Array.from({ length: length + 1 }, () => {
+    const name = `sw-gossip-${process.pid}-${(hostCount += 1)}`;
+    ip(`netns add ${name}`);
+    onTestFinished(() => ip(`netns delete ${name}`));
+    return name;
+  });
+  ip(`-n ${bridge} link add hub up type bridge mcast_snooping 0`);
+  for (const [index, host] of hosts.entries()) {
+    ip(`link add net0 netns ${host} type veth peer name port${index} netns ${bridge}`);
+    ip(`-n ${bridge} link set port${index} master hub up`);
+    ip(`-n ${host} address add 10.78.0.${index + 1}/24 dev net0`);
+    for (const link of ["net0", "lo"]) ip(`-n ${host} link set ${link} up`);
+  }
+  return hosts;
+}
+
+/** @returns what the program has printed so far. */
+function start(host: string, ...args: string[]): () => string {
+  const child = spawn("ip", ["netns", "exec", host, process.execPath, ...args], { cwd: folder });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (it) => (output += it));
+  return () => output;
+}
+
+const prints = (output: () => string, text: string) =>
+  eventually(() => output().includes(text), { timeoutMs: 30_000 }).catch(() => {
+    expect(output()).toContain(text);
+  });
+
+/** Arguments: its role, its certificate, a multicast port, and the address of a peer. */
+const program = `
+  import { readFileSync } from "node:fs";
+  import { pino } from "pino";
+  import { Capability, CML, Demand } from "spillway";
+  const [role, name, port, ...peers] = process.argv.slice(2);
+  const [certificate, privateKey] = ["pem", "key"].map((it) => readFileSync(name + "." + it, "utf8"));
+  CML.Config.setCredentials({ certificate, privateKey });
+  CML.Config.setMulticast("239.255.77.77", { port: Number(port) });
+  CML.Config.setListen("0.0.0.0:7700");
+  CML.Config.setPeers(peers);
+  CML.Config.setLogger(pino());
+  if (role === "producer") {
+    const demand = new Demand({ json: "double" });
+    let sum = 0;
+    demand.handler((item, outcome) => console.log("sum", (sum += item), outcome.kind));
+    demand.announce();
+    for (let item = 1; item <= 111; item += 1) demand.addWorkItem(item);
+  } else new Capability({ json: role === "worker" ? "double" : "other" }, async (item) => 2 * item);
+`;
+
+skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
+  "on plain hosts",
+  () => {
+    beforeAll(() => {
+      const certs = ["node_modules/spillway/dist/cli/main.js", "certs", "."];
+      execFileSync(process.execPath, [...certs, "--service", "my-service"], { cwd: folder });
+      execFileSync(process.execPath, [...certs, "single"], { cwd: folder });
+      writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
+      writeFileSync(join(folder, "program.js"), program);
+      cpSync(join(top, "test/support/seed-programs"), folder, { recursive: true });
+    });
+
+    test("a worker gets all items of a producer that it knows only by gossip", async () => {
+      const [a = "", b = "", c = ""] = makeHosts(3);
+      const producer = start(a, "program.js", "producer", "my-service", "7001", "10.78.0.2:7700");
+      start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
+      start(b, "program.js", "neighbour", "my-service", "7002", "10.78.0.2:7700");
+      await prints(producer, `sum ${(111 * 112) / 2} result`);
+    }, 60_000);
+
+    test.each([
+      ["multicast", "7001", []],
+      ["gossip", "7003", ["10.78.0.2:7700"]],
+    ])(
+      "a second process with one node certificate fails, found by %s",
+      async (_, port, peers) => {
+        const [a = "", b = "", c = ""] = makeHosts(3);
+        const neighbour = start(b, "program.js", "neighbour", "my-service", "7002");
+        const first = start(a, "program.js", "producer", "single", "7001", "10.78.0.2:7700");
+        await prints(neighbour, '"peer":"single"');
+        await prints(start(c, "program.js", "worker", "single", port, ...peers), "already runs as");
+        start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
+        await prints(first, `sum ${(111 * 112) / 2} result`);
+      },
+      60_000,
+    );
+
+    test("a program whose peers cannot be reached says so, with the address", async () => {
+      const [a = ""] = makeHosts(1);
+      const alone = start(a, "program.js", "worker", "my-service", "7001", "10.78.0.1:7701");
+      await prints(alone, "10.78.0.1:7701");
+    }, 60_000);
+
+    test.each([
+      ["as they are", "CML.Config.setNoCAMode();"],
+      ["with one certificate in three processes", ""],
+    ])(
+      "the two examples of CML run %s",
+      async (_, noCaLine) => {
+        const configure = `
+        import { readFileSync } from "node:fs";
+        import { CML } from "spillway";
+        const certificate = readFileSync("./my-service.pem", "utf-8");
+        const privateKey = readFileSync("./my-service.key", "utf-8");
+        CML.Config.setCredentials({ certificate, privateKey });
+        ${noCaLine}
+        CML.Config.setMulticast("224.0.0.1");`;
+        writeFileSync(join(folder, "configure.ts"), configure);
+        const [a = "", b = ""] = makeHosts(2);
+        const producers = [start(a, "producer.ts"), start(b, "producer.ts")];
+        start(a, "provider.ts");
+        for (const producer of producers) {
+          await prints(producer, "success with bar");
+          expect(producer().includes("NO_CA_MODE")).toBe(noCaLine !== "");
+        }
+      },
+      60_000,
+    );
+  },
+);
