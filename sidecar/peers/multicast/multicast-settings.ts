@@ -19,7 +19,10 @@ export interface MulticastSettings {
    * @default "239.255.77.77", and on each interface also `group6`
    */
   readonly group?: string;
-  /** An IPv6 group to use besides an IPv4 `group`. Empty turns it off. @default "ff02::4d4d" */
+  /**
+   * An IPv6 group to use besides an IPv4 `group`. Empty turns it off.
+   * @default "ff02::4d4d" for the default `group`, otherwise `ff12::` and the 32 bits of `group`
+   */
   readonly group6?: string;
   /** UDP port of the group. @default 7077 */
   readonly port?: number;
@@ -56,12 +59,14 @@ export const defaultSkippedInterfaces =
   "^(docker|br-|veth|cni|flannel|cali|cilium|lxc|kube-|nodelocaldns|virbr|podman|weave|vxlan|" +
   "tunl|dummy|ovn|antrea|genev|bridge|awdl|llw|utun)";
 
+const defaultGroup = "239.255.77.77";
+
 /**
  * Validates settings and applies defaults.
  * @throws {MulticastError} `INVALID_GROUP`, `INVALID_PORT`, `INVALID_PERIOD` or `INVALID_PATTERN`.
  */
 export function resolveMulticastSettings(settings: MulticastSettings): ResolvedMulticastSettings {
-  const { group = "239.255.77.77", group6 = "ff02::4d4d", port = 7077 } = settings;
+  const { group = defaultGroup, group6, port = 7077 } = settings;
   const { interfaces = [], skipInterfaces = "", periodMs = 5_000, loopback = true } = settings;
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
     throw new MulticastError("INVALID_PORT", `multicast port ${port}: must be 1 to 65535`);
@@ -81,10 +86,20 @@ export function resolveMulticastSettings(settings: MulticastSettings): ResolvedM
   };
 }
 
-function resolveGroups(group: string, group6: string): MulticastGroup[] {
-  const groups = [groupOf(group)];
-  if (groups[0]?.family === 4 && group6 !== "") groups.push(groupOf(group6));
-  return groups;
+function resolveGroups(group: string, group6: string | undefined): MulticastGroup[] {
+  const first = groupOf(group);
+  if (first.family === 6 || group6 === "") return [first];
+  return [first, groupOf(group6 ?? ipv6GroupOf(group))];
+}
+
+/**
+ * Each IPv4 group has its own IPv6 group, or nodes of different groups would meet over IPv6. The
+ * prefix ff12 is transient and link-local (RFC 4291 §2.7), so no well-known group can result.
+ */
+function ipv6GroupOf(group: string): string {
+  if (group === defaultGroup) return "ff02::4d4d";
+  const hex = Buffer.from(group.split(".").map(Number)).toString("hex");
+  return `ff12::${hex.slice(0, 4)}:${hex.slice(4)}`;
 }
 
 function groupOf(address: string): MulticastGroup {

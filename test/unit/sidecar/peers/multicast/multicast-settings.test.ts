@@ -29,6 +29,16 @@ describe("multicast settings", () => {
   });
 
   test.each([
+    ["239.255.77.77", "ff02::4d4d"],
+    ["239.255.77.78", "ff12::efff:4d4e"],
+    ["239.1.77.77", "ff12::ef01:4d4d"],
+    ["224.0.0.1", "ff12::e000:0001"],
+  ])("the group %s has an IPv6 group of its own", (group, group6) => {
+    const { groups } = resolveMulticastSettings({ group });
+    expect(groups.map(({ address }) => address)).toEqual([group, group6]);
+  });
+
+  test.each([
     ["INVALID_GROUP", { group: "223.255.255.255" }],
     ["INVALID_GROUP", { group: "240.0.0.0" }],
     ["INVALID_GROUP", { group: "" }],

@@ -24,12 +24,12 @@ const absent: MulticastPath = {
   interfaceAddress: "192.0.2.7",
 };
 
-function open(port = randomPort()) {
+function open(port = randomPort(), address: string = group.address) {
   const packets: string[] = [];
   const failures: MulticastFailure[] = [];
   let sentCount = 0;
   const sockets = new MulticastSockets(
-    { groups: [group], port, loopback: true },
+    { groups: [{ ...group, address }], port, loopback: true },
     {
       packet: (bytes, from) => packets.push(`${Buffer.from(bytes).toString()} from ${from}`),
       sent: () => {
@@ -58,6 +58,19 @@ describe("multicast sockets", () => {
     await eventually(() => expect(b.packets).toEqual(heard));
     expect(a.sentCount()).toBe(1);
     expect(a.failures).toEqual([]);
+  });
+
+  test("two groups with one port on one host do not hear each other", async () => {
+    const a = open();
+    const b = open(a.port, "239.255.77.78");
+    for (const { sockets } of [a, b]) await sockets.setPaths([loopback]);
+    // A packet of the other group would arrive before the last one of a socket's own.
+    await a.sockets.send(bytes("a"));
+    await b.sockets.send(bytes("b"));
+    await a.sockets.send(bytes("a"));
+    await eventually(() => a.packets.length >= 2 && b.packets.length >= 1);
+    expect(a.packets).toEqual(["a from 127.0.0.1", "a from 127.0.0.1"]);
+    expect(b.packets).toEqual(["b from 127.0.0.1"]);
   });
 
   test("the same paths again change nothing, and joining twice is no failure", async () => {
