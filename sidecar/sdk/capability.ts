@@ -10,6 +10,7 @@ import { resolveProgramContract } from "./contract-options.ts";
 import { resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../resources/settings/index.ts";
 import { thisProgram, type BackendHold, type Host } from "./program.ts";
+import { SdkError } from "./sdk-error.ts";
 import { startSpan } from "./tracing.ts";
 import { validatePayloadSize } from "./work-backend.ts";
 import { truncate, toApplicationError, RejectError, RetryableError } from "./work-error.ts";
@@ -39,6 +40,12 @@ export class Capability<Req = unknown, Res = unknown> {
     host: Host = thisProgram,
   ) {
     const contract = resolveProgramContract(options);
+    if (typeof work !== "function") {
+      throw new SdkError(
+        "INVALID_OPTION",
+        `The second argument has the type ${typeof work}. Pass the function that does one item.`,
+      );
+    }
     this.#request = contract.request;
     this.#response = contract.response;
     this.#function = work;

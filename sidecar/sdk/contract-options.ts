@@ -47,16 +47,26 @@ export interface ProgramContract<Req, Res> {
   readonly spec: ContractSpec;
 }
 
+const contractAdvice =
+  "Pass the generated schemas, as in { request: MyMessageSchema, response: MyResponseSchema }, " +
+  'or a name for JSON values, as in { json: "my-work" }.';
+
 /** @throws {SdkError} `INVALID_OPTION`. */
 export function resolveProgramContract<Req, Res>(
-  options: ContractOptions<Req, Res>,
+  options: ContractOptions<Req, Res> | undefined,
 ): ProgramContract<Req, Res> {
+  // JavaScript callers may pass nothing, or a Capability's function in place of the options.
+  if (typeof options !== "object" || options === null) {
+    const given = typeof options === "function" ? "a function" : String(options).slice(0, 80);
+    const message = `The first argument is ${given}, but must be the options. ${contractAdvice}`;
+    throw new SdkError("INVALID_OPTION", message);
+  }
   const { json, request, response, name } = options;
   if (json !== undefined && request === undefined && response === undefined) {
     return jsonContract(json, name);
   }
   if (json !== undefined || request === undefined || response === undefined) {
-    const message = "The options must have either json, or request and response. Pass one of them.";
+    const message = `The options must have either json, or request and response. ${contractAdvice}`;
     throw new SdkError("INVALID_OPTION", message);
   }
   return {

@@ -1,7 +1,7 @@
 import { type StringValue, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { expect, expectTypeOf, test } from "vitest";
 import { resolveProgramContract } from "../../../../sidecar/sdk/contract-options.ts";
-import { Capability, Demand, type Ticket } from "../../../../sidecar/sdk/index.ts";
+import { Capability, Demand, SdkError, type Ticket } from "../../../../sidecar/sdk/index.ts";
 
 test("a JSON contract gives its name to a Demand that has none", () => {
   expect(new Demand({ json: "WelcomeMail.v2" }).name).toBe("welcome-mail-v2");
@@ -15,6 +15,20 @@ test.each([
   [{ json: true }, /json is true/],
 ])("options without exactly one valid contract are refused (%#)", (options, message) => {
   expect(() => resolveProgramContract(options as never)).toThrow(message);
+});
+
+test.each([
+  ["a Demand without schemas", Demand, [{ desiredProviders: 3 }], /request:.*json:/],
+  ["a Demand without options", Demand, [], /request:.*json:/],
+  ["a Demand with null as options", Demand, [null], /request:.*json:/],
+  ["a Capability with only a function", Capability, [async () => 1], /request:.*json:/],
+  ["a Capability without arguments", Capability, [], /request:.*json:/],
+  ["a Capability without a function", Capability, [{ json: "mail" }], /function/],
+])("%s is refused with what to add", (_case, type, args, advice) => {
+  const construct = (): unknown => Reflect.construct(type, args);
+  expect(construct).toThrow(SdkError);
+  expect(construct).toThrow(expect.objectContaining({ code: "INVALID_OPTION" }));
+  expect(construct).toThrow(advice);
 });
 
 interface Mail {
