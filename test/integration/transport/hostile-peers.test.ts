@@ -103,7 +103,7 @@ describe("what comes instead of capsules", () => {
     Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 1 + text.length, id]), Buffer.from(text)]);
 
   it.each<[string, Uint8Array]>([
-    ["a stream of the acceptor's side", data(0, "x")],
+    ["both numberings of streams", Buffer.concat([data(0, "x"), data(1, "x")])],
     ["a stream out of order", data(9, "x")],
     ["a unidirectional stream", data(3, "x")],
     ["an integer above 2^53", new Uint8Array(16).fill(0xff)],
@@ -124,6 +124,18 @@ describe("what comes instead of capsules", () => {
     expect(await reason).not.toBe("");
     await raw.closed;
     expect(pair.acceptor.refusals()["MALFORMED"]).toBe(before + 1);
+  });
+
+  it("stream 0 is accepted, which a client that follows the draft opens first", async () => {
+    const raw = await openRawPeer(await pair.rawOptions());
+    const received: Buffer[] = [];
+    raw.stream.on("data", (chunk: Buffer) => received.push(chunk));
+    (await pair.lastAccepted()).onStream((stream) => {
+      stream.write(Buffer.alloc(stream.headroomBytes + 2, "y").subarray(stream.headroomBytes));
+    });
+    raw.stream.write(data(0, "x"));
+    await eventually(() => Buffer.concat(received).includes(data(0, "yy")));
+    raw.destroy();
   });
 
   it("any bytes end the session or leave it be", async () => {

@@ -271,10 +271,15 @@ export class DirectSession implements StreamSession {
     stream.receive(bytes);
   }
 
-  /** Only the dialler opens streams, in the order of their ids: 1, 5, 9 and so on. */
+  /**
+   * Only the dialler opens streams, in the order of their ids. A client that follows
+   * draft-ietf-webtrans-http2 counts 0, 4, 8, and the package counts 1, 5, 9. The first stream
+   * decides which of the two applies to the session.
+   */
   #acceptStream(id: number): DirectStream | undefined {
+    if (id === 0 && this.#nextId === 1 && !this.#dialled) this.#nextId = 0;
     // Late data for a stream that has already ended here.
-    if (id < this.#nextId && id % 4 === 1) return undefined;
+    if (id < this.#nextId && id % 4 === this.#nextId % 4) return undefined;
     if (this.#dialled || id !== this.#nextId || this.#streams.size >= maxStreams) {
       this.#events.fault(
         this.#dialled
@@ -285,8 +290,8 @@ export class DirectSession implements StreamSession {
     }
     this.#nextId += 4;
     this.#createdId = undefined;
-    this.#parser.newStream(BigInt(id), { sendOrder: 0, sendGroupId: 0n });
-    if (this.#lastCreatedId() !== id) {
+    this.#parser.newStream(packageIdOf(id), { sendOrder: 0, sendGroupId: 0n });
+    if (this.#lastCreatedId() === undefined) {
       this.#events.fault(`stream ${id} is over the limit of streams`);
       return undefined;
     }
@@ -326,10 +331,15 @@ export class DirectSession implements StreamSession {
     if (stream === undefined) return;
     this.#streams.delete(id);
     if (this.#lastStream === stream) this.#lastStream = undefined;
-    this.#parser.wtstreams.delete(BigInt(id));
-    this.#parser.scheduler.Unregister(BigInt(id));
+    this.#parser.wtstreams.delete(packageIdOf(id));
+    this.#parser.scheduler.Unregister(packageIdOf(id));
     stream.end();
   }
+}
+
+/** The package counts only odd ids towards a client's limit of streams. */
+function packageIdOf(id: number): bigint {
+  return BigInt(id) | 1n;
 }
 
 function assertNativeSession(native: unknown): asserts native is NativeSession {

@@ -275,7 +275,6 @@ describe("receiving", () => {
   });
 
   it.each([
-    ["a stream of the acceptor's side", false, data(0, Buffer.from("x"))],
     ["a stream out of order", false, data(5, Buffer.from("x"))],
     ["a unidirectional stream", false, data(3, Buffer.from("x"))],
     ["a stream that the acceptor opened", true, data(0, Buffer.from("x"))],
@@ -315,5 +314,32 @@ describe("an ended stream", () => {
       ended = true;
     });
     expect(ended).toBe(true);
+  });
+});
+
+describe("a client that numbers its streams as the draft does", () => {
+  it("opens 0 and 4, and is sent nothing but the responses on them", () => {
+    const rig = new Rig(false);
+    rig.receive(data(0, Buffer.from("a")), data(4, Buffer.from("b")));
+    for (const stream of rig.streams) stream.write(roomy(Buffer.from("c")));
+    expect(rig.faults).toEqual([]);
+    expect(rig.sent()).toEqual(Buffer.concat([0, 4].map((id) => data(id, Buffer.from("c")))));
+  });
+
+  it("cannot open an ended stream again, and the package forgets it", () => {
+    const rig = new Rig(false);
+    const chunk = data(0, Buffer.from("a"));
+    rig.receive(chunk, encodeCapsule(capsuleType.streamDataEnd, [0]), chunk);
+    expect([rig.faults, rig.streams.length]).toEqual([[], 1]);
+    expect(rig.native.capsParser.wtstreams.size).toBe(0);
+  });
+
+  it.each([
+    [0, 1],
+    [1, 0],
+  ])("cannot mix the numberings: after stream %i, stream %i is refused", (first, second) => {
+    const rig = new Rig(false);
+    rig.receive(data(first, Buffer.from("a")), data(second, Buffer.from("b")));
+    expect([rig.faults.length, rig.streams.map(({ id }) => id)]).toEqual([1, [first]]);
   });
 });
