@@ -40,8 +40,7 @@ export function recordSize(record: SessionRecord): number {
   return headerBytes + tagCount * tagBytes + (record.value?.length ?? 0);
 }
 
-/** Writes a record at an offset. */
-export function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
+function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
   const { value, tags = noTags, formerTags = noTags, firstVersion, version } = record;
   to[first + at.layout] = layoutVersion;
   to[first + at.flags] =
@@ -66,11 +65,25 @@ export function writeRecord(to: Buffer, first: number, record: SessionRecord): v
   if (value !== undefined) to.set(value, next);
 }
 
+/** A layout in which records can be written. `decodeRecord` reads each of them. */
+export interface RecordLayout {
+  /** The first byte of a record. */
+  readonly version: number;
+  /** Writes `recordSize(record)` bytes at an offset. */
+  readonly write: (to: Buffer, first: number, record: SessionRecord) => void;
+}
+
+/** The layouts of a release, in ascending order. The first is the baseline. */
+export type RecordLayouts = readonly [RecordLayout, ...RecordLayout[]];
+
+/** The implemented layouts. Relief pods advertise them, and negotiate which one they write. */
+export const recordLayouts: RecordLayouts = [{ version: layoutVersion, write: writeRecord }];
+
 /** Returns a new buffer, which the caller owns. */
-export function encodeRecord(record: SessionRecord): Buffer {
+export function encodeRecord(record: SessionRecord, layout = recordLayouts[0]): Buffer {
   // From Node's pool: a separate allocation would take longer than the encoding.
   const bytes = Buffer.allocUnsafe(recordSize(record));
-  writeRecord(bytes, 0, record);
+  layout.write(bytes, 0, record);
   return bytes;
 }
 

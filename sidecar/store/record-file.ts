@@ -20,7 +20,7 @@ import {
   type TermStore,
 } from "./records/index.ts";
 import { bootId, flushFile, discardIfTorn } from "./flushed-file.ts";
-import { maxBytesBeforeValue, encodeRecord, decodeRecord } from "./record-bytes.ts";
+import { maxBytesBeforeValue, encodeRecord, decodeRecord, recordLayouts } from "./record-bytes.ts";
 import { SavedState } from "./saved-state.ts";
 
 const binary = { encoding: "binary", keyEncoding: "binary" } as const;
@@ -60,6 +60,8 @@ interface PendingRecord {
 /** The store of one owner. `State` is what that owner saves beside its records. */
 export class RecordFile<State> implements RecordStore {
   readonly terms: TermStore;
+  /** The layout in which the next commit writes records. */
+  layout = recordLayouts[0];
   readonly #file: string;
   readonly #root: RootDatabase<Buffer, Buffer>;
   readonly #records: Database<Buffer, Buffer>;
@@ -182,7 +184,7 @@ export class RecordFile<State> implements RecordStore {
     for (const tag of tags) {
       if (!indexed.includes(tag)) this.#tagIndex.putSync(indexKeyOf(tag, dbKey), emptyValue);
     }
-    this.#records.putSync(dbKey, encodeRecord(record));
+    this.#records.putSync(dbKey, encodeRecord(record, this.layout));
   }
 
   /**

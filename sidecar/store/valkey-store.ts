@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import type { WallClock } from "../../runtime/index.ts";
 import { compareStamps } from "../../runtime/pure/stamp.ts";
 import type { Entry, SessionRecord } from "./records/index.ts";
-import { encodeRecord, decodeRecord } from "./record-bytes.ts";
+import { encodeRecord, decodeRecord, type RecordLayout } from "./record-bytes.ts";
 import {
   isOutOfMemory,
   type ValkeyComponents,
@@ -64,6 +64,7 @@ export class ValkeyStore {
   async store(
     [key, record]: Entry,
     over: SessionRecord | undefined,
+    layout?: RecordLayout,
   ): Promise<"stored" | "rejected" | "full" | "unknown"> {
     const connection = this.#connection;
     // Reads may need a new term, and touches a new expiry. Both continue without a replica.
@@ -73,11 +74,11 @@ export class ValkeyStore {
     try {
       if (isNewVersion) await this.#index([key, record], nowMs);
       const written = await connection.run(writeScript, this.#keyOf("session", key), [
-        encodeRecord({ ...record, formerTags: undefined }),
+        encodeRecord({ ...record, formerTags: undefined }, layout),
         String(Math.max(1, Math.ceil(record.expiresAtMs - nowMs) + retainedMs)),
         over === undefined
           ? emptyValue
-          : encodeRecord({ ...over, value: over.value && emptyValue }),
+          : encodeRecord({ ...over, value: over.value && emptyValue }, layout),
       ]);
       if (written !== 1) return "rejected";
     } catch (error) {

@@ -100,6 +100,7 @@ const sidecarModules: readonly Module[] = [
       ...basics,
       "resources/settings",
       "sidecar/contract",
+      "sidecar/peers/negotiation",
       "sidecar/http",
       "sidecar/work",
       "sidecar/sessions",

@@ -11,11 +11,15 @@ import { FeatureError } from "./feature.ts";
 
 /** An advertised feature: its name and its encoded values, from least to most preferred. */
 export interface FeatureAdEntry {
+  /** 1 to 256 ASCII characters. */
   readonly name: string;
+  /** Each has at most 16 KiB. */
   readonly values: readonly Uint8Array[];
 }
 
+/** An advertisement: the features that a node supports. */
 export interface FeatureAd {
+  /** At most 1,024. */
   readonly entries: readonly FeatureAdEntry[];
 }
 
@@ -26,6 +30,7 @@ export type AdDecodeError =
   | { readonly code: "NON_ASCII_NAME" }
   | { readonly code: "TOO_MANY_ENTRIES"; readonly count: number };
 
+/** The advertisement, or why the bytes are not one. */
 export type AdDecodeResult =
   | { readonly ok: true; readonly ad: FeatureAd }
   | { readonly ok: false; readonly error: AdDecodeError };
@@ -72,7 +77,7 @@ export function encodeAd(ad: FeatureAd): Uint8Array {
 
 /**
  * Decodes a peer's advertisement, and copies its values. It never throws. Trailing bytes are
- * ignored. A name that occurs twice is kept twice, and `adValues` uses the last.
+ * ignored. A name that occurs twice is kept twice, and the last one counts.
  */
 export function decodeAd(bytes: Uint8Array): AdDecodeResult {
   if (bytes.length < headerBytes) return failed({ code: "TRUNCATED" });
@@ -200,7 +205,8 @@ class Cursor {
 
   slice(length: number): Uint8Array | undefined {
     const at = this.#take(length);
-    return at === undefined ? undefined : this.#bytes.slice(at, at + length);
+    // `slice` of a Node Buffer would not copy.
+    return at === undefined ? undefined : new Uint8Array(this.#bytes.subarray(at, at + length));
   }
 
   #take(length: number): number | undefined {

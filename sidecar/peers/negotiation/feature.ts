@@ -19,8 +19,9 @@ export type FeatureErrorCode =
 export class FeatureError extends CodedError<FeatureErrorCode> {}
 
 /**
- * Something that two nodes negotiate: a name, and the values that this node implements. registry.ts
- * explains the negotiation, and what `merge` must guarantee.
+ * Something that nodes negotiate: a name, and the values that this node implements. All nodes must
+ * reach the same result, so `merge` may depend only on the set of common values and on an order
+ * that is the same everywhere. `orderedFeature` and `u32Feature` guarantee this.
  */
 export interface Feature<V> {
   /** 1 to 256 ASCII characters, the same on every node. */

@@ -1,6 +1,6 @@
 /**
  * Feature negotiation. The entry point is `FeatureRegistry`, and registry.ts explains the protocol.
- * This module has no I/O and remembers nothing about earlier peers.
+ * `CapabilityRegistry` negotiates over all members of a group. This module has no I/O.
  */
 export {
   type AdDecodeError,
@@ -12,6 +12,12 @@ export {
   type FeatureAd,
   type FeatureAdEntry,
 } from "./ad.ts";
+export {
+  type CapabilityAd,
+  type CapabilityAdEntry,
+  type CapabilityCodecError,
+  CapabilityRegistry,
+} from "./capability-registry.ts";
 export {
   type Feature,
   FeatureError,

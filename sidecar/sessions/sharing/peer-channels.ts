@@ -5,8 +5,8 @@
  * so that a heartbeat never waits behind megabytes. A response goes back on the channel of its
  * request. It can therefore never reach a later process, whose requests have the same numbers.
  *
- * Pings carry the two facts that the engine does not know: the other pod's wall clock, and the free
- * space in its store.
+ * Pongs carry the facts that the engine does not know: the other pod's wall clock, the free space
+ * in its store, and the record layouts that it can read.
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { ChannelId, ChannelHandler } from "../../peers/channels.ts";
@@ -14,6 +14,7 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
+import type { RecordLayout } from "../../store/record-bytes.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";
 import { Outbox } from "./outbox.ts";
 import {
@@ -33,7 +34,11 @@ export interface PeerChannelsClient {
   /** @param channel Carries the response. */
   readonly onMessage: (from: NodeId, message: PeerMessage, channel: PeerChannel) => void;
   readonly onPong: (from: NodeId, pong: Pong) => void;
-  readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes">;
+  readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes" | "ad">;
+  /** A channel to the member was lost. Its next process may be of another release. */
+  readonly onLost: (member: NodeId) => void;
+  /** The layout in which records are sent now. */
+  readonly layout: () => RecordLayout;
 }
 
 interface Peer {
@@ -52,7 +57,7 @@ export class PeerChannels {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #outbox = new Outbox<PeerChannel, WireMessage>({
     estimateSize: maxBytesOf,
-    encode: encodePeerMessages,
+    encode: (messages) => encodePeerMessages(messages, this.#client.layout()),
     send: (channel, bytes) => void channel.send(bytes),
   });
 
@@ -129,7 +134,11 @@ export class PeerChannels {
   #open(member: NodeId, opened: () => void): ReconnectingChannel {
     const channel: ReconnectingChannel = new ReconnectingChannel(
       { nodeId: member, service: peerService, name: this.#tier },
-      { opened, message: (bytes) => this.#receive(member, channel, bytes), lost: () => undefined },
+      {
+        opened,
+        message: (bytes) => this.#receive(member, channel, bytes),
+        lost: () => this.#client.onLost(member),
+      },
       this.#components,
     );
     return channel;

@@ -5,7 +5,7 @@
  * UTF-8, and `x…` is a 32-bit count and that many x.
  *
  *     from the pod that opened the channel               back on the same channel
- *     0 ping       sentAt                                7 pong      sentAt time growth
+ *     0 ping       sentAt                                7 pong      sentAt time growth ad
  *     1 heartbeat  view status round claim…              8 votes     view status round
  *     2 release    view status claim…                    9 written   by call inSync
  *     3 write      by call view [term] entry             10 found    by call inSync [record]
@@ -17,7 +17,9 @@
  *     entry   key record              cursor  partition [after]
  *     claim   partition term isWon    status  highestTerm flags
  *     view    a value: epoch member… next… (name generation)…, where a member is two names
+ *     ad      a value: the pod's features, in the encoding of peers/negotiation/ad.ts
  */
+import { adLimits, decodeAd, encodeAd, type FeatureAd } from "../../peers/negotiation/index.ts";
 import {
   digestBytes,
   type Member,
@@ -26,7 +28,7 @@ import {
   type View,
 } from "../../ring/engine/index.ts";
 import { type Cursor, type Entry, partitionCount } from "../../store/records/index.ts";
-import { keyBytes, recordSize } from "../../store/record-bytes.ts";
+import { keyBytes, type RecordLayout, recordSize } from "../../store/record-bytes.ts";
 import type { Claim, ElectionMessage } from "../engine/election.ts";
 import type { PeerMessage } from "../engine/relief-engine.ts";
 import { decodeAll, malformed, Reader, tagBytes, Writer } from "./wire.ts";
@@ -43,6 +45,8 @@ export interface Pong {
   readonly epochMs: number;
   /** By how much a value may grow in its store. Infinity: new records fit too. */
   readonly growthBytes: number;
+  /** The features that it supports, such as record layouts. */
+  readonly ad: FeatureAd;
 }
 
 /** A message on a channel between relief pods. */
@@ -82,8 +86,14 @@ export function maxBytesOf(message: WireMessage): number {
 }
 
 /** Returns a new buffer, which the caller owns. */
-export function encodePeerMessages(messages: readonly WireMessage[]): Uint8Array {
-  const writer = new Writer(messages.reduce((sum, it) => sum + maxBytesOf(it), 0));
+export function encodePeerMessages(
+  messages: readonly WireMessage[],
+  layout?: RecordLayout,
+): Uint8Array {
+  const writer = new Writer(
+    messages.reduce((sum, it) => sum + maxBytesOf(it), 0),
+    layout,
+  );
   for (const message of messages) {
     if (message.type === "election") writeElection(writer, message.view, message.message);
     else if (message.type === "ping" || message.type === "pong") {
@@ -92,6 +102,7 @@ export function encodePeerMessages(messages: readonly WireMessage[]): Uint8Array
       if (message.type === "ping") continue;
       writer.double(message.epochMs);
       writer.double(message.growthBytes);
+      writer.value(encodeAd(message.ad));
     } else {
       const { type, call } = message.type === "request" ? message.request : message.response;
       writeKind(writer, type);
@@ -121,7 +132,9 @@ function readMessage(reader: Reader): WireMessage {
     case "pong": {
       const [sentAtMs, epochMs] = [reader.double(), reader.double()];
       if (epochMs < 0 || epochMs > maxEpochMs) malformed();
-      return { type, sentAtMs, epochMs, growthBytes: reader.double() };
+      const growthBytes = reader.double();
+      const decoded = decodeAd(reader.value(adLimits.maxAdBytes));
+      return decoded.ok ? { type, sentAtMs, epochMs, growthBytes, ad: decoded.ad } : malformed();
     }
     case "heartbeat":
     case "votes":
@@ -142,7 +155,8 @@ function readPart(reader: Reader): "owner" | "coordinator" {
 }
 
 function variableBytesOf(message: WireMessage): number {
-  if (message.type === "ping" || message.type === "pong") return 0;
+  if (message.type === "ping") return 0;
+  if (message.type === "pong") return encodeAd(message.ad).length;
   if (message.type === "election") {
     const { view, message: election } = message;
     const claimCount = election.type === "votes" ? 0 : election.claims.length;

@@ -21,6 +21,7 @@ import {
 import { partitionCount, partitionOf } from "../../store/records/index.ts";
 import { MemberChannels } from "../../ring/member-channels.ts";
 import { AgreedClock } from "../../store/agreed-clock.ts";
+import { type RecordLayout, recordLayouts } from "../../store/record-bytes.ts";
 import type { RecordFile } from "../../store/record-file.ts";
 import type { ValkeyStatus } from "../../store/valkey-connection.ts";
 import type { ServerEffect, ServerRequest, ServerResponse } from "../engine/backend.ts";
@@ -35,6 +36,7 @@ import {
 } from "../engine/relief-engine.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
+import { LayoutNegotiation } from "./layout-negotiation.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
 import { type PeerChannel, PeerChannels } from "./peer-channels.ts";
@@ -44,7 +46,7 @@ interface ExternalServer {
   /** The server's time. */
   readonly clock: WallClock;
   /** Never rejects. */
-  request(request: ServerRequest): Promise<ServerResponse>;
+  request(request: ServerRequest, layout: RecordLayout): Promise<ServerResponse>;
   close(): void;
 }
 
@@ -112,6 +114,7 @@ export class ReliefHost {
   #serverProblem: string | undefined = "its server could not be reached yet";
   /** The last pong of each member. */
   readonly #pongs = new Map<NodeId, Pong>();
+  readonly #layouts = new LayoutNegotiation(recordLayouts);
   readonly #cancelTimers = new Map<string, () => void>();
   #connectedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
@@ -149,7 +152,9 @@ export class ReliefHost {
         onMessage: (from, message, replyChannel) =>
           this.#pump.later({ type: "peer", from, message, replyChannel }),
         onPong: (from, pong) => this.#onPong(from, pong),
-        ownState: () => ({ epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes }),
+        ownState: () => this.#ownState(),
+        onLost: (member) => this.#layouts.observe(member, undefined),
+        layout: () => this.#layouts.layout,
       },
       { ...components, channels: this.#memberChannels },
     );
@@ -177,6 +182,11 @@ export class ReliefHost {
   /** Why the tier's external server cannot be used, as one clause. */
   get serverProblem(): string | undefined {
     return this.#server && this.#serverProblem;
+  }
+
+  /** Why the members cannot read each other's records. */
+  get layoutProblem(): string | undefined {
+    return this.#layouts.problem;
   }
 
   /** Whether another pod has taken this one's place for good. */
@@ -288,17 +298,21 @@ export class ReliefHost {
 
   #sendToServer({ id, request }: ServerEffect): void {
     void this.#server
-      ?.request(request)
+      ?.request(request, this.#layouts.layout)
       .then((response) => this.#pump.later({ type: "serverResponse", id, response }));
   }
 
   #finishBatch(): readonly never[] {
     if (this.#isClosed) return [];
+    const { epoch } = this.#engine;
+    // A new member must count before this batch's records are written.
+    if (epoch !== this.#connectedEpoch) this.#layouts.setMembers(membersOf(epoch));
+    this.#options.file.layout = this.#layouts.layout;
     this.#options.file.commit();
     this.#peers.flush();
     this.#toFronts.flush();
     // The engine may hear of an epoch from another pod.
-    if (this.#engine.epoch !== this.#connectedEpoch) this.#connectMembers(this.#engine.epoch);
+    if (epoch !== this.#connectedEpoch) this.#connectMembers(epoch);
     if (this.#engine.isStopped) this.#onStopped?.();
     return [];
   }
@@ -338,11 +352,14 @@ export class ReliefHost {
     return this.#agreedClock.hasQuorum(this.#engine.epoch.members);
   }
 
+  #ownState(): Omit<Pong, "type" | "sentAtMs"> {
+    const epochMs = this.#components.wallClock.nowEpochMs();
+    return { epochMs, growthBytes: this.#options.file.growthBytes, ad: this.#layouts.ad };
+  }
+
   #ping(): number {
-    const { self, file } = this.#options;
-    const { clock, wallClock } = this.#components;
-    const own = { epochMs: wallClock.nowEpochMs(), growthBytes: file.growthBytes };
-    this.#onPong(self, { type: "pong", sentAtMs: clock.nowMs(), ...own });
+    const sentAtMs = this.#components.clock.nowMs();
+    this.#onPong(this.#options.self, { type: "pong", sentAtMs, ...this.#ownState() });
     this.#agreedClock.retainOnly(membersOf(this.#engine.epoch));
     this.#peers.pingAll();
     return periodMs;
@@ -351,6 +368,7 @@ export class ReliefHost {
   #onPong(from: NodeId, pong: Pong): void {
     const atMs = this.#components.clock.nowMs();
     this.#pongs.set(from, pong);
+    this.#layouts.observe(from, pong.ad);
     this.#agreedClock.observe(from, pong.epochMs, (atMs - pong.sentAtMs) / 2);
   }
 

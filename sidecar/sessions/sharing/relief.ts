@@ -128,6 +128,7 @@ export class Relief {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
     if (host.isReplaced) return "another pod has replaced this one. Delete this pod";
+    if (host.layoutProblem !== undefined) return host.layoutProblem;
     if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";
     // The conditions of the tier rely on this, and so do budgets and rollouts.

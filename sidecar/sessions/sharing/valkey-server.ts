@@ -1,6 +1,7 @@
 /** Carries out a relief engine's requests at the Valkey or Redis that a SessionTier names. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { RecordLayout } from "../../store/record-bytes.ts";
 import type { ValkeyAddress, ValkeyComponents } from "../../store/valkey-connection.ts";
 import { ValkeyStore } from "../../store/valkey-store.ts";
 import type { ServerRequest, ServerResponse } from "../engine/backend.ts";
@@ -26,16 +27,21 @@ export function valkeyOpener(
     return {
       clock: store.clock,
       // If the server stays unusable, the connection's next check reports why.
-      request: (request) => carryOut(store, request).catch(() => ({ type: "failed" })),
+      request: (request, layout) =>
+        carryOut(store, request, layout).catch(() => ({ type: "failed" })),
       close: () => store.close(),
     };
   };
 }
 
-async function carryOut(store: ValkeyStore, request: ServerRequest): Promise<ServerResponse> {
+async function carryOut(
+  store: ValkeyStore,
+  request: ServerRequest,
+  layout: RecordLayout,
+): Promise<ServerResponse> {
   if (request.type === "load") return { type: "loaded", record: await store.load(request.key) };
   if (request.type === "store") {
-    return { type: "stored", result: await store.store(request.entry, request.over) };
+    return { type: "stored", result: await store.store(request.entry, request.over, layout) };
   }
   return { type: "keys", ...(await store.search(request.tag, request.after)) };
 }

@@ -1,7 +1,13 @@
 /** The fields of the binary messages about sessions. channel-codec.ts describes their format. */
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../../store/records/index.ts";
-import { keyBytes, decodeRecord, recordSize, writeRecord } from "../../store/record-bytes.ts";
+import {
+  keyBytes,
+  decodeRecord,
+  type RecordLayout,
+  recordLayouts,
+  recordSize,
+} from "../../store/record-bytes.ts";
 import { tableLimits } from "../table/index.ts";
 
 /** A tag is a hash of this size. */
@@ -29,9 +35,11 @@ export function malformed(): never {
 export class Writer {
   readonly #bytes: Buffer;
   readonly #view: DataView;
+  readonly #layout: RecordLayout;
   #at = 0;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, layout = recordLayouts[0]) {
+    this.#layout = layout;
     this.#bytes = Buffer.allocUnsafe(maxBytes);
     this.#view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset, maxBytes);
   }
@@ -93,7 +101,7 @@ export class Writer {
   record(record: SessionRecord): void {
     const sizeBytes = recordSize(record);
     this.word(sizeBytes);
-    writeRecord(this.#bytes, this.#skip(sizeBytes), record);
+    this.#layout.write(this.#bytes, this.#skip(sizeBytes), record);
   }
 
   word(value: number): void {

@@ -45,9 +45,17 @@ const terms = fc.array(fc.tuple(partition, number)).map((it) => new Map(it));
 const [call, inSync, entries] = [number, flag, fc.array(entry, { maxLength: 3 })];
 const by = is("owner", "coordinator");
 
+const ad = is({ entries: [] }, { entries: [{ name: "a", values: [Uint8Array.of(2, 0)] }] });
+
 const message = fc.oneof(
   record({ type: is("ping"), sentAtMs: number }),
-  record({ type: is("pong"), sentAtMs: number, epochMs: fc.nat(), growthBytes: is(0, Infinity) }),
+  record({
+    type: is("pong"),
+    sentAtMs: number,
+    epochMs: fc.nat(),
+    growthBytes: is(0, Infinity),
+    ad,
+  }),
   ...[
     record({ type: is("heartbeat"), status, round: number, claims }),
     record({ type: is("votes"), status, round: number }),
