@@ -11,6 +11,7 @@ import { addRoute, itemRoutes } from "../work/http/item-routes.ts";
 import { completeRoute, leaseRoutes, settleRoute } from "../work/http/lease-routes.ts";
 import { PresenceRegistry } from "../work/http/presence-registry.ts";
 import { Settler } from "../work/http/settlements.ts";
+import { eventsRoute } from "../sessions/http/events-route.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
 import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-routes.ts";
 import type { SessionContext } from "../sessions/session-service.ts";
@@ -56,6 +57,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       contractRoutes(others, context);
       leaseRoutes(others, settler);
       tierRoutes(others, context);
+      eventsRoute(others, context);
       listSessionsRoute(others, context, true);
     });
   };

@@ -25,6 +25,8 @@ export type WarningCode =
   | "VOLUME_TOO_SMALL"
   /** A session was written with a longer lifetime than its table allows. */
   | "SESSION_ENDS_EARLY"
+  /** A listener with `scope: "tier"` gets no events, because pods do not share these sessions. */
+  | "NOT_SHARED"
   /** An error of the node that runs inside this program, when there is no sidecar. */
   | "NODE";
 

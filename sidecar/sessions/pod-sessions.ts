@@ -9,6 +9,9 @@ import {
   touchSession,
   writeSession,
 } from "./session-calls.ts";
+import { handleOf } from "./session-handles.ts";
+import { SessionKeys } from "./session-keys.ts";
+import { notShared } from "./session-refusals.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -76,5 +79,15 @@ export class PodSessions implements TierSessions {
 
   revoke(which: SessionsToRevoke): Promise<Result<RevokedSessions>> {
     return this.#host.run(revokeSessions(which));
+  }
+
+  handleOf(id: string): Result<string> {
+    const { table } = this.#host;
+    if (table === undefined) return refusal("TABLE_UNUSABLE", this.#host.view.notServing ?? "");
+    return { ok: true, value: handleOf(new SessionKeys(table.hashSeed).forId(id)) };
+  }
+
+  subscribe(): Result<() => void> {
+    return notShared;
   }
 }

@@ -17,3 +17,8 @@ export const invalidCursor = refusal(
   "INVALID_ARGUMENT",
   "`cursor` is not the `next` of a page. Leave it out to begin with the first page.",
 );
+export const notShared = refusal(
+  "INVALID_ARGUMENT",
+  "Pods do not share these sessions, so there are no events of the tier. " +
+    "Use a SessionTier with `relief`.",
+);

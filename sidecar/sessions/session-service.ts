@@ -1,6 +1,7 @@
 /** The interface through which the HTTP routes and the gRPC stream use sessions. */
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
+import type { EventKind } from "./engine/messages.ts";
 
 /** The result of a read. */
 export interface SessionView {
@@ -105,6 +106,20 @@ export interface RevokedSessions {
   readonly count?: number | undefined;
 }
 
+/** A change at any pod. `missed`: events may have been lost, so read the sessions again. */
+export type TierEvent =
+  | { readonly kind: EventKind; readonly handle: string }
+  | { readonly kind: "missed" };
+
+/** It is never called synchronously. If it throws or rejects, its first error is logged. */
+export type TierListener = (event: TierEvent) => void;
+
+/**
+ * Called at a session's primary, at most once for a write, after it has been stored. A write that
+ * takes effect although its primary has failed gives no call. Errors are as for `TierListener`.
+ */
+export type PrimaryListener = (tier: string, kind: EventKind, handle: string) => void;
+
 /** The dependencies of the session routes. */
 export interface SessionContext {
   /** `sessions` is replaced when the sidecar gets its configuration, so read it for each call. */
@@ -150,4 +165,13 @@ export interface TierSessions {
   list(which: SessionsToList): Promise<Result<SessionsPage>>;
   /** Refusals: REVOCATIONS_FULL. */
   revoke(which: SessionsToRevoke): Promise<Result<RevokedSessions>>;
+  /** The name of an id in lists and events. The id must be valid, but need not have a session. */
+  handleOf(id: string): Result<string>;
+  /**
+   * Follows the events of all pods. Each new listener gets `missed`, and from then on misses
+   * nothing without another. Refusal: INVALID_ARGUMENT if the tier is not shared.
+   * @param onEnd Called if the tier is removed, or its node closes.
+   * @returns a function that removes the listener.
+   */
+  subscribe(listener: TierListener, onEnd?: () => void): Result<() => void>;
 }

@@ -10,6 +10,7 @@ import {
 } from "../../runtime/index.ts";
 import type { SharingNetwork } from "./sharing/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
+import type { PrimaryListener } from "./session-service.ts";
 import type { TierResource } from "./tier-state.ts";
 import { Tiers } from "./tiers.ts";
 
@@ -17,6 +18,8 @@ export interface StartTiersComponents {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;
+  /** Gets the events of the sessions whose primary this node is. */
+  readonly onSessionEvent?: PrimaryListener | undefined;
 }
 
 /** The folder of a node's tables, and its access to other nodes. */
@@ -29,13 +32,14 @@ export interface TiersLocation {
 export async function startTiers(
   { folder, network }: TiersLocation,
   configured: readonly TierResource[],
-  { logger, metrics, health }: StartTiersComponents,
+  { logger, metrics, health, onSessionEvent }: StartTiersComponents,
 ): Promise<Tiers> {
   const tiers = new Tiers({
     folder,
     logger: logger.forComponent("sidecar:tiers"),
     timers: realTimers,
     health,
+    onSessionEvent,
     network: { ...network, clock: realClock, wallClock: realWallClock, random: realRandom },
   });
   collectTierMetrics(tiers, metrics);

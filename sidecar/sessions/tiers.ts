@@ -2,7 +2,7 @@
 import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import { PodSessions } from "./pod-sessions.ts";
-import type { SessionService, TierSessions, TierView } from "./session-service.ts";
+import type { PrimaryListener, SessionService, TierSessions, TierView } from "./session-service.ts";
 import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
 import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
 import { type TierComponents, TierHost } from "./tier-host.ts";
@@ -17,6 +17,8 @@ import {
 export interface TiersComponents extends TierComponents {
   /** Connects to the other pods of shared tiers. */
   readonly network: SharingNetwork;
+  /** Gets the events of the sessions whose primary this node is. */
+  readonly onSessionEvent?: PrimaryListener | undefined;
 }
 
 /** A tier whose programs are in this pod. */

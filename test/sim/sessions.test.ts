@@ -26,6 +26,12 @@ test.each(
   expect(violation).toBeUndefined();
 });
 
+test("a subscribed front gets each event, or `missed` after it", () => {
+  for (const seed of [501, 502, 503, 506]) {
+    expect(runSessionsSimulation(seed).violation, `seed ${seed}`).toBeUndefined();
+  }
+});
+
 test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });

@@ -69,6 +69,8 @@ export class MemorySessions implements SessionService {
         delete: (id) => this.delete(tier, id),
         list: (which) => this.list(tier, which),
         revoke: (which) => this.revoke(tier, which),
+        handleOf: (id) => ({ ok: true, value: handleOf(id) }),
+        subscribe: () => refuse("INVALID_ARGUMENT"),
       },
     };
   }

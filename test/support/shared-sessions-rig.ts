@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import { silentLogger, Health } from "../../runtime/index.ts";
 import type { Channels } from "../../sidecar/peers/channels.ts";
-import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
+import type { PrimaryListener, TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
 import { type ClusterNode, NodeCluster } from "./node-cluster.ts";
@@ -34,6 +34,8 @@ interface Pod {
 /** Pods are `web-0`, `web-1`, and `relief-0` … */
 export class SharedSessionsRig {
   readonly cluster = new NodeCluster();
+  /** Gets the events of all primaries. */
+  onSessionEvent: PrimaryListener = () => undefined;
   readonly #folder: string;
   readonly #memory = dirname(shmTable());
   readonly #pods = new Map<string, Pod>();
@@ -101,7 +103,9 @@ export class SharedSessionsRig {
     const folder = join(this.#memory, nodeId);
     const logger = silentLogger;
     const health = new Health();
-    const tiers = new Tiers({ folder, timers: time, machineClock: time, logger, health, network });
+    const onSessionEvent: PrimaryListener = (...event) => this.onSessionEvent(...event);
+    const components = { folder, timers: time, machineClock: time, logger, health, network };
+    const tiers = new Tiers({ ...components, onSessionEvent });
     await tiers.configure([this.#tier(sharing)]);
     this.#pods.set(nodeId, { node, tiers, health });
   }

@@ -5,6 +5,7 @@ import type {
   SessionsPage,
   SessionsToList,
   SessionsToRevoke,
+  TierListener,
 } from "../../sessions/session-service.ts";
 import type { SetOptions } from "./set-options.ts";
 
@@ -65,6 +66,13 @@ export interface ManagedSessions {
   /** One page of the sessions that have a tag. */
   list(which: SessionsToList): Promise<SessionsPage>;
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
+  /** The name of an id in lists and events. */
+  handleOf(id: string): string;
+  /**
+   * Follows the events of all pods. Absent if the tier is not shared.
+   * @returns a function that removes the listener.
+   */
+  subscribe?(listener: TierListener): () => void;
   /** Sets or clears the listener for sessions that this process removes. */
   setRemovalListener(listener: RemovalListener | undefined): void;
   close(): Promise<void>;

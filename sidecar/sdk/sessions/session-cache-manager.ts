@@ -22,7 +22,13 @@ import type {
   SessionWrite,
 } from "./managed-sessions.ts";
 import { sessionError } from "./session-errors.ts";
-import { type SessionEvent, SessionEvents, type SessionListener } from "./session-events.ts";
+import {
+  eventOfRemoval,
+  Listeners,
+  type SessionEvent,
+  type SessionListener,
+  type SessionSubject,
+} from "./session-events.ts";
 import {
   fromLruOptions,
   invalid,
@@ -42,6 +48,7 @@ import {
 import { SharedSessions } from "./shared-sessions.ts";
 import { findTier, pollTier } from "./sidecar-tier.ts";
 import { TableSessions } from "./table-sessions.ts";
+import { TierEvents, type TierSessionEvent, type TierSessionListener } from "./tier-events.ts";
 
 export type { SessionEntry, SessionVersion };
 
@@ -49,6 +56,13 @@ export type { SessionEntry, SessionVersion };
 const listPageSize = 1_000;
 /** How often `update` retries after a conflict. */
 const maxUpdateAttempts = 100;
+/** The pause before a tier is opened again for the sake of its listeners. */
+const reopenMs = 1_000;
+
+type OnArguments =
+  | [event: SessionEvent, listener: SessionListener, options?: undefined]
+  | [event: TierSessionEvent, listener: TierSessionListener, options: { readonly scope: "tier" }]
+  | [event: "missed", listener: () => void, options: { readonly scope: "tier" }];
 
 /**
  * Keeps sessions in shared memory, so that every process of a pod can read and write them. Ids and
@@ -62,7 +76,8 @@ export class SessionCacheManager {
   readonly ready: Promise<void>;
   readonly #options: ResolvedSessionOptions;
   #opening: Promise<ManagedSessions> | undefined;
-  readonly #events = new SessionEvents();
+  readonly #events = new Listeners<SessionEvent, SessionSubject>();
+  readonly #tierEvents = new TierEvents();
   readonly #closing = new AbortController();
   #sessions: ManagedSessions | undefined;
   /** Why the last opening failed. */
@@ -231,13 +246,47 @@ export class SessionCacheManager {
    * Calls the listener when this process adds or removes a session, or finds that one has ended.
    * @returns a function that removes the listener.
    */
-  on(event: SessionEvent, listener: SessionListener): () => void {
-    const stop = this.#events.add(event, listener);
+  on(event: SessionEvent, listener: SessionListener): () => void;
+  /**
+   * Calls the listener when any pod adds, deletes or revokes a shared session. Expiry gives no
+   * event. Listen for `missed` too. The listener keeps the process alive.
+   * @returns a function that removes the listener.
+   * @throws {SdkError} `INVALID_OPTION` if pods do not share the sessions. Before `ready`, that is
+   *   reported as a warning.
+   */
+  on(
+    event: TierSessionEvent,
+    listener: TierSessionListener,
+    options: { readonly scope: "tier" },
+  ): () => void;
+  /**
+   * Calls the listener when events of the tier begin, and whenever some may have been lost. Read
+   * again the sessions that you depend on.
+   */
+  on(event: "missed", listener: () => void, options: { readonly scope: "tier" }): () => void;
+  on(...given: OnArguments): () => void {
+    checkScope(given[0], given[2]?.scope);
+    if (given[2] !== undefined && this.#opening === undefined)
+      this.#opened().catch(() => undefined);
+    if (given[0] === "missed") return this.#tierEvents.onMissed(given[1]);
+    if (hasTierScope(given)) return this.#tierEvents.onChange(given[0], given[1]);
+    const stop = this.#events.add(given[0], given[1]);
     this.#updateRemovalListener();
     return () => {
       stop();
       this.#updateRemovalListener();
     };
+  }
+
+  /**
+   * The handle by which `list` and the events of the tier name a session. The session need not
+   * exist.
+   * @throws {SdkError} `INVALID_ID`, `CLOSED`, or `TABLE_BUSY` before `ready`.
+   */
+  handleOf(id: string): string {
+    if (this.#sessions !== undefined) return this.#sessions.handleOf(id);
+    this.#notOpen();
+    throw new SdkError("TABLE_BUSY", "sessions: the table is not open yet. Await `ready` first");
   }
 
   /**
@@ -276,10 +325,12 @@ export class SessionCacheManager {
       );
       this.#sessions = sessions;
       this.#updateRemovalListener();
+      this.#tierEvents.attach(sessions);
       return sessions;
     } catch (error) {
       this.#opening = undefined;
       this.#failure = this.#closing.signal.aborted ? closed() : sessionError(error);
+      setTimeout(() => this.#openForListeners(), reopenMs).unref();
       throw this.#failure;
     }
   }
@@ -288,12 +339,20 @@ export class SessionCacheManager {
   #reopen(): void {
     this.#sessions?.close().catch(() => undefined);
     this.#sessions = this.#opening = this.#failure = undefined;
+    this.#tierEvents.attach(undefined);
+    this.#openForListeners();
+  }
+
+  /** A program that only listens makes no call that would open the tier. */
+  #openForListeners(): void {
+    if (this.#tierEvents.hasListeners) this.#opened().catch(() => undefined);
   }
 
   /** The table reports removals only while there is a listener, because that slows each write. */
   #updateRemovalListener(): void {
     const onRemoved = (id: string, reason: RemovalReason): void => {
-      this.#events.emitRemoval(id, reason);
+      const event = eventOfRemoval(reason);
+      if (event !== undefined) this.#events.emit(event, { id });
     };
     this.#sessions?.setRemovalListener(this.#events.hasListeners ? onRemoved : undefined);
   }
@@ -309,6 +368,20 @@ export class SessionCacheManager {
     if (written.isNew) this.#events.emit("arrive", { id });
     return written.version;
   }
+}
+
+function hasTierScope(given: OnArguments): given is Extract<OnArguments, { 2: object }> {
+  return given[2]?.scope === "tier";
+}
+
+/** Untyped programs may name an event that would never come. */
+function checkScope(event: string, scope: string | undefined): void {
+  const isOfTier = ["arrive", "delete", "revoke", "missed"].includes(event);
+  if (scope === undefined ? event !== "missed" : scope === "tier" && isOfTier) return;
+  throw invalid(
+    `there is no event "${event}" in the scope ${scope ?? "of this process"}. ` +
+      'With `{ scope: "tier" }`, listen for "arrive", "delete", "revoke" or "missed"',
+  );
 }
 
 function closed(): SdkError {

@@ -1,4 +1,4 @@
-/** Events about the changes that this process makes to sessions. */
+/** Events about the changes that this process makes to sessions. tier-events.ts has all pods. */
 import type { RemovalReason } from "../../sessions/table/index.ts";
 import { emitNodeWarning } from "../warning.ts";
 
@@ -20,13 +20,18 @@ const events: Readonly<Record<RemovalReason, SessionEvent | undefined>> = {
   replace: undefined,
 };
 
-/** The listeners of one SessionCacheManager. */
-export class SessionEvents {
-  readonly #listeners = new Map<SessionEvent, Set<SessionListener>>();
-  readonly #failed = new WeakSet<SessionListener>();
+/** The event of a removal, if it has one. */
+export function eventOfRemoval(reason: RemovalReason): SessionEvent | undefined {
+  return events[reason];
+}
+
+/** The listeners of one SessionCacheManager for one scope. */
+export class Listeners<Event extends string, Subject> {
+  readonly #listeners = new Map<Event, Set<(subject: Subject) => void>>();
+  readonly #failed = new WeakSet<(subject: Subject) => void>();
 
   /** @returns an idempotent function that removes the listener. */
-  add(event: SessionEvent, listener: SessionListener): () => void {
+  add(event: Event, listener: (subject: Subject) => void): () => void {
     const all = this.#listeners.get(event) ?? new Set();
     this.#listeners.set(event, all.add(listener));
     return () => {
@@ -38,13 +43,10 @@ export class SessionEvents {
     return [...this.#listeners.values()].some((all) => all.size > 0);
   }
 
-  emitRemoval(id: string, reason: RemovalReason): void {
-    const event = events[reason];
-    if (event !== undefined) this.emit(event, { id });
-  }
-
-  emit(event: SessionEvent, subject: SessionSubject): void {
+  /** @param only The other listeners of the event are left out. */
+  emit(event: Event, subject: Subject, only?: (subject: Subject) => void): void {
     for (const listener of this.#listeners.get(event) ?? []) {
+      if (only !== undefined && listener !== only) continue;
       // The listener runs synchronously. The promise catches both exceptions and rejections.
       const called = new Promise<void>((resolve) => {
         resolve(listener(subject));
@@ -55,7 +57,7 @@ export class SessionEvents {
     }
   }
 
-  #warn(event: SessionEvent, listener: SessionListener, cause: unknown): void {
+  #warn(event: Event, listener: (subject: Subject) => void, cause: unknown): void {
     if (this.#failed.has(listener)) return;
     this.#failed.add(listener);
     const message = `sessions: a listener of "${event}" threw an error. Further errors of it are not reported`;

@@ -1,6 +1,6 @@
 /**
  * Sessions that all pods of a tier share: read from the cache in this pod's table, and for
- * everything else through the sidecar's `Sessions` stream. Only lists are HTTP.
+ * everything else through the sidecar's `Sessions` stream. Only lists and events are HTTP.
  *
  * This process retains no session, and two reads never share a request: the second may have begun
  * after a write that the first has not seen. So its calls are as linearizable as the table.
@@ -24,6 +24,7 @@ import type {
   SessionsPage,
   SessionsToList,
   SessionsToRevoke,
+  TierListener,
 } from "../../sessions/session-service.ts";
 import type { RemovalListener, SharedTable } from "../../sessions/shm/index.ts";
 import { sessionsMethod } from "../../sessions/streams/method.ts";
@@ -47,8 +48,9 @@ import {
   unreachable,
 } from "./sessions-client.ts";
 import type { SetOptions } from "./set-options.ts";
+import { followEvents } from "./sidecar-events.ts";
 import { getJson, arrayField, reasonOf, stringField } from "./sidecar-get.ts";
-import { revokedWriteResult } from "./table-sessions.ts";
+import { handleIn, revokedWriteResult } from "./table-sessions.ts";
 
 /** The SDK's code for each refusal of the sidecar. All others become `SESSIONS_AWAY`. */
 const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
@@ -203,6 +205,17 @@ export class SharedSessions implements ManagedSessions {
       revokedAtMs: Number(revokedAtMs),
       count: count === undefined ? undefined : Number(count),
     };
+  }
+
+  handleOf(id: string): string {
+    return handleIn(this.#table, id);
+  }
+
+  subscribe(listener: TierListener): () => void {
+    const stop = new AbortController();
+    const signal = AbortSignal.any([stop.signal, this.#closing.signal]);
+    void followEvents(this.#location, listener, signal);
+    return () => stop.abort();
   }
 
   setRemovalListener(listener: RemovalListener | undefined): void {

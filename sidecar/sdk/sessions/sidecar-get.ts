@@ -12,16 +12,25 @@ export type JsonResponse =
   | { readonly kind: "unreachable"; readonly reason: string }
   | { readonly kind: "aborted" };
 
-/** Sends one GET on its own connection. Never rejects. */
+/** Sends one GET on its own connection, and resolves when the headers have arrived. */
+export function openGet(
+  socketPath: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    get({ socketPath, path, signal, agent: false }, resolve).on("error", reject);
+  });
+}
+
+/** Sends one GET, and reads its JSON. Never rejects. */
 export async function getJson(
   socketPath: string,
   path: string,
   signal: AbortSignal,
 ): Promise<JsonResponse> {
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      get({ socketPath, path, signal, agent: false }, resolve).on("error", reject);
-    });
+    const response = await openGet(socketPath, path, signal);
     return { kind: "response", status: response.statusCode ?? 0, json: await readJson(response) };
   } catch (error) {
     return signal.aborted

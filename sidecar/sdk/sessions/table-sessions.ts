@@ -9,6 +9,8 @@ import {
 } from "../../sessions/table/index.ts";
 import type { RemovalListener, SharedTable, retryWhileBusy } from "../../sessions/shm/index.ts";
 import { listTable, revokeInTable } from "../../sessions/listed-sessions.ts";
+import { handleOf } from "../../sessions/session-handles.ts";
+import { SessionKeys } from "../../sessions/session-keys.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -132,6 +134,10 @@ export class TableSessions implements ManagedSessions {
     return { revokedAtMs };
   }
 
+  handleOf(id: string): string {
+    return handleIn(this.#opened.table, id);
+  }
+
   setRemovalListener(listener: RemovalListener | undefined): void {
     this.#opened.table.setRemovalListener(listener);
   }
@@ -163,6 +169,15 @@ export class TableSessions implements ManagedSessions {
     } catch (error) {
       throw sessionError(error);
     }
+  }
+}
+
+/** The handle of an id. It depends only on the table's seed, which the pods of a tier share. */
+export function handleIn(table: SharedTable, id: string): string {
+  try {
+    return handleOf(new SessionKeys(table.hashSeed).forId(id));
+  } catch (error) {
+    throw sessionError(error);
   }
 }
 

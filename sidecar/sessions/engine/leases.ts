@@ -105,6 +105,15 @@ export class Leases {
     if (invalidation !== undefined) complete(invalidation, nowMs);
   }
 
+  isOpen(id: number): boolean {
+    return this.#channels.get(id)?.isOpen === true;
+  }
+
+  /** Sends a message that does not renew the lease. */
+  send(id: number, message: ReliefMessage): void {
+    if (this.isOpen(id)) this.#emit({ type: "send", channel: id, message });
+  }
+
   /** Sends a message to every front. */
   broadcast(message: ReliefMessage): void {
     for (const channel of this.#channels.values()) this.#send(channel, message);

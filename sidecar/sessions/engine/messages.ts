@@ -7,8 +7,14 @@ export type KeyCall = { readonly key: string } & (
   | { readonly type: "read" }
   /** A read for a list. It finds only a session with the tag, and the front may not cache it. */
   | { readonly type: "peek"; readonly tag: string; readonly withValue: boolean }
-  /** With `ifReserved` it conflicts unless the key is reserved for the session's tags. */
-  | { readonly type: "write"; readonly session: RecordToWrite; readonly ifReserved?: boolean }
+  | {
+      readonly type: "write";
+      readonly session: RecordToWrite;
+      /** It conflicts unless the key is reserved for the session's tags. */
+      readonly ifReserved?: boolean;
+      /** The record is not a user's session, so it gives no event. */
+      readonly isInternal?: boolean;
+    }
   /**
    * Reserves a key that has neither a session nor a tombstone, for 30 s. Reads do not see that. A
    * search for one of the tags, 1 … 4, finds the key, and `end` cancels the reservation. The
@@ -63,12 +69,25 @@ export type CallResult =
   /** The call may take effect, at most once, and perhaps much later. */
   | { readonly type: "unknown" };
 
+/** A session is new, or a live one was deleted or revoked. */
+export type EventKind = "arrive" | "delete" | "revoke";
+
+/** A write that has its majority. events.ts explains the protocol. */
+export interface KeyEvent {
+  readonly type: "event";
+  readonly kind: EventKind;
+  readonly key: string;
+}
+
 /** From a front. */
 export type FrontMessage =
   /** Without a call it only renews the lease. */
   | { readonly type: "request"; readonly id: number; readonly call?: Call }
   /** The entries of the oldest unconfirmed invalidation are gone. */
   | { readonly type: "confirm" }
+  /** Starts the events of this channel. The response is `missed`. */
+  | { readonly type: "subscribe" }
+  | { readonly type: "unsubscribe" }
   /** No program uses the lease any more. */
   | { readonly type: "goodbye" };
 
@@ -86,5 +105,8 @@ export type ReliefMessage =
   | { readonly type: "invalidate"; readonly keys: readonly string[] }
   /** Invalidates all entries of these partitions that came from this pod. */
   | { readonly type: "recall"; readonly partitions: readonly number[] }
+  | KeyEvent
+  /** Earlier events may not have been sent. Later ones are. */
+  | { readonly type: "missed" }
   /** The pod is shutting down. A write that is sent to it now might get no response. */
   | { readonly type: "leaving" };

@@ -15,8 +15,9 @@ import { partitionOf } from "../../store/records/index.ts";
 import type { RecordContext } from "./next-record.ts";
 import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts";
 import type { Election } from "./election.ts";
+import { eventKindOf } from "./events.ts";
 import type { Leases } from "./leases.ts";
-import type { CallResult, KeyCall } from "./messages.ts";
+import type { CallResult, KeyCall, KeyEvent } from "./messages.ts";
 import { type Plan, planCall } from "./plan-call.ts";
 
 /** The settings that may change while a pod runs. */
@@ -37,6 +38,8 @@ export interface PrimaryOptions extends PrimarySettings {
   /** Fronts may use a cache entry for this long. Undefined: until it is invalidated. */
   readonly maxCacheMs?: number | undefined;
   readonly emit: (request: BackendRequest) => void;
+  /** Called when a write that gives an event has been stored. */
+  readonly onEvent?: (event: KeyEvent) => void;
 }
 
 /** The address of a response. */
@@ -168,6 +171,9 @@ export class Primary implements BackendClient {
     const running = this.#running.get(key);
     if (running === undefined) return;
     running.stored = result;
+    const kind = running.plan && eventKindOf(running.call, running.plan.result);
+    if (kind !== undefined && result === "stored")
+      this.#options.onEvent?.({ type: "event", kind, key });
     // The backend may now have a record of the current term that must not be served.
     if (result === "unknown")
       this.#options.election.endTerm(running.partition, running.term, nowMs);

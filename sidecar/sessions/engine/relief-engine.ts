@@ -62,8 +62,9 @@ import {
   type ElectionStats,
   type ElectionMessage,
 } from "./election.ts";
+import { Subscribers } from "./events.ts";
 import { type ChannelEffect, type LeaseStats, Leases } from "./leases.ts";
-import type { CallResult, FrontMessage, SearchCall } from "./messages.ts";
+import type { CallResult, FrontMessage, KeyEvent, SearchCall } from "./messages.ts";
 import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
 import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
 import { ServerBackend } from "./server-backend.ts";
@@ -93,6 +94,8 @@ export type ReliefInput =
 export type ReliefEffect =
   | ChannelEffect
   | ServerEffect
+  /** For this process. The subscribed fronts get it by `send`. */
+  | KeyEvent
   | { readonly type: "peer"; readonly to: NodeId; readonly message: PeerMessage };
 
 /** The initial state and the settings of a relief pod. */
@@ -119,6 +122,7 @@ export class ReliefEngine {
   readonly #backend: Backend;
   readonly #election: Election;
   readonly #leases: Leases;
+  readonly #subscribers: Subscribers;
   readonly #primary: Primary;
   /** Pending effects of the parts. They are queued, so that no part is reentered. */
   #steps: Step[] = [];
@@ -134,12 +138,17 @@ export class ReliefEngine {
     const termFloor = (atMs: number): number => this.#backend.termFloor(atMs);
     this.#election = new Election({ self, owner: this.#owner, partitions, termFloor, emit });
     this.#leases = new Leases(emit);
+    this.#subscribers = new Subscribers(this.#leases);
     this.#primary = new Primary({
       ...options,
       election: this.#election,
       leases: this.#leases,
       maxCacheMs: options.hasServer === true ? serverCacheMs : undefined,
       emit,
+      onEvent: (event) => {
+        emit(event);
+        this.#subscribers.publish(event);
+      },
     });
     const client = this.#primary;
     const endTerms = (atMs: number): void => this.#election.endTerms(atMs);
@@ -275,8 +284,11 @@ export class ReliefEngine {
   #fromFront(channel: number, message: FrontMessage, nowMs: number): void {
     if (message.type === "confirm") this.#leases.confirmed(channel, nowMs);
     else if (message.type === "goodbye") this.#leases.goodbye(channel, nowMs);
+    else if (message.type === "subscribe") this.#subscribers.add(channel);
+    else if (message.type === "unsubscribe") this.#subscribers.remove(channel);
     else {
       const { id, call } = message;
+      this.#subscribers.requested(channel);
       if (call === undefined)
         this.#leases.respond(channel, { type: "response", id }, undefined, nowMs);
       else if (call.type === "search") this.#search({ channel, id }, call, nowMs);

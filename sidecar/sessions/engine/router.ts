@@ -19,7 +19,8 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import { type Epoch, membersOf, ringOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
-import type { Call, CallResult, FrontMessage, ReliefMessage } from "./messages.ts";
+import { Subscription } from "./events.ts";
+import type { Call, CallResult, FrontMessage, KeyEvent, ReliefMessage } from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 
 /** A session in the cache. Programs use it while it has not expired and its pod's lease lasts. */
@@ -55,6 +56,8 @@ export type RouterInput =
     }
   | { readonly type: "opened" | "closed"; readonly pod: NodeId }
   | { readonly type: "message"; readonly pod: NodeId; readonly message: ReliefMessage }
+  /** Whether the front wants the events of the tier (events.ts). At first it does not. */
+  | { readonly type: "subscribe" | "unsubscribe" }
   /** The last input. */
   | { readonly type: "stop" };
 
@@ -68,9 +71,11 @@ export type RouterEffect =
   /** Drop the entries of a pod. Without `partitions`, all of them. */
   | { readonly type: "dropOfPod"; readonly pod: NodeId; readonly partitions?: readonly number[] }
   | { readonly type: "lease"; readonly pod: NodeId; readonly untilMs: number }
+  | KeyEvent
+  | { readonly type: "missed" }
   | { readonly type: "done"; readonly id: number; readonly result: RouterResult };
 
-/** A channel that has entries or calls renews its lease this often. */
+/** A channel that has entries, calls or a subscription renews its lease this often. */
 const renewMs = 400;
 /** A channel is given up when a request has waited this long and nothing has arrived. */
 const responseTimeoutMs = 1_500;
@@ -108,6 +113,7 @@ interface Channel {
   hasResponded: boolean;
   isLeaving: boolean;
   hasCached: boolean;
+  isSubscribed: boolean;
   /** The keys of the entries that have a time limit, by that time. */
   readonly limited: Map<number, string[]>;
   heardAtMs: number;
@@ -126,6 +132,7 @@ export class Router {
   /** The pod that last served each partition. */
   readonly #primaries = new Map<number, NodeId>();
   #epoch: Epoch;
+  #subscription: Subscription | undefined;
   #window = Infinity;
   #lastRequest = 0;
   #retryAtMs = Infinity;
@@ -141,7 +148,7 @@ export class Router {
     for (const channel of this.#channels.values()) {
       deadlineMs = Math.min(deadlineMs, timeoutAtMs(channel), nextRenewalMs(channel));
     }
-    return deadlineMs;
+    return Math.min(deadlineMs, this.#subscription?.nextDeadlineMs() ?? Infinity);
   }
 
   advance(nowMs: number): readonly RouterEffect[] {
@@ -161,6 +168,8 @@ export class Router {
       this.#unsent.clear();
       for (const pending of unsent) this.#route(pending, nowMs);
     }
+    if (this.#subscription?.advance(() => this.#lacksChannel, nowMs) === true)
+      this.#effects.push({ type: "missed" });
     return this.#effects.splice(0);
   }
 
@@ -198,6 +207,11 @@ export class Router {
         if (channel !== undefined) this.#receive(channel, input.message, nowMs);
         break;
       }
+      case "subscribe":
+      case "unsubscribe":
+        this.#subscription = input.type === "subscribe" ? new Subscription(nowMs) : undefined;
+        for (const channel of this.#channels.values()) this.#sendSubscription(channel);
+        break;
       case "stop":
         this.#stop();
     }
@@ -214,6 +228,7 @@ export class Router {
       hasResponded: false,
       isLeaving: false,
       hasCached: false,
+      isSubscribed: false,
       limited: new Map(),
       heardAtMs: nowMs,
       leaseEndMs: -Infinity,
@@ -221,11 +236,23 @@ export class Router {
     };
     this.#channels.set(pod, channel);
     this.#renew(channel, nowMs);
+    if (this.#subscription !== undefined) this.#sendSubscription(channel);
+  }
+
+  #sendSubscription(channel: Channel): void {
+    channel.isSubscribed = this.#subscription !== undefined;
+    const type = channel.isSubscribed ? "subscribe" : "unsubscribe";
+    this.#effects.push({ type: "send", pod: channel.pod, message: { type } });
+  }
+
+  get #lacksChannel(): boolean {
+    return [...membersOf(this.#epoch)].some((it) => this.#channels.get(it)?.hasResponded !== true);
   }
 
   /** The lease stays, because the primary waits for its end too. */
   #lose(pod: NodeId, nowMs: number): void {
-    const { requests = [], waiting = [] } = this.#channels.get(pod) ?? {};
+    const { requests = [], waiting = [], hasResponded } = this.#channels.get(pod) ?? {};
+    if (hasResponded === true) this.#subscription?.miss(nowMs);
     this.#channels.delete(pod);
     for (const [request, { pending }] of requests) {
       if (pending === undefined) continue;
@@ -242,6 +269,7 @@ export class Router {
       this.#effects.push({ type: "send", pod, message: { type: "goodbye" } });
     }
     this.#channels.clear();
+    this.#subscription = undefined;
     for (const pending of this.#calls.values()) this.#giveUp(pending);
   }
 
@@ -307,7 +335,10 @@ export class Router {
         this.#route(pending, nowMs);
       }
     } else if (message.type === "leaving") channel.isLeaving = true;
+    else if (message.type === "event") this.#effects.push(message);
+    else if (message.type === "missed") this.#subscription?.miss(nowMs);
     else {
+      if (message.type === "recall") this.#subscription?.miss(nowMs);
       this.#effects.push(
         message.type === "recall"
           ? { type: "dropOfPod", pod, partitions: message.partitions }
@@ -405,6 +436,6 @@ function timeoutAtMs({ requests, heardAtMs }: Channel): number {
 }
 
 /** While a call waits, renewals also show that the pod is alive. */
-function nextRenewalMs({ hasCached, requests, renewAtMs }: Channel): number {
-  return hasCached || requests.size > 0 ? renewAtMs : Infinity;
+function nextRenewalMs({ hasCached, isSubscribed, requests, renewAtMs }: Channel): number {
+  return hasCached || isSubscribed || requests.size > 0 ? renewAtMs : Infinity;
 }

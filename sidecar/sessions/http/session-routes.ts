@@ -1,7 +1,12 @@
 /** The routes that write, read, touch and delete a session. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
-import { emptyResponse, problemResponses } from "../../http/response-schemas.ts";
+import {
+  emptyResponse,
+  jsonResponse,
+  problemResponses,
+  responseObject,
+} from "../../http/response-schemas.ts";
 import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
 import { errorToRefusal } from "../../http/error-refusal.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -232,9 +237,34 @@ function deleteRoute(app: FastifyInstance, context: SessionContext): void {
   });
 }
 
-/** Adds the routes that read, touch and delete sessions. */
+function handleRoute(app: FastifyInstance, context: SessionContext): void {
+  app.route<{ Params: SessionParams }>({
+    method: "GET",
+    url: `${path}/handle`,
+    schema: {
+      ...tag,
+      operationId: "getSessionHandle",
+      summary:
+        "Returns the handle by which lists and events name a session, even if there is none.",
+      params,
+      response: {
+        200: jsonResponse("The handle.", responseObject({ handle: text })),
+        ...problemResponses("UNKNOWN_TIER", "TABLE_UNUSABLE"),
+      },
+    },
+    handler: async (request, reply) => {
+      const target = resolveSession(context, request.params);
+      if (!target.ok) return sendProblem(reply, target.refusal);
+      const found = target.value.sessions.handleOf(target.value.id);
+      return found.ok ? reply.send({ handle: found.value }) : sendProblem(reply, found.refusal);
+    },
+  });
+}
+
+/** Adds the routes about one session that have no body. */
 export function sessionRoutes(app: FastifyInstance, context: SessionContext): void {
   readRoute(app, context);
   touchRoute(app, context);
   deleteRoute(app, context);
+  handleRoute(app, context);
 }

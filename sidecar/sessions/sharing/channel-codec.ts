@@ -14,13 +14,15 @@
  *     2 renew    id                            2 recall      count(32) partition(16)…
  *     3 read     id key                        3 renewed     id
  *     4 peek     id key tag withValue          4 session     id mayCache maxCache isNew version
- *     5 write    id key ifReserved ttl maxAge                expiresIn hardExpiresIn ownTtl age
- *                [expected] [count(8) tag…]                  [value]
- *                value                         5 ended       id wasAlive
+ *     5 write    id key ifReserved isInternal                expiresIn hardExpiresIn ownTtl age
+ *                ttl maxAge [expected]                       [value]
+ *                [count(8) tag…] value         5 ended       id wasAlive
  *     6 touch    id key ttl                    6 refused     id reason(8)
  *     7 end      id key revokes [tag]          7 keys        id [next] count(32) key…
  *     8 search   id tag [after]                8 moved       id
  *     9 reserve  id key count(8) tag…          9 unknown     id
+ *    10 subscribe                             10 event       kind(8) key
+ *    11 unsubscribe                           11 missed
  */
 import { keyBytes } from "../../store/record-bytes.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
@@ -43,6 +45,8 @@ const frontCodes = {
   end: 7,
   search: 8,
   reserve: 9,
+  subscribe: 10,
+  unsubscribe: 11,
 } as const;
 
 const reliefCodes = {
@@ -56,9 +60,12 @@ const reliefCodes = {
   keys: 7,
   moved: 8,
   unknown: 9,
+  event: 10,
+  missed: 11,
 } as const;
 
 const reasons = ["none", "ended", "revoked", "conflict", "full"] as const;
+const eventKinds = ["arrive", "delete", "revoke"] as const;
 
 /** Returns a new buffer, which the caller owns. */
 export function encodeFrontMessages(messages: readonly FrontMessage[]): Uint8Array {
@@ -103,6 +110,10 @@ export function encodeReliefMessages(messages: readonly ReliefMessage[]): Uint8A
     writer.byte(reliefCodes[message.type]);
     if (message.type === "invalidate") writer.keys(message.keys);
     else if (message.type === "recall") writer.partitions(message.partitions);
+    else if (message.type === "event") {
+      writer.byte(eventKinds.indexOf(message.kind));
+      writer.latin1(message.key, keyBytes);
+    }
   }
   return writer.written;
 }
@@ -116,6 +127,7 @@ export function decodeReliefMessages(bytes: Uint8Array): ReliefMessage[] | undef
 export function variableBytesOf(message: ReliefMessage): number {
   if (message.type === "invalidate") return message.keys.length * keyBytes;
   if (message.type === "recall") return message.partitions.length * 2;
+  if (message.type === "event") return keyBytes;
   const result = message.type === "response" ? message.result : undefined;
   if (result?.type === "keys") return result.keys.length * keyBytes;
   return result?.type === "session" ? (result.value?.length ?? 0) : 0;
@@ -134,6 +146,7 @@ function writeCall(writer: Writer, call: Call): void {
   } else if (call.type === "write") {
     const { value, ttlMs, maxAgeMs, expected, tags } = call.session;
     writer.flag(call.ifReserved === true);
+    writer.flag(call.isInternal === true);
     writer.double(ttlMs ?? -1);
     writer.double(maxAgeMs ?? -1);
     writer.flag(expected !== undefined);
@@ -153,6 +166,8 @@ function readFrontMessage(reader: Reader): FrontMessage {
   const code = reader.byte();
   if (code === frontCodes.confirm) return { type: "confirm" };
   if (code === frontCodes.goodbye) return { type: "goodbye" };
+  if (code === frontCodes.subscribe) return { type: "subscribe" };
+  if (code === frontCodes.unsubscribe) return { type: "unsubscribe" };
   const id = reader.double();
   if (code === frontCodes.renew) return { type: "request", id };
   return { type: "request", id, call: readCall(reader, code) };
@@ -172,6 +187,7 @@ function readCall(reader: Reader, code: number): Call {
       return { type: "reserve", key, tags: reader.tags() };
     case frontCodes.write: {
       const ifReserved = reader.flag();
+      const isInternal = reader.flag();
       const session = {
         ttlMs: reader.optionalDuration(),
         maxAgeMs: reader.optionalDuration(),
@@ -179,7 +195,7 @@ function readCall(reader: Reader, code: number): Call {
         tags: reader.flag() ? reader.tags() : undefined,
         value: reader.value(),
       };
-      return { type: "write", key, session, ifReserved };
+      return { type: "write", key, session, ifReserved, isInternal };
     }
     case frontCodes.touch:
       return { type: "touch", key, ttlMs: reader.optionalDuration() };
@@ -218,6 +234,11 @@ function readReliefMessage(reader: Reader): ReliefMessage {
   if (code === reliefCodes.leaving) return { type: "leaving" };
   if (code === reliefCodes.invalidate) return { type: "invalidate", keys: reader.keys() };
   if (code === reliefCodes.recall) return { type: "recall", partitions: reader.partitions() };
+  if (code === reliefCodes.missed) return { type: "missed" };
+  if (code === reliefCodes.event) {
+    const kind = eventKinds[reader.byte()] ?? malformed();
+    return { type: "event", kind, key: reader.latin1(keyBytes) };
+  }
   const id = reader.double();
   const mayCache = code === reliefCodes.session && reader.flag();
   const maxCacheMs = code === reliefCodes.session ? reader.optionalDuration() : undefined;

@@ -24,11 +24,13 @@ import {
   type RouterResult,
 } from "../engine/router.ts";
 import { hashOfKey } from "../session-keys.ts";
+import type { TierListener } from "../session-service.ts";
 import type { SharedTable } from "../shm/index.ts";
 import { cacheWords } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import type { Sharing } from "../tier-state.ts";
 import { channelService, decodeReliefMessages, encodeFrontMessages } from "./channel-codec.ts";
+import { EventListeners } from "./event-listeners.ts";
 import { Outbox } from "./outbox.ts";
 
 /** The relief pods of a tier, and the size of its sessions. */
@@ -87,6 +89,7 @@ export class FrontHost {
     },
   });
   readonly #callers = new Map<number, Caller>();
+  readonly #listeners: EventListeners;
   #members: readonly string[] = [];
   #clearedTable: SharedTable | undefined;
   #lastCall = 0;
@@ -106,6 +109,7 @@ export class FrontHost {
     this.#tier = tier;
     this.#components = components;
     this.#channels = new MemberChannels(components.channels, options.nodes);
+    this.#listeners = new EventListeners(tier.name, components.logger);
     this.#router = new Router(options.epoch);
     this.#scheduler = new Scheduler({
       clock: components.machineClock,
@@ -156,12 +160,24 @@ export class FrontHost {
     });
   }
 
+  /** As `TierSessions.subscribe`. The relief pods send events only while there is a listener. */
+  subscribe(listener: TierListener, onEnd?: () => void): () => void {
+    if (this.#listeners.isEmpty) this.#handle({ type: "subscribe" });
+    const remove = this.#listeners.add(listener, onEnd);
+    if (this.#isClosed) this.#listeners.end();
+    return () => {
+      remove();
+      if (this.#listeners.isEmpty) this.#handle({ type: "unsubscribe" });
+    };
+  }
+
   /** Ends the leases and says goodbye, so that no write waits for this front. */
   close(): void {
     this.#handle({ type: "stop" });
     this.#flush();
     this.#isClosed = true;
     this.#scheduler.close();
+    this.#listeners.end();
     for (const { channel } of this.#pods.values()) channel.close();
   }
 
@@ -267,6 +283,10 @@ export class FrontHost {
         break;
       case "lease":
         this.#table?.cache?.setLease(this.#numberOf(effect.pod), effect.untilMs);
+        break;
+      case "event":
+      case "missed":
+        this.#listeners.emit(effect);
         break;
       case "done":
         this.#done(effect.id, effect.result);

@@ -25,7 +25,7 @@ import { type RecordLayout, recordLayouts } from "../../store/record-bytes.ts";
 import type { RecordFile } from "../../store/record-file.ts";
 import type { ValkeyStatus } from "../../store/valkey-connection.ts";
 import type { ServerEffect, ServerRequest, ServerResponse } from "../engine/backend.ts";
-import type { ReliefMessage } from "../engine/messages.ts";
+import type { KeyEvent, ReliefMessage } from "../engine/messages.ts";
 import type { PrimarySettings } from "../engine/primary.ts";
 import {
   type PeerMessage,
@@ -34,9 +34,11 @@ import {
   type ReliefStats,
   type ReliefInput,
 } from "../engine/relief-engine.ts";
+import type { PrimaryListener } from "../session-service.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
+import { EventListeners } from "./event-listeners.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
 import { type PeerChannel, PeerChannels } from "./peer-channels.ts";
@@ -77,6 +79,8 @@ export interface ReliefHostComponents extends ReconnectingChannelComponents {
   readonly wallClock: WallClock;
   /** Undefined: the relief pods store the records. */
   readonly openServer: OpenServer | undefined;
+  /** Gets the events of the sessions whose primary this pod is. */
+  readonly onEvent?: PrimaryListener | undefined;
   /** The channels that relief pods and fronts open. */
   readonly served: { readonly peers: NamedChannels; readonly fronts: NamedChannels };
 }
@@ -116,6 +120,9 @@ export class ReliefHost {
   readonly #pongs = new Map<NodeId, Pong>();
   readonly #layouts = new LayoutNegotiation(recordLayouts);
   readonly #cancelTimers = new Map<string, () => void>();
+  readonly #listeners: EventListeners;
+  /** The events of the current batch. */
+  readonly #events: KeyEvent[] = [];
   #connectedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
   #isClosed = false;
@@ -125,6 +132,7 @@ export class ReliefHost {
     const { clock, channels, wallClock, random } = components;
     this.#options = options;
     this.#components = components;
+    this.#listeners = listenersOf(tier.name, components);
     this.#agreedClock = new AgreedClock(wallClock, clock);
     this.#engine = new ReliefEngine(
       {
@@ -285,6 +293,7 @@ export class ReliefHost {
       if (effect.type === "peer") this.#peers.send(effect.to, effect.message, requestChannel);
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
       else if (effect.type === "close") this.#closeChannel(effect.channel);
+      else if (effect.type === "event") this.#events.push(effect);
       else this.#sendToServer(effect);
     }
   }
@@ -311,6 +320,7 @@ export class ReliefHost {
     this.#options.file.commit();
     this.#peers.flush();
     this.#toFronts.flush();
+    for (const event of this.#events.splice(0)) this.#listeners.emit(event);
     // The engine may hear of an epoch from another pod.
     if (epoch !== this.#connectedEpoch) this.#connectMembers(epoch);
     if (this.#engine.isStopped) this.#onStopped?.();
@@ -414,6 +424,13 @@ export class ReliefHost {
     const cancel = this.#components.timers.after(task(), () => this.#repeat(name, task));
     this.#cancelTimers.set(name, cancel);
   }
+}
+
+function listenersOf(tier: string, { onEvent, logger }: ReliefHostComponents): EventListeners {
+  const listeners = new EventListeners(tier, logger);
+  if (onEvent === undefined) return listeners;
+  listeners.add((it) => (it.kind === "missed" ? undefined : onEvent(tier, it.kind, it.handle)));
+  return listeners;
 }
 
 function settingsOf(tier: SharedTierResource): PrimarySettings {

@@ -7,7 +7,7 @@ import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
-
+import type { PrimaryListener } from "../session-service.ts";
 import { reliefNodesOf, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { channelService } from "./channel-codec.ts";
 import { peerService } from "./peer-codec.ts";
@@ -30,6 +30,8 @@ export interface ReliefsComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly health: Pick<Health, "set">;
+  /** Gets the events of the sessions whose primary this node is. */
+  readonly onSessionEvent?: PrimaryListener | undefined;
 }
 
 /** One `Relief` for each tier of which this node is a member. */
@@ -138,6 +140,7 @@ export class Reliefs {
         channels: neighbourhood.channels,
         served: this.#served,
         openServer,
+        onEvent: this.#components.onSessionEvent,
       },
     );
   }

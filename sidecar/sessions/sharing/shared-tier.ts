@@ -6,7 +6,7 @@ import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../http/refusal.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { expectedStamp } from "../session-calls.ts";
-import { handlePattern, keyOfHandle } from "../session-handles.ts";
+import { handleOf, handlePattern, keyOfHandle } from "../session-handles.ts";
 import { SessionKeys, toLatin1 } from "../session-keys.ts";
 import {
   versionConflict,
@@ -22,6 +22,7 @@ import type {
   SessionsToRevoke,
   SessionToWrite,
   SessionView,
+  TierListener,
   TierSessions,
 } from "../session-service.ts";
 import { formatHex64, resolveLifetime, parseHex64 } from "../table/index.ts";
@@ -164,6 +165,14 @@ export class SharedTier implements TierSessions {
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now() } } : ended;
   }
 
+  handleOf(id: string): Result<string> {
+    return { ok: true, value: handleOf(this.#keys.forId(id)) };
+  }
+
+  subscribe(listener: TierListener, onEnd?: () => void): Result<() => void> {
+    return { ok: true, value: this.#front.subscribe(listener, onEnd) };
+  }
+
   /** Call it while the table and the channels are still open. */
   close(): void {
     this.#front.close();
@@ -246,7 +255,7 @@ export class SharedTier implements TierSessions {
     const { maxAgeMs } = this.#host.lifetime;
     const key = toLatin1(this.#keys.forRevocation(tag));
     const session = { value: new Uint8Array(0), ttlMs: maxAgeMs, maxAgeMs };
-    const result = await this.#front.call({ type: "write", key, session });
+    const result = await this.#front.call({ type: "write", key, session, isInternal: true });
     return result.type === "session" ? done : refusalOf(result, revokedId);
   }
 

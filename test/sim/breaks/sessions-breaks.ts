@@ -333,4 +333,12 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     to: "false",
     firstSeed: 2,
   },
+  {
+    name: "new-channel-not-subscribed",
+    checker: "events",
+    file: `${engine}router.ts`,
+    from: "if (this.#subscription !== undefined) this",
+    to: "if (false) this",
+    firstSeed: 501,
+  },
 ];

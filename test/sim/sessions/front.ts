@@ -51,12 +51,15 @@ export class Front {
     if (this.isUp) return;
     this.#router = new Router(this.#tier.epoch);
     this.handle({ type: "window", calls: this.#simulation.limits.window });
+    this.#simulation.events?.subscribed(this.process.name);
+    if (this.#simulation.events !== undefined) this.handle({ type: "subscribe" });
     this.#connect();
   }
 
   kill(): void {
     this.#router = undefined;
     this.process.kill();
+    this.#simulation.events?.died(this.process.name);
     for (const channel of this.channels.values()) channel.break();
     this.channels.clear();
     for (const caller of this.#callers.values()) caller({ type: "unknown" });
@@ -83,8 +86,12 @@ export class Front {
     const id = (this.#lastId += 1);
     if (!this.isUp) onResult({ type: "unavailable" });
     else {
-      this.#callers.set(id, onResult);
-      const { world, limits } = this.#simulation;
+      const { world, limits, events } = this.#simulation;
+      const startMs = world.nowMs;
+      this.#callers.set(id, (result) => {
+        events?.acknowledged(call, result, startMs);
+        onResult(result);
+      });
       const failsFast = limits.failsFast();
       this.process.at(world.nowMs, () => this.handle({ type: "call", id, call, failsFast }));
     }
@@ -126,6 +133,10 @@ export class Front {
         break;
       case "lease":
         this.#leases.set(effect.pod, effect.untilMs);
+        break;
+      case "event":
+      case "missed":
+        this.#simulation.events?.received(this.process.name, effect);
         break;
       case "done":
         this.#callers.get(effect.id)?.(effect.result);

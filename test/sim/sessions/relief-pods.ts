@@ -10,6 +10,7 @@ import {
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { Disk } from "./disk.ts";
+import type { EventLedger } from "./events.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { type Network, SimProcess } from "./network.ts";
 import type { SimServer } from "./server.ts";
@@ -35,6 +36,8 @@ export interface Simulation {
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
   readonly limits: Limits;
+  /** Undefined: the fronts do not subscribe. */
+  readonly events?: EventLedger | undefined;
   readonly fail: (checker: string, message: string) => void;
   readonly onElected: (partition: number, pod: string, term: number) => void;
   /** Has a program at each front read a key from its cache, right after this moment. */
@@ -159,6 +162,7 @@ export class ReliefPod {
       if (effect.type === "peer") this.#post(effect.to, effect.message, sender);
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);
       else if (effect.type === "serverRequest") this.#simulation.server?.request(this, effect);
+      else if (effect.type === "event") this.#simulation.events?.emitted(effect);
       else this.channels.get(effect.channel)?.break();
     }
     this.process.schedule(engine, () =>

@@ -6,7 +6,7 @@
  * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
  * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single
  * fault. One of the two storms runs with small limits on the calls in flight, with calls that fail
- * fast, and with reserved keys.
+ * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -18,6 +18,7 @@
  * - `wait`: a single fault delays calls no longer than is promised, and a planned one fails none.
  * - `newest-record`: no store replaces a record by an older one.
  * - `reservation`: revoking a tag finds a reserved key, and no session appears under it later.
+ * - `events`: a subscribed front gets the event of each write, or `missed` after it.
  * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these.
@@ -28,6 +29,7 @@ import type { Operation } from "../../linearizability/history.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimResult } from "../result.ts";
 import { World } from "../world.ts";
+import { EventLedger } from "./events.ts";
 import { type Fault, Faults, promisedWaitsMs } from "./faults.ts";
 import { Front } from "./front.ts";
 import { Network } from "./network.ts";
@@ -117,6 +119,7 @@ class Run {
       partitions: partitions.toSorted((one, other) => one - other),
       maxHeldKeys: this.#single === undefined ? random.pick([1, 5, 5]) : 5,
       limits: limitsOf(seed),
+      events: this.#kind < 500 ? undefined : new EventLedger(world, this.#fail.bind(this)),
       fail: (checker, message) => this.#fail(checker, message),
       onElected: (partition, pod, term) => this.#elected(partition, pod, term),
       probe: (key) => world.after(0.001, () => this.#readCaches(key)),
@@ -154,6 +157,7 @@ class Run {
     }
     const history = this.#serverFaults?.withLosses([...seen.history]) ?? [...seen.history];
     this.#checkHistory(this.#hasWrongClocks ? history.filter(isWrite) : history);
+    this.#simulation.events?.check();
     const late = this.#notRecovered;
     if (late !== undefined) this.#fail("recovery", `${late}, long after the last fault`);
     const { longestWaitMs, failures } = seen;

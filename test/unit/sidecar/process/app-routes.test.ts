@@ -34,6 +34,8 @@ const routes = [
   ["DELETE", "/v1/tiers/web/sessions/s1", "/v1/tiers/:tier/sessions/:id"],
   ["GET", "/v1/tiers/web/sessions?tag=ann", "/v1/tiers/:tier/sessions"],
   ["POST", "/v1/tiers/web/revocations", "/v1/tiers/:tier/revocations"],
+  ["GET", "/v1/tiers/web/sessions/s1/handle", "/v1/tiers/:tier/sessions/:id/handle"],
+  ["GET", "/v1/tiers/web/events", "/v1/tiers/:tier/events"],
   ["GET", "/v1/tiers", "/v1/tiers"],
   ["GET", "/v1/tiers/web", "/v1/tiers/:tier"],
   ["GET", "/v1/openapi.json", "/v1/openapi.json"],

@@ -37,6 +37,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
   fc.record({
     type: is("write"),
     ifReserved: fc.boolean(),
+    isInternal: fc.boolean(),
     key,
     session: fc.record({
       value,
@@ -48,7 +49,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
   }),
 );
 const frontMessage: fc.Arbitrary<FrontMessage> = fc.oneof(
-  fc.record({ type: fc.constantFrom("confirm", "goodbye") }),
+  fc.record({ type: fc.constantFrom("confirm", "goodbye", "subscribe", "unsubscribe") }),
   fc.record({ type: is("request"), id }),
   { weight: 6, arbitrary: fc.record({ type: is("request"), id, call }) },
 );
@@ -74,7 +75,8 @@ const otherResult: fc.Arbitrary<CallResult | undefined> = fc.oneof(
   }),
 );
 const reliefMessage: fc.Arbitrary<ReliefMessage> = fc.oneof(
-  fc.record({ type: is("leaving") }),
+  fc.record({ type: fc.constantFrom("leaving", "missed") }),
+  fc.record({ type: is("event"), kind: fc.constantFrom("arrive", "delete", "revoke"), key }),
   fc.record({ type: is("invalidate"), keys: fc.array(key) }),
   fc.record({ type: is("recall"), partitions: fc.array(fc.nat(1_023)) }),
   fc.record({ type: is("response"), id, result: session, mayCache: fc.boolean() }),
