@@ -130,7 +130,8 @@ const probes: Readonly<Record<string, { bare(): Promise<void>; ours(): Promise<v
         leaf: await cluster.leaf("raw"),
         authorityPem: cluster.authority.certificatePem,
       });
-      raw.stream.write(ownSideData);
+      // Stream 0 is ours only if the peer counts 1, 5, 9 like the package.
+      raw.stream.write(Buffer.concat([ownSideData.with(5, 1), ownSideData]));
       await raw.closed;
       if (factory.refusals()["MALFORMED"] !== 1) throw new Error("it was not refused");
     },
