@@ -13,7 +13,7 @@ export interface Members<Name> {
   readonly next?: readonly Name[] | undefined;
 }
 
-/** What is wanted, and what is known about the nodes. */
+/** The desired members, and the observed state of the nodes. */
 export interface MembershipView<Name> {
   readonly desired: readonly Name[];
   readonly isRunning: (name: Name) => boolean;

@@ -59,7 +59,7 @@ const reviewMs = 1_000;
 /** The pause between two probes of a seed doubles from the first value to the second. */
 const probePause = { firstMs: 250, maxMs: 5_000 } as const;
 
-/** What a node says about itself. */
+/** The fields of its own rumor that a node can change. */
 export type Description = Pick<Rumor, "addresses" | "demands" | "services">;
 
 export interface GossipOptions {

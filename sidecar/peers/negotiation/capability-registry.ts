@@ -55,7 +55,7 @@ export class CapabilityRegistry {
   /**
    * The best value that this node and all members support. It is the baseline, the first of
    * `supportedValues`, while there is no member or the advertisement of one is unknown. A member
-   * that lacks the feature supports only the baseline. Each call computes the value anew.
+   * that lacks the feature supports only the baseline. The result is not cached.
    * @returns undefined if the known advertisements have no value in common with this node.
    * @throws {FeatureError} `UNKNOWN_CAPABILITY` if the feature was not registered.
    */

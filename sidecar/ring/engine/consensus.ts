@@ -64,7 +64,7 @@ export interface AcceptorState {
   readonly isVoter: boolean;
 }
 
-/** What a relief node sends to the others. */
+/** The state that a relief node broadcasts. */
 export interface NodeState extends AcceptorState {
   readonly zone?: string | undefined;
   /** The epoch in which it has all of its records. 0: none. */

@@ -15,7 +15,7 @@ import type { RecordLayout, RecordLayouts } from "../../store/record-bytes.ts";
 
 /** One relief pod's view of the layouts of its ring. */
 export class LayoutNegotiation {
-  /** What this pod sends in its pongs. */
+  /** The advertisement that this pod sends in its pongs. */
   readonly ad: FeatureAd;
   readonly #layouts: RecordLayouts;
   readonly #feature: Feature<number>;

@@ -24,7 +24,7 @@ const names = ["a", "b", "c", "d", "e"] as const;
 const faultsMs = 60_000;
 const calmMs = 60_000;
 
-/** What a run was like. */
+/** The counters of a run. */
 export interface MembershipFacts {
   readonly epochs: number;
   readonly wipes: number;
