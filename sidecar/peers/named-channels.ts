@@ -15,10 +15,13 @@ const maxNameBytes = 63;
 /** The delay before reopening a channel that was lost or could not be opened. */
 const reopenDelayMs = 200;
 
+/** A set of nodes that cannot always be listed, such as all that have a certain certificate. */
+export type NodeFilter = Pick<ReadonlySet<string>, "has">;
+
 /** One named instance of a service. */
 export interface NamedService {
   /** The nodes whose channels are accepted. */
-  readonly from: ReadonlySet<string>;
+  readonly from: NodeFilter;
   readonly accept: AcceptChannel;
 }
 

@@ -71,6 +71,7 @@ export function parseResource(message: Resource): ParsedResource | Refused {
 
 function parseSharing({
   fronts,
+  relays,
   owners,
   nextOwners,
   epoch,
@@ -79,11 +80,13 @@ function parseSharing({
   if (!/^[0-9a-f]{16}$/i.test(hashSeed))
     return { refused: "sharing.hashSeed has not 16 hex digits" };
   if (owners.length === 0) return { refused: "sharing.owners names nobody" };
-  const members = (all: readonly Owner[]) => all.map(({ name: nodeId }) => ({ nodeId }));
+  const members = (all: readonly Owner[]) =>
+    all.map(({ name: nodeId, zone }) => (zone === "" ? { nodeId } : { nodeId, zone }));
   const next = nextOwners.length === 0 ? {} : { next: members(nextOwners) };
   const running = [...owners, ...nextOwners].filter(({ nodeId }) => nodeId !== "");
   return {
-    fronts,
+    fronts: new Set(fronts),
+    relays,
     hashSeed,
     epoch: { number: Number(epoch), members: members(owners), ...next },
     nodes: new Map(running.map(({ name, nodeId }) => [name, nodeId])),

@@ -1,4 +1,5 @@
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
+import type { NodeFilter } from "../peers/named-channels.ts";
 import type { Epoch } from "../ring/engine/index.ts";
 import type { MemberNodes } from "../ring/member-channels.ts";
 import type { ReliefStats } from "./engine/relief-engine.ts";
@@ -38,8 +39,10 @@ export interface TierState {
 
 /** The participants of a shared tier. */
 export interface Sharing {
-  /** The nodes whose programs use the tier. Only relief pods get this list. */
-  readonly fronts: readonly string[];
+  /** The nodes whose programs use the tier. Only relief pods and relays know them. */
+  readonly fronts: NodeFilter;
+  /** The nodes that run as relays. If there are any, fronts connect only to them. */
+  readonly relays: readonly string[];
   /** The relief pods. A member keeps its name when it moves to another node. */
   readonly epoch: Epoch;
   /** The node on which each member runs now. */

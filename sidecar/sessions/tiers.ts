@@ -58,7 +58,7 @@ export class Tiers implements SessionService {
     const { nodeId } = this.#components.network;
     const own = tiers.filter(({ sharing }) => {
       // A node that is only a front does not get the list of fronts.
-      return sharing?.fronts.includes(nodeId) !== false || !reliefNodesOf(sharing).has(nodeId);
+      return sharing?.fronts.has(nodeId) !== false || !reliefNodesOf(sharing).has(nodeId);
     });
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
     const removed = [...this.#fronts].filter(([name, front]) => {

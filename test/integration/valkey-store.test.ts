@@ -209,7 +209,13 @@ function tlsSetup() {
 function statusesOf(settings: ValkeySettings, secrets: string): readonly ValkeyStatus[] {
   const statuses: ValkeyStatus[] = [];
   const epoch = { number: 1, members: [] };
-  const sharing = { fronts: [], hashSeed, nodes: new Map<string, string>(), epoch };
+  const sharing = {
+    fronts: new Set<string>(),
+    relays: [],
+    hashSeed,
+    nodes: new Map<string, string>(),
+    epoch,
+  };
   const open = valkeyOpener(settings, secrets, components);
   const server = open({ ...tierResource(), sharing }, (status) => statuses.push(status));
   onTestFinished(() => server.close());

@@ -39,7 +39,7 @@ export class SharedSessionsRig {
   readonly #folder: string;
   readonly #memory = dirname(shmTable());
   readonly #pods = new Map<string, Pod>();
-  readonly #sharing: Sharing;
+  readonly #sharing: Sharing & { readonly fronts: ReadonlySet<string> };
   readonly #aheadMs: Readonly<Record<string, number>>;
   readonly #maxStalenessMs: number;
 
@@ -52,7 +52,8 @@ export class SharedSessionsRig {
       nodeId: `relief-${String(index)}`,
     }));
     this.#sharing = {
-      fronts: Array.from({ length: fronts }, (_, index) => `web-${String(index)}`),
+      fronts: new Set(Array.from({ length: fronts }, (_, index) => `web-${String(index)}`)),
+      relays: [],
       epoch: { number: 1, members },
       nodes: new Map(members.map(({ nodeId }) => [nodeId, nodeId])),
       hashSeed: "0123456789abcdef",

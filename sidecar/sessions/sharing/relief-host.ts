@@ -229,7 +229,7 @@ export class ReliefHost {
         this.#peers.accept(replyChannel, memberAt(nodeId, sharing)),
     });
     served.fronts.serve(name, {
-      from: new Set(sharing.fronts),
+      from: sharing.fronts,
       accept: (channel) => this.#acceptFront(channel),
     });
   }

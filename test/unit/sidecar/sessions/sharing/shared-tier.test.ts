@@ -431,7 +431,7 @@ describe("a session that pods share", () => {
   test("is not told to a node that the tier does not name", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
-    await rig.startPod("stranger", "stranger", { fronts: ["stranger"] });
+    await rig.startPod("stranger", "stranger", { fronts: new Set(["stranger"]) });
     await rig.cluster.time.elapse(3_000);
     expect(await rig.read("stranger", "ann")).toBe("SESSIONS_AWAY");
   });
