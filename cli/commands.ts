@@ -7,6 +7,7 @@ import { reportingErrors, exitCode, exitCodeHelp } from "./exit-code.ts";
 import { printable } from "./printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
+import { ringCommand, runCommand } from "./run-command.ts";
 import { tableCommand } from "./table-command.ts";
 import { folderHelp } from "./target.ts";
 import { parseReliefCount, runUp, type UpFlags } from "./up-command.ts";
@@ -25,6 +26,8 @@ export function createCommands(context: CommandContext): Command {
   workCommands(program, context);
   contractCommand(program, context);
   certsCommand(program, context);
+  runCommand(program, context);
+  ringCommand(program, context);
   checkCommand(program, context);
   injectCommand(program, context);
   tableCommand(program, context);

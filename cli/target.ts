@@ -8,11 +8,14 @@ import {
   kubeconfigOf,
   parseNamespace,
 } from "./cluster-flags.ts";
+import { isNodeFile } from "./run/node-file.ts";
+import { nodeEndpoint } from "./run/node-status.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 
-/** What a command operates on: a local folder, or a namespace of a cluster. */
+/** What a command operates on: a local folder, the file of a node, or a namespace of a cluster. */
 export type Target =
   | { readonly kind: "folder"; readonly folder: string }
+  | { readonly kind: "node"; readonly file: string }
   | {
       readonly kind: "cluster";
       readonly namespace: string;
@@ -28,7 +31,9 @@ export function addTargetOptions(command: Command): Command {
     "namespace of a cluster, instead of a folder",
     parseNamespace,
   );
-  return addKubeconfigOptions(withNamespace);
+  const fileHelp =
+    "\nInstead of a folder, you may name the file of a node that `spillway run` runs.";
+  return addKubeconfigOptions(withNamespace).addHelpText("after", fileHelp);
 }
 
 /**
@@ -52,6 +57,7 @@ export function takeTarget(
     return { target: { kind: "cluster", namespace, kubeconfig: kubeconfigOf(flags) }, args };
   }
   const [folder = "", ...others] = args;
+  if (isNodeFile(folder)) return { target: { kind: "node", file: folder }, args: others };
   return { target: { kind: "folder", folder }, args: others };
 }
 
@@ -65,6 +71,7 @@ export async function withEndpoints<T>(
   act: (endpoints: readonly SidecarEndpoint[]) => Promise<T>,
 ): Promise<T> {
   if (target.kind === "folder") return act(folderEndpoints(target.folder, host));
+  if (target.kind === "node") return act([await nodeEndpoint(target.file, host.ownCommand)]);
   return withNamespace(target, async (namespace) =>
     act(await (demand === undefined ? namespace.endpoints() : namespace.endpointsOfDemand(demand))),
   );

@@ -23,6 +23,7 @@ import {
   parseWaitSeconds,
 } from "./exit-code.ts";
 import { printable } from "./printable.ts";
+import { nodeSections, nodeStatus } from "./run/node-status.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 import {
   addTargetOptions,
@@ -97,6 +98,10 @@ async function fetchStatus(
   if (target.kind === "cluster") {
     const status = await withNamespace(target, (namespace) => namespace.status(Date.now()));
     return { json: formatJson(status), sections: clusterSections(status) };
+  }
+  if (target.kind === "node") {
+    const status = await nodeStatus(target.file, host.ownCommand);
+    return { json: formatJson(status), sections: nodeSections(status) };
   }
   const { folder } = target;
   const status = await statusOf(folder, host.stateRoots);

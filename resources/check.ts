@@ -3,6 +3,7 @@ import type { z } from "zod";
 import { appsFile } from "./apps.ts";
 import { capabilityResource } from "./capability.ts";
 import { demandResource } from "./demand.ts";
+import { nodeFile } from "./node-file.ts";
 import { type FieldRefusal, refusalsOf } from "./refusal.ts";
 import { type SchemaDocument, schemaDocument, documentAt } from "./schema-document.ts";
 import { sessionTierResource } from "./session-tier.ts";
@@ -30,6 +31,7 @@ export const schemas = {
   Capability: checkable(capabilityResource, { isNullAbsent: true }),
   SessionTier: checkable(sessionTierResource, { isNullAbsent: true }),
   apps: checkable(appsFile, { isNullAbsent: false }),
+  node: checkable(nodeFile, { isNullAbsent: true }),
 } as const;
 
 /** Limits the refusals of one document, so that a wrong file does not print a thousand errors. */

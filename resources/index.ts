@@ -43,6 +43,7 @@ export {
 } from "./losses.ts";
 export type { ItemLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./nearest-name.ts";
+export type { NodeFile } from "./node-file.ts";
 export { selects } from "./selector.ts";
 export type { Selector } from "./selector.ts";
 export type { SessionTier } from "./session-tier.ts";

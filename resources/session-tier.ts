@@ -122,11 +122,11 @@ const immutablePresence = (field: string) =>
   );
 
 /** 1 … 65535. */
-const port =
+export const portPattern =
   "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
 const valkeyAddress: StringFormat = {
-  pattern: new RegExp(`^(valkey|valkeys|redis|rediss)://[-A-Za-z0-9.]{1,253}:${port}$`),
+  pattern: new RegExp(`^(valkey|valkeys|redis|rediss)://[-A-Za-z0-9.]{1,253}:${portPattern}$`),
   form: "an address such as valkey://valkey.data:6379, with valkeys:// for TLS",
   maxLength: 280,
 };
@@ -159,7 +159,7 @@ const valkey = z
   });
 
 const gatewayUrl: StringFormat = {
-  pattern: new RegExp(`^https?://[-A-Za-z0-9.]{1,253}(:${port})?(/[-A-Za-z0-9._~%/]*)?$`),
+  pattern: new RegExp(`^https?://[-A-Za-z0-9.]{1,253}(:${portPattern})?(/[-A-Za-z0-9._~%/]*)?$`),
   form: "an address such as http://sign-in.accounts/session",
   maxLength: 1_024,
 };
@@ -221,6 +221,31 @@ const relief = z
     ],
   });
 
+const certificatePattern: StringFormat = {
+  pattern: /^([-A-Za-z0-9.]+\*?|\*)$/,
+  form: "the name of a certificate such as web, or a prefix such as relief-*",
+  maxLength: 64,
+};
+
+const certificateList = (description: string) =>
+  z
+    .array(formattedField(certificatePattern, { description: "A name, or a prefix and `*`." }))
+    .max(64)
+    .default(["*"])
+    .meta({ description });
+
+const certificates = z
+  .strictObject({
+    fronts: certificateList("The certificates that may use the sessions."),
+    relief: certificateList("The certificates that may store them."),
+    relays: certificateList("The certificates that may be relays."),
+  })
+  .meta({
+    description:
+      "Only for machines without Kubernetes: the certificates that may take each role. Absent: " +
+      "all of the same CA. In a cluster, the operator admits the pods instead.",
+  });
+
 const immutableSeed = celRule(
   "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
     "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
@@ -241,6 +266,7 @@ export const sessionTierSpec = z
       "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail.",
       { min: "0s", max: "1h" },
     ).default("0s"),
+    certificates: certificates.optional(),
   })
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",

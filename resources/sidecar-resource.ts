@@ -4,6 +4,7 @@ import {
   type QueueRosterSchema,
   type Resource,
   ResourceSchema,
+  type RingPartSchema,
   type SharingSchema,
 } from "../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { contractNames } from "../runtime/pure/contract-names.ts";
@@ -29,6 +30,8 @@ export interface ResourceOrigin {
   readonly descriptorSet?: string;
   /** How the pods of a SessionTier share their sessions. */
   readonly sharing?: MessageInitShape<typeof SharingSchema> | undefined;
+  /** Replaces `sharing` without an operator. */
+  readonly ring?: MessageInitShape<typeof RingPartSchema> | undefined;
   /** All queues of a Demand. Only in `spillway up`. */
   readonly roster?: MessageInitShape<typeof QueueRosterSchema> | undefined;
 }
@@ -42,7 +45,7 @@ const settingsOf = {
 /** Omits what sidecars do not need: selectors, scaling and the source of the contract's schema. */
 export function sidecarResource(
   { kind, spec }: Pick<Demand | Capability | SessionTier, "kind" | "spec">,
-  { name, uid = "", generation = 0, descriptorSet = "", sharing, roster }: ResourceOrigin,
+  { name, uid = "", generation = 0, descriptorSet = "", sharing, ring, roster }: ResourceOrigin,
 ): Resource {
   const settings = pickSettings(settingsOf[kind], spec);
   const contract = "contract" in spec ? { contract: withoutSchema(spec.contract) } : {};
@@ -52,6 +55,7 @@ export function sidecarResource(
     name,
     descriptorSet,
     sharing,
+    ring,
     roster,
     generation: BigInt(generation),
     spec: JSON.stringify({ ...contract, ...settings }),

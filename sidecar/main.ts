@@ -18,6 +18,7 @@ import { signalProgram, watchParent } from "../runtime/parent-pipe.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
 import { startFromFile } from "./process/file-source.ts";
 import type { Sidecar } from "./process/sidecar.ts";
+import { stopOnSignal } from "./process/signals.ts";
 import { watchMemory } from "./process/watch-memory.ts";
 import { TransportError } from "./peers/transport/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
@@ -29,23 +30,6 @@ function refuse(error: unknown): never {
   const message = errorMessage(error);
   process.stderr.write(`spillway-sidecar: ${message}\n`);
   process.exit(exitCode.refused);
-}
-
-/** The first signal starts a graceful shutdown. A second one exits immediately. */
-function endOnSignals(sidecar: Sidecar, logger: RootLogger): void {
-  let ending = false;
-  const end = (signal: string): void => {
-    if (ending) {
-      process.exit(exitCode.failed);
-    }
-    ending = true;
-    void sidecar.stop(signal, { drain: true }).then(async (clean) => {
-      await logger.flush();
-      process.exit(clean ? 0 : exitCode.failed);
-    });
-  };
-  process.on("SIGTERM", end);
-  process.on("SIGINT", end);
 }
 
 /** When the parent process ends for any reason, kills the application and shuts down. */
@@ -100,7 +84,10 @@ async function main(): Promise<void> {
     if (!(await isExpected(error, args))) throw error;
     return refuse(error);
   }
-  endOnSignals(sidecar, logger);
+  void stopOnSignal(sidecar).then(async (isClean) => {
+    await logger.flush();
+    process.exit(isClean ? 0 : exitCode.failed);
+  });
   if (args.parentPipe !== undefined) endWithParent(args.parentPipe, sidecar, logger);
   await sidecar.ready();
   finishStartup();

@@ -41,7 +41,7 @@ export {
 } from "./send-item.ts";
 export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
-export { type StatusSections, formatStatus } from "./status-text.ts";
+export { type StatusSections, formatSection, formatStatus } from "./status-text.ts";
 export type { TierStatus } from "./tier-status.ts";
 export {
   type CapabilityStatus,

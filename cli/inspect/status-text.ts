@@ -45,13 +45,13 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
     `${evictions} evicted`,
   ]);
   return [
-    ...section(hosts.title, hosts.rows),
-    ...section("demands", demands),
-    ...section("capabilities", capabilities),
-    ...section("tiers", tiers),
+    ...formatSection(hosts.title, hosts.rows),
+    ...formatSection("demands", demands),
+    ...formatSection("capabilities", capabilities),
+    ...formatSection("tiers", tiers),
     ...(work.problems.length === 0
       ? ["no problems"]
-      : section(
+      : formatSection(
           "problems",
           work.problems.map((problem) => [problem]),
         )),
@@ -82,7 +82,8 @@ function formatConnections({
   return connections === 0 ? "not connected" : `connected to ${connections} queues`;
 }
 
-function section(title: string, rows: readonly (readonly string[])[]): string[] {
+/** A title and a table. Without rows, it is left out. */
+export function formatSection(title: string, rows: readonly (readonly string[])[]): string[] {
   if (rows.length === 0) return [];
   const widths = (rows[0] ?? []).map((_, column) =>
     Math.max(...rows.map((row) => row[column]?.length ?? 0)),

@@ -9,6 +9,8 @@ export type LocalErrorCode =
   | "PROTO_INVALID"
   /** apps.yaml is invalid. */
   | "APPS_INVALID"
+  /** The file of `spillway run` is invalid. */
+  | "NODE_FILE_INVALID"
   /** Something else listens on a program's port. */
   | "PORT_IN_USE"
   /** A program's command is not on PATH, or is not executable. */

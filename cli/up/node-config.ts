@@ -4,6 +4,7 @@ import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { stringify } from "yaml";
 import {
+  DescriptorSetSchema,
   type NodeConfig,
   NodeConfigSchema,
   type QueueRosterSchema,
@@ -87,9 +88,10 @@ export function nodeConfigOf(
   const { folder } = manifests;
   const { paths, labels, isRelief } = replica;
   const isSelectedBy = (selector: Selector): boolean => selects(selector, labels);
-  const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
-  const demands = manifests.demands.filter(isSelected);
-  const capabilities = manifests.capabilities.filter(isSelected);
+  const { demands, resources, descriptorSets } = selectedWork(manifests, isSelectedBy, {
+    port: replica.port,
+    rosters: run.rosters,
+  });
   const tiers = manifests.tiers.filter(({ resource: { spec } }) =>
     isRelief ? spec.relief !== undefined : isSelectedBy(spec.front.selector),
   );
@@ -122,16 +124,13 @@ export function nodeConfigOf(
     },
     ownProgramsOnly: process.platform === "linux",
     resources: [
-      ...demands.map((it) =>
-        workResource(it.resource, it, run.rosters?.get(it.resource.metadata.name)),
-      ),
-      ...capabilities.map((it) => workResource(atPort(it.resource, replica.port), it)),
+      ...resources,
       ...tiers.map(({ resource }) => {
         const { name } = resource.metadata;
         return sidecarResource(resource, { name, sharing: sharingOf(resource, run) });
       }),
     ],
-    descriptorSets: descriptorSets([...demands, ...capabilities]),
+    descriptorSets,
     sharedMemoryFolder: paths.sharedMemoryFolder,
     drainGrace: durationFromMs(drainGraceMs),
   });
@@ -162,10 +161,27 @@ export function nodeConfigYaml(config: NodeConfig): string {
   return stringify(toJson(NodeConfigSchema, config), { lineWidth: 0 });
 }
 
-function descriptorSets(list: readonly Resolved<Demand | Capability>[]) {
-  const sets = list.flatMap(({ descriptorSet }) => descriptorSet ?? []);
-  const byHash = new Map(sets.map((set) => [set.hash, set]));
-  return [...byHash.values()];
+/**
+ * The Demands and Capabilities that select a sidecar, as its configuration has them.
+ * @param run `port` replaces that of `deliver`.
+ */
+export function selectedWork(
+  manifests: LoadedManifests,
+  isSelectedBy: (selector: Selector) => boolean,
+  run: Partial<Pick<ReplicaSettings, "port"> & Pick<RunSettings, "rosters">> = {},
+) {
+  const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
+  const demands = manifests.demands.filter(isSelected);
+  const capabilities = manifests.capabilities.filter(isSelected);
+  const sets = [...demands, ...capabilities].flatMap(({ descriptorSet }) => descriptorSet ?? []);
+  const byHash = new Map(sets.map((set) => [set.hash, create(DescriptorSetSchema, set)]));
+  const resources = [
+    ...demands.map((it) =>
+      workResource(it.resource, it, run.rosters?.get(it.resource.metadata.name)),
+    ),
+    ...capabilities.map((it) => workResource(atPort(it.resource, run.port), it)),
+  ];
+  return { demands, resources, descriptorSets: [...byHash.values()] };
 }
 
 function workResource(

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { whyNotPrivate } from "./private-folder.ts";
+import { whyNotPrivate } from "../../runtime/private-folder.ts";
 import { replaceFile } from "./state-folder.ts";
 
 const processSchema = z.object({

@@ -69,7 +69,7 @@ export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<read
   }
 }
 
-function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
+export function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
   return sendOpsRequest(async () => {
     const socket = connect(socketPath);
     await once(socket, "connect");

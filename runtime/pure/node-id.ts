@@ -25,3 +25,9 @@ export function isOfService(nodeId: NodeId): boolean {
 export function certificateNameOf(nodeId: NodeId): string {
   return certifiedName(nodeId).replace("~", "");
 }
+
+/** Whether a node's certificate is in a list of names, and of prefixes that end in `*`. */
+export function isAllowedBy(patterns: readonly string[], nodeId: NodeId): boolean {
+  const name = certificateNameOf(nodeId);
+  return patterns.some((it) => (it.endsWith("*") ? name.startsWith(it.slice(0, -1)) : name === it));
+}

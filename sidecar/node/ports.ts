@@ -1,5 +1,6 @@
 /** The interface of a node, as the sidecar's listeners and the embedded SDK use it. */
 import type { PeerView } from "../peers/peer-view.ts";
+import type { RingAdmin } from "../ring/ring-admin.ts";
 import type { SessionService } from "../sessions/session-service.ts";
 import type { WorkService } from "../work/work-service.ts";
 import type { TierResource, TierState } from "../sessions/tier-state.ts";
@@ -21,6 +22,8 @@ export interface NodeService {
   readonly work: WorkService;
   readonly sessions: SessionService;
   peers(): readonly PeerView[];
+  /** The rings without an operator of which this is a relief node. */
+  rings?(): readonly RingAdmin[];
   /** Whether the node is ready. If not, each reason is a sentence. */
   readiness(): { readonly ready: boolean; readonly reasons: readonly string[] };
   /**

@@ -34,6 +34,8 @@ import { createWorkService, Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
+import { type FollowComponents, followCredentials } from "./follow-credentials.ts";
+import { RingTiers, type RingTiersComponents } from "../sessions/ring-tiers.ts";
 import { startTiers } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
@@ -125,7 +127,12 @@ export async function startNode(
 ): Promise<RunningNode> {
   const identity = await openIdentity(config, components);
   const listening = await openListener(config, components, identity);
-  return assembleNode(config, resources, components, { ...identity, ...listening });
+  try {
+    return await assembleNode(config, resources, components, { ...identity, ...listening });
+  } catch (error) {
+    await listening.transport.close("the node could not start");
+    throw error;
+  }
 }
 
 /** Loads the node's incarnation and certificate. */
@@ -192,7 +199,12 @@ async function assembleNode(
   announcer.connect(announcing?.announcements, gossip);
   const network = { ...self, stateFolder: config.stateFolder, neighbourhood: node.neighbourhood };
   const location = { folder: config.sharedMemoryFolder, network };
-  const tiers = await startTiers(location, resources.tiers, components);
+  const tiers = await startTiers(location, gossip ? [] : resources.tiers, components);
+  const rings = gossip && startRings(tiers, { ...network, self, gossip }, components);
+  await rings?.configure(resources.tiers);
+  const updateCredentials = (credentials: CredentialOptions): Promise<void> =>
+    replaceCredentials(credentials, open, announcing);
+  const unfollow = followFiles(config, components, { update: updateCredentials, factory });
   const multicast = new MulticastProbe(multicastSetup(announcing));
   let draining = false;
   const drainOf = (part: Pick<Node, "drain">) => (): Promise<void> => {
@@ -200,13 +212,17 @@ async function assembleNode(
     return waitAtMost(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
   };
   return {
-    service: serviceOf(node, tiers, components, drainOf({ drain: () => node.stopping() })),
+    service: {
+      ...serviceOf(node, rings ?? tiers, components, drainOf({ drain: () => node.stopping() })),
+      rings: () => rings?.rings() ?? [],
+    },
     peerAddress,
     incarnation: self.incarnation,
     tiers,
     configure: (changed, { discovery }) => {
       node.configure(changed, discovery?.staticPeers ?? []);
-      void tiers.configure(changed.tiers);
+      gossip?.setSeeds(discovery?.gossip?.seeds ?? []);
+      void (rings ?? tiers).configure(changed.tiers);
     },
     configureControlPeers: (peers) => node.configureControlPeers(peers),
     nodesEnded: (nodeIds, terminated) => {
@@ -214,13 +230,7 @@ async function assembleNode(
       for (const host of node.demands.hosts.values()) host.podsEnded(nodeIds);
     },
     quiesce: (capabilities) => node.capabilities.quiesce(capabilities),
-    updateCredentials: async (credentials) => {
-      const { identity } = await readCredentials(credentials);
-      checkIdentity(identity, self);
-      await factory.updateCredentials(credentials);
-      announcing?.announcements.setFingerprint(Buffer.from(identity.fingerprint, "hex"));
-      announcing?.agent?.updateSecurity(await securityOf(credentials));
-    },
+    updateCredentials,
     status: (addresses, hosts) =>
       nodeStatus(node, {
         peerAddress: { addresses, port: peerAddress.port },
@@ -234,6 +244,8 @@ async function assembleNode(
     unsavedItems: () => unsavedItemsOf(node),
     drain: drainOf(drainBoth(node, tiers)),
     close: async (reason) => {
+      unfollow?.();
+      rings?.close();
       // Close the tiers first, because the fronts say goodbye on their channels.
       const tiersClosed = tiers.close();
       node.close(reason);
@@ -244,6 +256,48 @@ async function assembleNode(
       await transport.close(reason);
     },
   };
+}
+
+function startRings(
+  tiers: Tiers,
+  node: Pick<RingTiersComponents, "self" | "stateFolder" | "neighbourhood" | "gossip">,
+  { logger, health }: StartNodeComponents,
+): RingTiers {
+  const real = { clock: realClock, timers: realTimers, random: realRandom };
+  return new RingTiers(tiers, {
+    ...node,
+    ...real,
+    health,
+    logger: logger.forComponent("sidecar:ring"),
+  });
+}
+
+async function replaceCredentials(
+  credentials: CredentialOptions,
+  { self, factory }: OpenIdentity,
+  announcing: StartedAnnouncements | undefined,
+): Promise<void> {
+  const { identity } = await readCredentials(credentials);
+  checkIdentity(identity, self);
+  await factory.updateCredentials(credentials);
+  announcing?.announcements.setFingerprint(Buffer.from(identity.fingerprint, "hex"));
+  announcing?.agent?.updateSecurity(await securityOf(credentials));
+}
+
+/** @returns undefined if the credentials do not come from files. */
+function followFiles(
+  { identity }: NodeConfig,
+  { credentials, health, logger }: StartNodeComponents,
+  { update, factory }: Pick<FollowComponents, "update"> & Pick<OpenIdentity, "factory">,
+): (() => void) | undefined {
+  if (credentials !== undefined || identity?.noCa !== false) return undefined;
+  const notAfterMs = (): number => factory.notAfterMs;
+  return followCredentials(identity, {
+    update,
+    notAfterMs,
+    health,
+    logger: logger.forComponent("sidecar:transport"),
+  });
 }
 
 function serviceOf(
@@ -342,7 +396,7 @@ function startGossip(
       logger: logger.forComponent("sidecar:gossip"),
     },
   );
-  gossip.setSeeds(settings.seeds.map(({ host, port }) => ({ host, port })));
+  gossip.setSeeds(settings.seeds);
   return gossip;
 }
 

@@ -59,7 +59,6 @@ export class GossipHost {
   #aloneSinceMs: number;
   #problem: string | undefined;
   #addresses: string | undefined;
-  #onServices: () => void = () => undefined;
   #cancelTimer: () => void = () => undefined;
 
   constructor(options: GossipHostOptions, components: GossipHostComponents) {
@@ -83,6 +82,11 @@ export class GossipHost {
     this.#followAddresses();
   }
 
+  /** Why no peer can be reached, if that is so. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
   describe(description: Partial<Description>): void {
     this.#pump.handle({ type: "describe", description });
   }
@@ -101,11 +105,6 @@ export class GossipHost {
   /** The other nodes that offer a service, sorted. */
   nodesWith(service: string): readonly NodeId[] {
     return this.#gossip.nodesWith(service);
-  }
-
-  /** Sets the only listener for changes of `nodesWith`. */
-  onServicesChanged(listener: () => void): void {
-    this.#onServices = listener;
   }
 
   /** Tells the peers that this node stops. Call it while the connections are open. */
@@ -166,9 +165,6 @@ export class GossipHost {
         break;
       case "probe":
         void this.#probe(effect.endpoint);
-        break;
-      case "servicesChanged":
-        this.#onServices();
         break;
       default:
         assertNever(effect);

@@ -1,4 +1,4 @@
-/** A sidecar that is configured by a file, as under `spillway up`. */
+/** A sidecar that is configured by a file, as under `spillway up` and `spillway run`. */
 import { clone, equals } from "@bufbuild/protobuf";
 import {
   type NodeConfig,
@@ -9,7 +9,7 @@ import { type Logger, realTimers, type RootLogger, type Timers } from "../../run
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Resources } from "./resources.ts";
-import { type ConfigSource, Sidecar } from "./sidecar.ts";
+import { type ConfigSource, type NodeExtras, Sidecar, type SidecarOptions } from "./sidecar.ts";
 import { renameSync, writeFileSync } from "node:fs";
 import type { RunningNode } from "../node/index.ts";
 
@@ -25,22 +25,58 @@ export async function startFromFile(
   memory: MemoryAlarm,
 ): Promise<Sidecar> {
   const config = readNodeConfig(configFile);
+  const watch = (reload: () => void): (() => void) => {
+    const end = watchNodeConfig(configFile, reload);
+    // The file may have changed between reading it and watching it.
+    if (isChanged(configFile, config)) reload();
+    return end;
+  };
+  const loader = { load: async () => readNodeConfig(configFile), watch };
+  return startFromLoader(config, { logger, memory, loader });
+}
+
+/** Whether the file differs from a configuration, or has become invalid. */
+function isChanged(file: string, config: NodeConfig): boolean {
+  try {
+    return !equals(NodeConfigSchema, readNodeConfig(file), config);
+  } catch {
+    return true;
+  }
+}
+
+/** Reads a configuration again: on SIGHUP, and whenever `watch` says so. */
+export interface ConfigLoader {
+  load(): Promise<NodeConfig>;
+  /** @returns a function that stops watching. */
+  watch?(reload: () => void): () => void;
+}
+
+export interface LoaderOptions extends Omit<SidecarOptions, "readyFile"> {
+  /** Undefined: the configuration never changes. */
+  readonly loader: ConfigLoader | undefined;
+  readonly extras?: NodeExtras | undefined;
+}
+
+/** Starts everything that a configuration names. It throws like `startFromFile`. */
+export function startFromLoader(config: NodeConfig, options: LoaderOptions): Promise<Sidecar> {
   const { ownProgramsOnly, listeners } = config;
   return Sidecar.start(
-    { logger, memory, ownProgramsOnly, readyFile: listeners?.readyFile ?? "" },
-    (sidecar) => new FileSource(sidecar, configFile, config),
+    { ...options, ownProgramsOnly, readyFile: listeners?.readyFile ?? "" },
+    (sidecar) => new FileSource(sidecar, config, options),
   );
 }
 
 class FileSource implements ConfigSource {
   readonly #sidecar: Sidecar;
-  readonly #file: string;
+  readonly #options: LoaderOptions;
   readonly #resources: Resources;
   #config: NodeConfig;
+  #reloading: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
-  constructor(sidecar: Sidecar, file: string, config: NodeConfig) {
+  constructor(sidecar: Sidecar, config: NodeConfig, options: LoaderOptions) {
     this.#sidecar = sidecar;
-    this.#file = file;
+    this.#options = options;
     this.#config = config;
     this.#resources = new Resources(config.sharedMemoryFolder);
   }
@@ -50,7 +86,7 @@ class FileSource implements ConfigSource {
     const sidecar = this.#sidecar;
     const { resources, refusals } = this.#resources.update(this.#config);
     this.#reportRefusals(refusals);
-    await sidecar.startNode(this.#config, resources);
+    await sidecar.startNode(this.#config, resources, this.#options.extras);
     const { admin, opsSocket = "", appSocket = "" } = this.#config.listeners ?? {};
     if (admin !== undefined) {
       const { host, port } = admin;
@@ -65,14 +101,8 @@ class FileSource implements ConfigSource {
 
   /** Starts watching the configuration file, and writes the ready file. */
   async ready(): Promise<void> {
-    const reload = (): void => {
-      this.#reload();
-    };
-    const end = watchNodeConfig(this.#file, reload);
-    process.on("SIGHUP", reload);
-    this.#sidecar.shutdown.add({ name: "configuration watch", timeoutMs: 100, end });
-    // The file may have changed between reading it and watching it.
-    if (this.#isChanged()) this.#reload();
+    const { loader } = this.#options;
+    if (loader !== undefined) this.#follow(loader);
     this.#startUnsavedFile();
     this.#sidecar.writeReadyFile();
   }
@@ -85,20 +115,25 @@ class FileSource implements ConfigSource {
     shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end });
   }
 
-  /** Whether the file differs from the applied configuration, or has become invalid. */
-  #isChanged(): boolean {
-    try {
-      return !equals(NodeConfigSchema, readNodeConfig(this.#file), this.#config);
-    } catch {
-      return true;
-    }
+  #follow(loader: ConfigLoader): void {
+    const reload = (): void => {
+      this.#reloading = this.#reloading.then(() => this.#reload(loader));
+    };
+    const unwatch = loader.watch?.(reload);
+    process.on("SIGHUP", reload);
+    const end = (): void => {
+      this.#isStopped = true;
+      unwatch?.();
+    };
+    this.#sidecar.shutdown.add({ name: "configuration watch", timeoutMs: 100, end });
   }
 
   /** An invalid configuration changes nothing, and is reported by readiness until it is fixed. */
-  #reload(): void {
+  async #reload(loader: ConfigLoader): Promise<void> {
     const { logger, health } = this.#sidecar;
     try {
-      const config = readNodeConfig(this.#file);
+      const config = await loader.load();
+      if (this.#isStopped) return;
       const { resources, refusals } = this.#resources.update(config);
       this.#sidecar.configure(config, resources);
       this.#reportRefusals(refusals);
@@ -128,6 +163,7 @@ function fixedPart(config: NodeConfig): NodeConfig {
   fixed.resources = [];
   fixed.descriptorSets = [];
   if (fixed.discovery !== undefined) fixed.discovery.staticPeers = [];
+  if (fixed.discovery?.gossip !== undefined) fixed.discovery.gossip.seeds = [];
   return fixed;
 }
 

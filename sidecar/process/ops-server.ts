@@ -14,6 +14,7 @@ import { pageQuerySchema } from "../http/schemas.ts";
 import { explainSessionRoute } from "../sessions/http/explain-session-route.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
+import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/unix-socket.ts";
 import { refuseWebPages } from "../http/web-pages.ts";
 
@@ -44,6 +45,7 @@ export class OpsServer {
     refuseWebPages(this.app);
     this.#peers();
     this.app.get("/v1/version", async () => ({ version: components.version }));
+    this.app.get("/v1/readiness", async () => components.node.readiness());
     this.app.post("/v1/drain", async (request, reply) => {
       const drained = components.node.drain();
       // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
@@ -64,6 +66,7 @@ export class OpsServer {
       redriveItemsRoute(items, components, "pod");
       tierRoutes(items, components);
       explainSessionRoute(items, components);
+      ringRoutes(items, components.node);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);

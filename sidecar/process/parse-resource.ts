@@ -62,7 +62,9 @@ export function parseResource(message: Resource): ParsedResource | Refused {
       if (!read.ok) return { refused: read.problem };
       const sharing = message.sharing && parseSharing(message.sharing);
       if (sharing !== undefined && "refused" in sharing) return sharing;
-      return { kind, resource: { name, settings: read.value, sharing }, ignored: read.ignored };
+      const ring = message.ring && { part: message.ring, spec };
+      const resource = { name, settings: read.value, sharing, ring };
+      return { kind, resource, ignored: read.ignored };
     }
     default:
       return { refused: "this sidecar is too old to know its kind. Create the pod again" };

@@ -195,7 +195,7 @@ function versionOf({ uid, generation }: Resource): ResourceVersion {
 
 function sameContent(a: Resource, b: Resource): boolean {
   const isSame = a.spec === b.spec && a.name === b.name && a.descriptorSet === b.descriptorSet;
-  return isSame && isDeepStrictEqual([a.sharing, a.roster], [b.sharing, b.roster]);
+  return isSame && isDeepStrictEqual([a.sharing, a.ring, a.roster], [b.sharing, b.ring, b.roster]);
 }
 
 function refused(message: string): { readonly refused: ApplyResult } {

@@ -9,6 +9,7 @@ import {
   createMetrics,
   Health,
   type Logger,
+  type Metrics,
   realRandom,
   realTimers,
   realWallClock,
@@ -46,6 +47,10 @@ export interface SidecarOptions {
   readonly readyFile: string;
   /** Pushes items only to ports that this process's user listens on. @default false */
   readonly ownProgramsOnly?: boolean;
+  /** Whether it runs inside a user's program, whose process it must not measure. @default false */
+  readonly isEmbedded?: boolean;
+  /** Called last when the sidecar stops, but not if it fails to start. */
+  readonly onStopped?: () => void;
 }
 
 /** Where a sidecar gets its configuration from. */
@@ -61,7 +66,7 @@ export type NodeExtras = Omit<StartNodeComponents, "logger" | "metrics" | "healt
 
 export class Sidecar {
   readonly logger: Logger;
-  readonly metrics = createMetrics({ processMetrics: true });
+  readonly metrics: Metrics;
   readonly health = new Health();
   readonly shutdown: Shutdown;
   /** They may open before the node has started, and return NOT_CONFIGURED until it has. */
@@ -73,6 +78,7 @@ export class Sidecar {
   #addresses: SidecarAddresses = {};
 
   private constructor(options: SidecarOptions, createSource: (sidecar: Sidecar) => ConfigSource) {
+    this.metrics = createMetrics({ processMetrics: options.isEmbedded !== true });
     const { metrics, health } = this;
     this.#options = options;
     this.logger = options.logger.forComponent("sidecar:main");
@@ -108,7 +114,13 @@ export class Sidecar {
     createSource: (sidecar: Sidecar) => ConfigSource,
   ): Promise<Sidecar> {
     const sidecar = new Sidecar(options, createSource);
-    await sidecar.#source.start();
+    try {
+      await sidecar.#source.start();
+    } catch (error) {
+      await sidecar.#deliveries.close(0);
+      await sidecar.shutdown.run();
+      throw error;
+    }
     return sidecar;
   }
 
@@ -177,7 +189,9 @@ export class Sidecar {
     this.logger.info({ reason }, "ending");
     if (options.drain) await this.#node?.drain();
     await this.#deliveries.close(0);
-    return this.shutdown.run();
+    const isClean = await this.shutdown.run();
+    this.#options.onStopped?.();
+    return isClean;
   }
 }
 
@@ -194,6 +208,7 @@ function nodeProxy(current: () => NodeService): NodeService {
       return current().sessions;
     },
     peers: () => current().peers(),
+    rings: () => current().rings?.() ?? [],
     readiness: () => current().readiness(),
     drain: () => current().drain(),
   };

@@ -25,6 +25,7 @@ export type { ApplicationError, Outcome, SystemError } from "./outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
 export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";
 export type { TierSessionEvent, TierSessionListener } from "./sessions/tier-events.ts";
+export type { RelayOptions } from "./sessions/relay-node.ts";
 export type { LruOptions, SessionCacheOptions } from "./sessions/session-options.ts";
 export type { ListOptions, SetOptions } from "./sessions/set-options.ts";
 export type {

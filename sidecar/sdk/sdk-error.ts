@@ -38,6 +38,8 @@ export type SdkErrorCode =
    * one.
    */
   | "SESSION_CONFLICT"
+  /** The members of a ring were not changed as requested. The message says why. */
+  | "CHANGE_REFUSED"
   /** The table has no space for another revocation. */
   | "TABLE_FULL";
 

@@ -2,6 +2,7 @@ import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import type { NodeFilter } from "../peers/named-channels.ts";
 import type { Epoch } from "../ring/engine/index.ts";
 import type { MemberNodes } from "../ring/member-channels.ts";
+import type { RingOptions } from "../ring/ring-host.ts";
 import type { ReliefStats } from "./engine/relief-engine.ts";
 import type { SessionLifetime } from "./table/index.ts";
 
@@ -57,6 +58,8 @@ export interface TierResource {
   readonly settings: SessionTierSettings;
   /** Absent if each pod has its own sessions. */
   readonly sharing?: Sharing | undefined;
+  /** Present if there is no operator, so that `sharing` must come from the ring itself. */
+  readonly ring?: RingOptions | undefined;
 }
 
 /** A SessionTier whose pods share their sessions. */

@@ -76,7 +76,7 @@ const sidecarModules: readonly Module[] = [
     ["@bufbuild/protobuf", "fastify"],
   ),
   ioModule("sidecar/store", basics, ["lmdb", "iovalkey"]),
-  ioModule("sidecar/ring", [...basics, "sidecar/peers"]),
+  ioModule("sidecar/ring", [...basics, "sidecar/peers", "sidecar/store/records"], messages),
   ioModule(
     "sidecar/sessions",
     [
@@ -91,20 +91,29 @@ const sidecarModules: readonly Module[] = [
   ),
   ioModule(
     "sidecar/node",
-    [...basics, "sidecar/peers", "sidecar/store", "sidecar/work", "sidecar/sessions"],
+    [
+      ...basics,
+      "sidecar/peers",
+      "sidecar/store",
+      "sidecar/ring",
+      "sidecar/work",
+      "sidecar/sessions",
+    ],
     messages,
   ),
   ioModule(
     "sidecar/sdk",
     [
       ...basics,
-      "resources/settings",
+      "resources",
       "sidecar/contract",
       "sidecar/peers/negotiation",
       "sidecar/http",
       "sidecar/work",
+      "sidecar/ring",
       "sidecar/sessions",
       "sidecar/node",
+      "sidecar/process",
     ],
     ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api"],
   ),
@@ -122,6 +131,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/peers",
       "sidecar/http",
       "sidecar/work",
+      "sidecar/ring",
       "sidecar/sessions",
       "sidecar/node",
       "sidecar/control",
@@ -233,6 +243,7 @@ export const modules: readonly Module[] = [
       "operator/manifests",
       "operator/injection",
       "sidecar/sessions",
+      "sidecar/process",
       // To find queues on disks that no sidecar reads.
       "sidecar/store/write-ahead-log.ts",
     ],

@@ -91,8 +91,7 @@ export type GossipEffect =
   | { readonly type: "report"; readonly input: NeighbourInput }
   /** The nodes to hold connections to. It replaces the previous set. */
   | { readonly type: "want"; readonly nodeIds: ReadonlySet<NodeId> }
-  | { readonly type: "probe"; readonly endpoint: Endpoint }
-  | { readonly type: "servicesChanged" };
+  | { readonly type: "probe"; readonly endpoint: Endpoint };
 
 interface Entry {
   readonly rumor: Rumor;
@@ -254,9 +253,6 @@ export class Gossip {
         ? { type: "left", source: "gossip", nodeId, incarnation }
         : { type: "sighted", source: "gossip", sighting },
     );
-    if (rumor.services.join() !== (known?.services ?? []).join()) {
-      this.#effects.push({ type: "servicesChanged" });
-    }
   }
 
   #round(nowMs: number): void {
@@ -286,10 +282,8 @@ export class Gossip {
 
   #review(nowMs: number): void {
     this.#reviewAtMs = nowMs + reviewMs;
-    for (const [nodeId, { rumor, expiresAtMs }] of this.#entries) {
-      if (expiresAtMs > nowMs) continue;
-      this.#entries.delete(nodeId);
-      if (rumor.services.length > 0) this.#effects.push({ type: "servicesChanged" });
+    for (const [nodeId, { expiresAtMs }] of this.#entries) {
+      if (expiresAtMs <= nowMs) this.#entries.delete(nodeId);
     }
     for (const seed of this.#seeds.values()) {
       if (seed.nodeId === this.#options.nodeId) continue;

@@ -1,6 +1,7 @@
 import { createHash, X509Certificate } from "node:crypto";
-import { nameInSubjectAltName, type CertificateName } from "../../../runtime/certificate-name.ts";
-import { isOfService } from "../../../runtime/pure/node-id.ts";
+import type { CertificateName } from "../../../runtime/certificate-name.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
+import { identityInPem, type PemIdentity } from "../../../runtime/pem-identity.ts";
 import type { Credentials } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 
@@ -33,34 +34,20 @@ export function identityOf(
     const nodeId = `sdk-${randomId()}`;
     return { name: { clusterId: "development", namespace: "default", nodeId } };
   }
-  const [leaf, ...chain] = certificatesIn(credentials.certificate);
-  const caCertificates = credentials.ca === undefined ? chain : certificatesIn(credentials.ca);
-  const [ca] = caCertificates;
-  if (leaf === undefined || ca === undefined) {
-    const message =
-      "setCredentials: there is no certificate authority to check other programs. Pass `ca`, or a certificate with its chain.";
-    throw new SdkError("INVALID_OPTION", message);
-  }
-  const { subjectAltName = "", validToDate } = new X509Certificate(leaf);
-  const name = nameInSubjectAltName(subjectAltName);
-  if (name === undefined) {
-    const message =
-      "setCredentials: the certificate names no node; its SAN needs one URI " +
-      "spiffe://CLUSTER/ns/NAMESPACE/node/NODEID, or …/service/NAME. `spillway certs` makes one.";
-    throw new SdkError("INVALID_OPTION", message);
-  }
-  if (validToDate.getTime() <= Date.now()) {
-    const message =
-      `setCredentials: the certificate expired at ${validToDate.toISOString()}. Renew it, for ` +
-      "example with `spillway certs`";
-    throw new SdkError("INVALID_OPTION", message);
-  }
-  const nodeId = isOfService(name.nodeId) ? name.nodeId + randomId().slice(0, 8) : name.nodeId;
+  const { name, authorities } = certified(credentials, randomId().slice(0, 8));
   return {
-    name: { ...name, clusterId: clusterIdOf(credentials, name), nodeId },
-    ca: caCertificates.join("\n"),
-    clusterKey: clusterKeyOf(credentials.clusterKey, ca),
+    name: { ...name, clusterId: clusterIdOf(credentials, name) },
+    ca: authorities.join(""),
+    clusterKey: clusterKeyOf(credentials.clusterKey, authorities[0]),
   };
+}
+
+function certified(credentials: Credentials, suffix: string): PemIdentity {
+  try {
+    return identityInPem(credentials, suffix, Date.now());
+  } catch (cause) {
+    throw new SdkError("INVALID_OPTION", `setCredentials: ${errorMessage(cause)}.`, { cause });
+  }
 }
 
 /** `clusterId` must match the certificate, because peers check the certificate. */
@@ -84,8 +71,4 @@ function clusterKeyOf(text: string | undefined, ca: string): Uint8Array {
     throw new SdkError("INVALID_OPTION", message);
   }
   return key;
-}
-
-function certificatesIn(pem: string): readonly string[] {
-  return pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 }

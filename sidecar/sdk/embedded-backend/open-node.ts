@@ -7,7 +7,8 @@ import {
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { Incompatible, StartNodeComponents, NodeResources } from "../../node/index.ts";
 import type { ContractSource } from "../../work/work-resource.ts";
-import type { MulticastSettings, NodeSettings, SdkLogger } from "../config.ts";
+import type { MulticastSettings, NodeSettings } from "../config.ts";
+import { nodeLogger } from "../node-logger.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { SdkWarning, WarningListener } from "../warning.ts";
 import type { ContractSpec } from "../work-backend.ts";
@@ -25,7 +26,7 @@ export async function openNode(
   onFailure: (error: Error) => void,
 ): Promise<EmbeddedNode> {
   const { startNode } = await import("../../node/index.ts");
-  const { createLogger, createMetrics, Health } = await import("../../../runtime/index.ts");
+  const { createMetrics, Health } = await import("../../../runtime/index.ts");
   const identity = identityOf(config.credentials, () => randomBytes(8).toString("hex"));
   if (config.credentials === undefined) {
     const message =
@@ -33,15 +34,10 @@ export async function openNode(
     warn({ code: "NO_CA_MODE", message });
   }
   const nodeConfig = nodeConfigOf(identity, config.multicast, config);
-  const { logger } = config;
-  const write = logger === undefined ? logToWarning(warn) : logTo(logger);
   const resources = nodeResourcesOf({ demands: [], capabilities: [] });
   try {
     const node = await startNode(nodeConfig, resources, {
-      logger: createLogger({
-        level: logger === undefined ? "error" : "debug",
-        destination: { write },
-      }),
+      logger: await nodeLogger(config.logger, warn),
       onDuplicate: onFailure,
       metrics: createMetrics(),
       health: new Health(),
@@ -86,31 +82,6 @@ function incompatibleWarning(it: Incompatible): SdkWarning {
     `${own} cannot work with ${other} of node ${it.peer}: ${it.reason}. Generate the code of ` +
     "both programs from the same .proto files.";
   return { code: "CONTRACT_MISMATCH", message };
-}
-
-/** Turns the node's error logs into warnings, because the SDK has no log. */
-function logToWarning(warn: WarningListener): (line: string) => void {
-  return (line) => {
-    const { message, fields } = parseLine(line);
-    const reason = typeof fields["reason"] === "string" ? `: ${fields["reason"]}` : "";
-    warn({ code: "NODE", message: message + reason, cause: fields });
-  };
-}
-
-function logTo(logger: SdkLogger): (line: string) => void {
-  return (line) => {
-    const { level, message, fields } = parseLine(line);
-    const known = (["debug", "info", "warn"] as const).find((it) => it === level);
-    logger[known ?? "error"](fields, message);
-  };
-}
-
-/** Leaves out the fields that every logger adds itself. */
-function parseLine(line: string) {
-  const entry: unknown = JSON.parse(line);
-  const all: Readonly<Record<string, unknown>> = typeof entry === "object" ? { ...entry } : {};
-  const { level, msg, time: _time, pid: _pid, ...fields } = all;
-  return { level, message: String(msg), fields };
 }
 
 /** The node's identity, listener and discovery settings. */

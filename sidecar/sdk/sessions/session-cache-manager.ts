@@ -21,6 +21,7 @@ import type {
   SessionVersion,
   SessionWrite,
 } from "./managed-sessions.ts";
+import { RelayNode, type RelayOptions } from "./relay-node.ts";
 import { sessionError } from "./session-errors.ts";
 import {
   eventOfRemoval,
@@ -75,6 +76,7 @@ export class SessionCacheManager {
    */
   readonly ready: Promise<void>;
   readonly #options: ResolvedSessionOptions;
+  readonly #node: RelayNode | undefined;
   #opening: Promise<ManagedSessions> | undefined;
   readonly #events = new Listeners<SessionEvent, SessionSubject>();
   readonly #tierEvents = new TierEvents();
@@ -85,18 +87,23 @@ export class SessionCacheManager {
 
   /**
    * @param options the older form with `manage_section` and `cache` is accepted too.
-   * @param relay not supported: pods share sessions by a SessionTier with `relief`.
+   * @param relay shares the sessions of a SessionTier without a sidecar, through one or several of
+   *   its relays or relief nodes. The process with `create` or `manage_section` connects to them
+   *   until `close`, and the other processes of its machine and user go through it.
    * @throws {SdkError} `INVALID_OPTION`.
    */
-  constructor(options: SessionCacheOptions | LruOptions, relay?: undefined) {
-    // Untyped programs may still pass one.
-    if (relay !== undefined) {
-      throw invalid(
-        "`relay` is not supported. Leave it out, and name a SessionTier with `relief` in `sidecar`",
-      );
-    }
+  constructor(
+    options: SessionCacheOptions | LruOptions,
+    relay?: RelayOptions | readonly RelayOptions[],
+  ) {
     const named = isLruOptions(options) ? fromLruOptions(options) : options;
-    this.#options = resolveSessionOptions(named);
+    const resolved = resolveSessionOptions(named);
+    this.#node = relay === undefined ? undefined : new RelayNode(resolved, relay);
+    const { readOnly, waitMs, ttlMs, maxAgeMs } = named;
+    const sidecar = this.#node?.location;
+    this.#options = sidecar
+      ? resolveSessionOptions({ sidecar, readOnly, waitMs, ttlMs, maxAgeMs })
+      : resolved;
     this.ready = this.#opened().then(() => undefined);
     // A program need not await `ready`, because each call reports the error too.
     this.ready.catch(() => undefined);
@@ -298,6 +305,7 @@ export class SessionCacheManager {
     const sessions = await this.#opening?.catch(() => undefined);
     this.#sessions = undefined;
     await sessions?.close();
+    await this.#node?.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -320,6 +328,7 @@ export class SessionCacheManager {
 
   async #open(): Promise<ManagedSessions> {
     try {
+      if (this.#node !== undefined) await this.#node.open();
       const sessions = await openSessions(this.#options, this.#closing.signal, () =>
         this.#reopen(),
       );

@@ -105,6 +105,11 @@ export class SessionsClient {
     return response;
   }
 
+  /** Resolves when the changes of a session have ended. Undefined if there are none. */
+  lastChange(id: string): Promise<unknown> | undefined {
+    return this.#lastChanges.get(id);
+  }
+
   /** Never rejects. */
   call(
     kind: CommandKind,

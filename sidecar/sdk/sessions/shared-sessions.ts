@@ -99,6 +99,9 @@ export class SharedSessions implements ManagedSessions {
   }
 
   async get(id: string): Promise<SessionEntry | undefined> {
+    // A program that has not awaited its own write still expects to read it.
+    const earlier = this.#client.lastChange(id);
+    if (earlier !== undefined) await earlier;
     const value = this.getLocal(id, false);
     if (Buffer.isBuffer(value)) {
       return { value, version: this.#table.readVersion, ttlMs: this.#table.readCachedTtlMs };

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/control/v1/node_config.proto.
  */
 export const file_spillway_control_v1_node_config: GenFile = /*@__PURE__*/
-  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyLOAQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyIi4KC1F1ZXVlUm9zdGVyEg0KBW5vZGVzGAEgAygJEhAKCHN0cmFuZGVkGAIgAygJIqgBCgdTaGFyaW5nEg4KBmZyb250cxgBIAMoCRIqCgZvd25lcnMYAiADKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLk93bmVyEi8KC25leHRfb3duZXJzGAMgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchINCgVlcG9jaBgEIAEoBBIRCgloYXNoX3NlZWQYBSABKAkSDgoGcmVsYXlzGAYgAygJIjQKBU93bmVyEgwKBG5hbWUYASABKAkSDwoHbm9kZV9pZBgCIAEoCRIMCgR6b25lGAMgASgJIngKCElkZW50aXR5EhgKEGNlcnRpZmljYXRlX2ZpbGUYASABKAkSGAoQcHJpdmF0ZV9rZXlfZmlsZRgCIAEoCRIPCgdjYV9maWxlGAMgASgJEhgKEGNsdXN0ZXJfa2V5X2ZpbGUYBCABKAkSDQoFbm9fY2EYBSABKAgizQEKCUxpc3RlbmVycxIwCgRwZWVyGAEgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCmFwcF9zb2NrZXQYAiABKAkSMQoFYWRtaW4YAyABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLlNvY2tldEFkZHJlc3MSEgoKcmVhZHlfZmlsZRgFIAEoCRISCgpvcHNfc29ja2V0GAYgASgJEhQKDHVuc2F2ZWRfZmlsZRgHIAEoCUoECAQQBVIDb3BzIisKDVNvY2tldEFkZHJlc3MSDAoEaG9zdBgBIAEoCRIMCgRwb3J0GAIgASgNIr8BCglEaXNjb3ZlcnkSMQoJbXVsdGljYXN0GAEgASgLMh4uc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3QSNQoMc3RhdGljX3BlZXJzGAIgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5TdGF0aWNQZWVyEhsKE2FkdmVydGlzZV9hZGRyZXNzZXMYAyADKAkSKwoGZ29zc2lwGAQgASgLMhsuc3BpbGx3YXkuY29udHJvbC52MS5Hb3NzaXAiTAoGR29zc2lwEjEKBXNlZWRzGAEgAygLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEg8KB3Bhc3NpdmUYAiABKAgigAEKCU11bHRpY2FzdBINCgVncm91cBgBIAEoCRIMCgRwb3J0GAIgASgNEhIKCmludGVyZmFjZXMYAyADKAkSKQoGcGVyaW9kGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW50ZXJmYWNlcxgFIAEoCSI5CgpTdGF0aWNQZWVyEg8KB25vZGVfaWQYASABKAkSDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNIi4KDURlc2NyaXB0b3JTZXQSDAoEaGFzaBgBIAEoCRIPCgdjb250ZW50GAIgASgMYgZwcm90bzM", [file_google_protobuf_duration]);
+  fileDesc("CiVzcGlsbHdheS9jb250cm9sL3YxL25vZGVfY29uZmlnLnByb3RvEhNzcGlsbHdheS5jb250cm9sLnYxIo4ECgpOb2RlQ29uZmlnEhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSFAoMc3RhdGVfZm9sZGVyGAQgASgJEi8KCGlkZW50aXR5GAUgASgLMh0uc3BpbGx3YXkuY29udHJvbC52MS5JZGVudGl0eRIxCglsaXN0ZW5lcnMYBiABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkxpc3RlbmVycxIxCglkaXNjb3ZlcnkYByABKAsyHi5zcGlsbHdheS5jb250cm9sLnYxLkRpc2NvdmVyeRI7Cg9kZXNjcmlwdG9yX3NldHMYCiADKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXQSLgoLZHJhaW5fZ3JhY2UYCyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SHAoUc2hhcmVkX21lbW9yeV9mb2xkZXIYDSABKAkSMAoJcmVzb3VyY2VzGA4gAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZRIZChFvd25fcHJvZ3JhbXNfb25seRgPIAEoCBITCgtzdGF0ZV9ieXRlcxgQIAEoBEoECAgQCUoECAkQCkoECAwQDVIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyL7AQoIUmVzb3VyY2USCwoDdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAQSDAoEa2luZBgDIAEoCRIMCgRuYW1lGAQgASgJEgwKBHNwZWMYBSABKAkSFgoOZGVzY3JpcHRvcl9zZXQYBiABKAkSLQoHc2hhcmluZxgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuU2hhcmluZxIwCgZyb3N0ZXIYCCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlUm9zdGVyEisKBHJpbmcYCSABKAsyHS5zcGlsbHdheS5jb250cm9sLnYxLlJpbmdQYXJ0In8KCFJpbmdQYXJ0Eg0KBWZyb250GAEgASgIEg4KBnJlbGllZhgCIAEoCBINCgVyZWxheRgDIAEoCBIMCgR6b25lGAQgASgJEjcKDGNlcnRpZmljYXRlcxgFIAEoCzIhLnNwaWxsd2F5LmNvbnRyb2wudjEuQ2VydGlmaWNhdGVzIj4KDENlcnRpZmljYXRlcxIOCgZmcm9udHMYASADKAkSDgoGcmVsaWVmGAIgAygJEg4KBnJlbGF5cxgDIAMoCSIuCgtRdWV1ZVJvc3RlchINCgVub2RlcxgBIAMoCRIQCghzdHJhbmRlZBgCIAMoCSKoAQoHU2hhcmluZxIOCgZmcm9udHMYASADKAkSKgoGb3duZXJzGAIgAygLMhouc3BpbGx3YXkuY29udHJvbC52MS5Pd25lchIvCgtuZXh0X293bmVycxgDIAMoCzIaLnNwaWxsd2F5LmNvbnRyb2wudjEuT3duZXISDQoFZXBvY2gYBCABKAQSEQoJaGFzaF9zZWVkGAUgASgJEg4KBnJlbGF5cxgGIAMoCSI0CgVPd25lchIMCgRuYW1lGAEgASgJEg8KB25vZGVfaWQYAiABKAkSDAoEem9uZRgDIAEoCSJ4CghJZGVudGl0eRIYChBjZXJ0aWZpY2F0ZV9maWxlGAEgASgJEhgKEHByaXZhdGVfa2V5X2ZpbGUYAiABKAkSDwoHY2FfZmlsZRgDIAEoCRIYChBjbHVzdGVyX2tleV9maWxlGAQgASgJEg0KBW5vX2NhGAUgASgIIs0BCglMaXN0ZW5lcnMSMAoEcGVlchgBIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuU29ja2V0QWRkcmVzcxISCgphcHBfc29ja2V0GAIgASgJEjEKBWFkbWluGAMgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5Tb2NrZXRBZGRyZXNzEhIKCnJlYWR5X2ZpbGUYBSABKAkSEgoKb3BzX3NvY2tldBgGIAEoCRIUCgx1bnNhdmVkX2ZpbGUYByABKAlKBAgEEAVSA29wcyIrCg1Tb2NrZXRBZGRyZXNzEgwKBGhvc3QYASABKAkSDAoEcG9ydBgCIAEoDSK/AQoJRGlzY292ZXJ5EjEKCW11bHRpY2FzdBgBIAEoCzIeLnNwaWxsd2F5LmNvbnRyb2wudjEuTXVsdGljYXN0EjUKDHN0YXRpY19wZWVycxgCIAMoCzIfLnNwaWxsd2F5LmNvbnRyb2wudjEuU3RhdGljUGVlchIbChNhZHZlcnRpc2VfYWRkcmVzc2VzGAMgAygJEisKBmdvc3NpcBgEIAEoCzIbLnNwaWxsd2F5LmNvbnRyb2wudjEuR29zc2lwIkwKBkdvc3NpcBIxCgVzZWVkcxgBIAMoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuU29ja2V0QWRkcmVzcxIPCgdwYXNzaXZlGAIgASgIIoABCglNdWx0aWNhc3QSDQoFZ3JvdXAYASABKAkSDAoEcG9ydBgCIAEoDRISCgppbnRlcmZhY2VzGAMgAygJEikKBnBlcmlvZBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludGVyZmFjZXMYBSABKAkiOQoKU3RhdGljUGVlchIPCgdub2RlX2lkGAEgASgJEgwKBGhvc3QYAiABKAkSDAoEcG9ydBgDIAEoDSIuCg1EZXNjcmlwdG9yU2V0EgwKBGhhc2gYASABKAkSDwoHY29udGVudBgCIAEoDGIGcHJvdG8z", [file_google_protobuf_duration]);
 
 /**
  * The configuration of one sidecar. Changes of `resources` and `descriptor_sets` are applied at run
@@ -39,7 +39,7 @@ export type NodeConfig = Message<"spillway.control.v1.NodeConfig"> & {
   namespace: string;
 
   /**
-   * Stable name of this node in its cluster, [-A-Za-z0-9.]{1,63}.
+   * Name of this node in its cluster, [-A-Za-z0-9.]{1,63}. With a service certificate: NAME~SUFFIX.
    *
    * @generated from field: string node_id = 3;
    */
@@ -188,6 +188,13 @@ export type Resource = Message<"spillway.control.v1.Resource"> & {
    * @generated from field: spillway.control.v1.QueueRoster roster = 8;
    */
   roster?: QueueRoster | undefined;
+
+  /**
+   * Replaces `sharing` for a SessionTier whose relief nodes choose their members themselves.
+   *
+   * @generated from field: spillway.control.v1.RingPart ring = 9;
+   */
+  ring?: RingPart | undefined;
 };
 
 /**
@@ -196,6 +203,91 @@ export type Resource = Message<"spillway.control.v1.Resource"> & {
  */
 export const ResourceSchema: GenMessage<Resource> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_node_config, 1);
+
+/**
+ * A node's part in a shared SessionTier that has no operator. It needs `discovery.gossip`.
+ *
+ * @generated from message spillway.control.v1.RingPart
+ */
+export type RingPart = Message<"spillway.control.v1.RingPart"> & {
+  /**
+   * Whether its programs use the sessions.
+   *
+   * @generated from field: bool front = 1;
+   */
+  front: boolean;
+
+  /**
+   * Whether it stores sessions, once it has been made a member.
+   *
+   * @generated from field: bool relief = 2;
+   */
+  relief: boolean;
+
+  /**
+   * Whether it forwards the channels of fronts.
+   *
+   * @generated from field: bool relay = 3;
+   */
+  relay: boolean;
+
+  /**
+   * The zone of a relief node. Empty: it has none.
+   *
+   * @generated from field: string zone = 4;
+   */
+  zone: string;
+
+  /**
+   * Absent for a front without a manifest. It learns these from the ring, and also all settings
+   * except `table.entryCount`.
+   *
+   * @generated from field: spillway.control.v1.Certificates certificates = 5;
+   */
+  certificates?: Certificates | undefined;
+};
+
+/**
+ * Describes the message spillway.control.v1.RingPart.
+ * Use `create(RingPartSchema)` to create a new message.
+ */
+export const RingPartSchema: GenMessage<RingPart> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_node_config, 2);
+
+/**
+ * The certificates that may take each role in a SessionTier: names, or prefixes that end in `*`.
+ *
+ * @generated from message spillway.control.v1.Certificates
+ */
+export type Certificates = Message<"spillway.control.v1.Certificates"> & {
+  /**
+   * Those that may use the sessions.
+   *
+   * @generated from field: repeated string fronts = 1;
+   */
+  fronts: string[];
+
+  /**
+   * Those that may store them.
+   *
+   * @generated from field: repeated string relief = 2;
+   */
+  relief: string[];
+
+  /**
+   * Those that may forward the channels of fronts.
+   *
+   * @generated from field: repeated string relays = 3;
+   */
+  relays: string[];
+};
+
+/**
+ * Describes the message spillway.control.v1.Certificates.
+ * Use `create(CertificatesSchema)` to create a new message.
+ */
+export const CertificatesSchema: GenMessage<Certificates> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_node_config, 3);
 
 /**
  * All nodes that can have items of a Demand.
@@ -223,7 +315,7 @@ export type QueueRoster = Message<"spillway.control.v1.QueueRoster"> & {
  * Use `create(QueueRosterSchema)` to create a new message.
  */
 export const QueueRosterSchema: GenMessage<QueueRoster> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 2);
+  messageDesc(file_spillway_control_v1_node_config, 4);
 
 /**
  * The members of a shared SessionTier. A node's role depends on the lists that name it.
@@ -279,7 +371,7 @@ export type Sharing = Message<"spillway.control.v1.Sharing"> & {
  * Use `create(SharingSchema)` to create a new message.
  */
 export const SharingSchema: GenMessage<Sharing> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 3);
+  messageDesc(file_spillway_control_v1_node_config, 5);
 
 /**
  * A relief node, which stores sessions of a SessionTier.
@@ -314,10 +406,11 @@ export type Owner = Message<"spillway.control.v1.Owner"> & {
  * Use `create(OwnerSchema)` to create a new message.
  */
 export const OwnerSchema: GenMessage<Owner> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 4);
+  messageDesc(file_spillway_control_v1_node_config, 6);
 
 /**
- * Credentials. They are given as files, so that a configuration contains no key.
+ * Credentials. They are given as files, so that a configuration contains no key. A running node
+ * takes renewed files.
  *
  * @generated from message spillway.control.v1.Identity
  */
@@ -337,7 +430,7 @@ export type Identity = Message<"spillway.control.v1.Identity"> & {
   privateKeyFile: string;
 
   /**
-   * PEM of one or more CAs against which peers are verified.
+   * PEM of one or more CAs against which peers are verified. It may be the certificate's chain.
    *
    * @generated from field: string ca_file = 3;
    */
@@ -363,7 +456,7 @@ export type Identity = Message<"spillway.control.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 5);
+  messageDesc(file_spillway_control_v1_node_config, 7);
 
 /**
  * Addresses of the listeners.
@@ -421,7 +514,7 @@ export type Listeners = Message<"spillway.control.v1.Listeners"> & {
  * Use `create(ListenersSchema)` to create a new message.
  */
 export const ListenersSchema: GenMessage<Listeners> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 6);
+  messageDesc(file_spillway_control_v1_node_config, 8);
 
 /**
  * A host and a port.
@@ -449,7 +542,7 @@ export type SocketAddress = Message<"spillway.control.v1.SocketAddress"> & {
  * Use `create(SocketAddressSchema)` to create a new message.
  */
 export const SocketAddressSchema: GenMessage<SocketAddress> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 7);
+  messageDesc(file_spillway_control_v1_node_config, 9);
 
 /**
  * The sources of peers. All that are set run at the same time.
@@ -491,7 +584,7 @@ export type Discovery = Message<"spillway.control.v1.Discovery"> & {
  * Use `create(DiscoverySchema)` to create a new message.
  */
 export const DiscoverySchema: GenMessage<Discovery> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 8);
+  messageDesc(file_spillway_control_v1_node_config, 10);
 
 /**
  * Discovery by gossip.
@@ -519,7 +612,7 @@ export type Gossip = Message<"spillway.control.v1.Gossip"> & {
  * Use `create(GossipSchema)` to create a new message.
  */
 export const GossipSchema: GenMessage<Gossip> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 9);
+  messageDesc(file_spillway_control_v1_node_config, 11);
 
 /**
  * Multicast discovery.
@@ -568,7 +661,7 @@ export type Multicast = Message<"spillway.control.v1.Multicast"> & {
  * Use `create(MulticastSchema)` to create a new message.
  */
 export const MulticastSchema: GenMessage<Multicast> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 10);
+  messageDesc(file_spillway_control_v1_node_config, 12);
 
 /**
  * A peer that is named in the configuration.
@@ -603,7 +696,7 @@ export type StaticPeer = Message<"spillway.control.v1.StaticPeer"> & {
  * Use `create(StaticPeerSchema)` to create a new message.
  */
 export const StaticPeerSchema: GenMessage<StaticPeer> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 11);
+  messageDesc(file_spillway_control_v1_node_config, 13);
 
 /**
  * A google.protobuf.FileDescriptorSet.
@@ -631,5 +724,5 @@ export type DescriptorSet = Message<"spillway.control.v1.DescriptorSet"> & {
  * Use `create(DescriptorSetSchema)` to create a new message.
  */
 export const DescriptorSetSchema: GenMessage<DescriptorSet> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_node_config, 12);
+  messageDesc(file_spillway_control_v1_node_config, 14);
 

@@ -1,0 +1,47 @@
+/** Runs the node of a file in this process. */
+import { createLogger, type LogLevel } from "../../runtime/index.ts";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+import type { NodeExtras } from "../../sidecar/process/sidecar.ts";
+import { stopOnSignal } from "../../sidecar/process/signals.ts";
+import { startStandalone } from "../../sidecar/process/standalone.ts";
+import { watchMemory } from "../../sidecar/process/watch-memory.ts";
+import type { HostEnvironment } from "../host-environment.ts";
+import { InputError } from "../input-error.ts";
+import { loadNode } from "./node-file.ts";
+
+export interface RunOptions {
+  readonly environment: HostEnvironment["environment"];
+  readonly logLevel: LogLevel;
+  readonly extras?: NodeExtras;
+}
+
+/**
+ * Runs until SIGTERM or SIGINT, and reloads the file on SIGHUP.
+ * @returns whether every step of the shutdown has succeeded.
+ * @throws {LocalError | InputError} if the node cannot start, or another has its certificate.
+ */
+export async function runNode(file: string, options: RunOptions): Promise<boolean> {
+  const reload = () => loadNode(file, options.environment);
+  const node = await reload();
+  const logger = createLogger({ level: options.logLevel });
+  const memory = watchMemory(logger.forComponent("sidecar:main"));
+  const duplicate = Promise.withResolvers<Error>();
+  const extras = { ...options.extras, onDuplicate: duplicate.resolve };
+  const sidecar = await startStandalone(node, { logger, memory, reload, extras }).catch(refuse);
+  if (sidecar === undefined) {
+    const problem = `another node already runs in ${node.folder}. Stop it, or write another \`folder\`.`;
+    throw new InputError("REFUSED", [problem]);
+  }
+  const stopped = stopOnSignal(sidecar);
+  await sidecar.ready();
+  sidecar.logger.info({ name: node.name, addresses: sidecar.addresses }, "started");
+  const end = await Promise.race([stopped, duplicate.promise]);
+  if (end instanceof Error) await sidecar.stop("its certificate is in use", { drain: false });
+  await logger.flush();
+  return end instanceof Error ? refuse(end) : end;
+}
+
+function refuse(error: unknown): never {
+  if (!(error instanceof CodedError)) throw error;
+  throw new InputError("REFUSED", [`${error.message}.`], { cause: error });
+}
