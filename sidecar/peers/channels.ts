@@ -128,6 +128,11 @@ export class Channels {
     }
   }
 
+  /** Whether a node is this one, or is connected to it. */
+  reaches(nodeId: NodeId): boolean {
+    return nodeId === this.#self.nodeId || this.#entries.has(nodeId);
+  }
+
   /**
    * Opens a channel to a service of a node.
    * @returns undefined if there is no connection to the node, or if it has no free channel.

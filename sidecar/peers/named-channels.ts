@@ -1,17 +1,11 @@
 /**
  * Channels for a service that has several named instances, such as one for each session tier. The
- * first message of a channel is the name of the instance.
+ * first message of a channel is the name of the instance. A space and an argument may follow it.
  */
 import type { Logger, Timers } from "../../runtime/index.ts";
-import type {
-  AcceptChannel,
-  ChannelId,
-  ChannelHandler,
-  ChannelPeer,
-  Channels,
-} from "./channels.ts";
+import type { ChannelId, ChannelHandler, ChannelPeer, Channels } from "./channels.ts";
 
-const maxNameBytes = 63;
+const maxFirstMessageBytes = 1_024;
 /** The delay before reopening a channel that was lost or could not be opened. */
 const reopenDelayMs = 200;
 
@@ -22,12 +16,25 @@ export type NodeFilter = Pick<ReadonlySet<string>, "has">;
 export interface NamedService {
   /** The nodes whose channels are accepted. */
   readonly from: NodeFilter;
-  readonly accept: AcceptChannel;
+  /** The arguments that are accepted. @default all */
+  readonly arguments?: Pick<ReadonlySet<string>, "has">;
+  /** Returns undefined to refuse the channel. The argument is empty if there is none. */
+  readonly accept: (
+    channel: ChannelId,
+    peer: ChannelPeer,
+    argument: string,
+  ) => ChannelHandler | undefined;
+}
+
+/** The first message of a channel to a named instance. */
+export function firstMessageOf(name: string, argument?: string): Uint8Array {
+  return Buffer.from(argument === undefined ? name : `${name} ${argument}`);
 }
 
 interface AcceptedChannel {
   readonly name: string;
   readonly nodeId: string;
+  readonly argument: string;
   readonly handler: ChannelHandler;
 }
 
@@ -58,7 +65,7 @@ export class NamedChannels {
     if (service === undefined) this.#services.delete(name);
     else this.#services.set(name, service);
     for (const [channel, open] of this.#open) {
-      if (open.name !== name || service?.from.has(open.nodeId) === true) continue;
+      if (open.name !== name || admits(service, open)) continue;
       this.#open.delete(channel);
       this.#channels.close(channel);
       open.handler.onLost(channel, false);
@@ -77,21 +84,31 @@ export class NamedChannels {
       handler.onMessage(channel, message);
       return;
     }
-    const name = Buffer.from(message.subarray(0, maxNameBytes)).toString();
+    const text = Buffer.from(message.subarray(0, maxFirstMessageBytes)).toString();
+    const [name = ""] = text.split(" ", 1);
+    const request = { name, nodeId: peer.nodeId, argument: text.slice(name.length + 1) };
     const service = this.#services.get(name);
-    if (service?.from.has(peer.nodeId) !== true) {
-      // The instance may exist soon, or allow this peer soon. The peer retries.
-      this.#channels.close(channel);
-      return;
-    }
-    this.#open.set(channel, { name, nodeId: peer.nodeId, handler: service.accept(channel, peer) });
+    const accepted = admits(service, request)
+      ? service?.accept(channel, peer, request.argument)
+      : undefined;
+    // The instance may exist soon, or allow this peer soon. The peer retries.
+    if (accepted === undefined) this.#channels.close(channel);
+    else this.#open.set(channel, { ...request, handler: accepted });
   }
+}
+
+function admits(
+  service: NamedService | undefined,
+  { nodeId, argument }: Pick<AcceptedChannel, "nodeId" | "argument">,
+): boolean {
+  return service?.from.has(nodeId) === true && service.arguments?.has(argument) !== false;
 }
 
 export interface ChannelTarget {
   readonly nodeId: string;
   readonly service: string;
   readonly name: string;
+  readonly argument?: string;
 }
 
 export interface ReconnectingChannelEvents {
@@ -160,7 +177,7 @@ export class ReconnectingChannel {
   }
 
   #open(): void {
-    const { nodeId, service, name } = this.#target;
+    const { nodeId, service, name, argument } = this.#target;
     const channel = this.#components.channels.open(nodeId, service, {
       onMessage: (_channel, message) => {
         this.#events.message(message);
@@ -177,7 +194,7 @@ export class ReconnectingChannel {
       return;
     }
     this.#channel = channel;
-    this.#components.channels.send(channel, Buffer.from(name));
+    this.#components.channels.send(channel, firstMessageOf(name, argument));
     this.#events.opened();
   }
 }

@@ -109,6 +109,12 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "The epoch in which this pod is in sync, or 0. A change of members waits until all have the same.",
     labels: tier,
   },
+  relayChannels: {
+    kind: "gauge",
+    name: "spillway_relay_channels",
+    help: "Channels that this relay forwards. A front has one for each relief pod.",
+    labels: tier,
+  },
   repairs: {
     kind: "counter",
     name: "spillway_tier_repairs_total",
@@ -132,6 +138,10 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   const lastCounts = new Map<string, Counts>();
   metrics.onCollect(() => {
     for (const gauge of gauges) gauge.reset();
+    handles.relayChannels.reset();
+    for (const { name, forwardedChannels = 0 } of tiers.relayStates) {
+      handles.relayChannels.set({ tier: name }, forwardedChannels);
+    }
     for (const { name, entries, capacity, wholeEpoch, stats } of tiers.reliefStates) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);

@@ -35,6 +35,8 @@ export interface TierState {
   readonly wholeEpoch?: number | undefined;
   /** Only a relief pod has them. */
   readonly stats?: ReliefStats | undefined;
+  /** Only for a relay: the channels of fronts that it forwards. */
+  readonly forwardedChannels?: number;
 }
 
 /** The participants of a shared tier. */
@@ -51,7 +53,7 @@ export interface Sharing {
   readonly hashSeed: string;
 }
 
-/** A SessionTier of which this node is a front or a relief pod. */
+/** A SessionTier of which this node is a front, a relay or a relief pod. */
 export interface TierResource {
   readonly name: string;
   readonly settings: SessionTierSettings;
@@ -70,6 +72,19 @@ export function reliefNodesOf({
   nodes,
 }: Sharing): ReadonlySet<string> {
   return new Set([...members, ...next].flatMap(({ nodeId }) => nodes.get(nodeId) ?? []));
+}
+
+/**
+ * The relays through which a node reaches the relief pods. A relay and a relief pod use none, even
+ * if they are fronts too, because they are connected to the relief pods anyway.
+ */
+export function relaysFor(node: string, sharing: Sharing): readonly string[] {
+  return isServer(node, sharing) ? [] : sharing.relays;
+}
+
+/** Whether a node is a relay or a relief pod of a tier. */
+export function isServer(node: string, sharing: Sharing): boolean {
+  return sharing.relays.includes(node) || reliefNodesOf(sharing).has(node);
 }
 
 /** The name of the member that runs on a node. */

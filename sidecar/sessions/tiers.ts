@@ -1,13 +1,15 @@
-/** The session tiers of which this node is a front or a relief pod. */
+/** The session tiers of which this node is a front, a relay or a relief pod. */
 import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import { PodSessions } from "./pod-sessions.ts";
 import type { PrimaryListener, SessionService, TierSessions, TierView } from "./session-service.ts";
+import { Relays } from "./sharing/relays.ts";
 import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
 import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
 import { type TierComponents, TierHost } from "./tier-host.ts";
 import {
-  reliefNodesOf,
+  isServer,
+  relaysFor,
   type SharedTierResource,
   type TierResource,
   type TierState,
@@ -34,10 +36,13 @@ export class Tiers implements SessionService {
   readonly #components: TiersComponents;
   readonly #fronts = new Map<string, Front>();
   readonly #reliefs: Reliefs;
+  readonly #relays: Relays;
 
   constructor(components: TiersComponents) {
     this.#components = components;
     this.#reliefs = new Reliefs(components);
+    const { network, timers, health } = components;
+    this.#relays = new Relays({ channels: network.neighbourhood.channels, timers, health });
   }
 
   /** The tiers whose programs are in this pod, by name. */
@@ -50,6 +55,11 @@ export class Tiers implements SessionService {
     return this.#reliefs.states();
   }
 
+  /** The states of the tiers of which this node is a relay. */
+  get relayStates(): readonly TierState[] {
+    return this.#relays.states();
+  }
+
   /**
    * Applies a list of tiers: creates the tables of new ones, replaces those of changed ones, and
    * removes the others. Resolves when each is created or refused, which `states` then shows.
@@ -58,8 +68,10 @@ export class Tiers implements SessionService {
     const { nodeId } = this.#components.network;
     const own = tiers.filter(({ sharing }) => {
       // A node that is only a front does not get the list of fronts.
-      return sharing?.fronts.has(nodeId) !== false || !reliefNodesOf(sharing).has(nodeId);
+      return sharing?.fronts.has(nodeId) !== false || !isServer(nodeId, sharing);
     });
+    const sharedTiers = tiers.filter(isShared);
+    this.#relays.configure(sharedTiers.filter(({ sharing }) => sharing.relays.includes(nodeId)));
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
     const removed = [...this.#fronts].filter(([name, front]) => {
       const tier = wanted.get(name);
@@ -72,17 +84,18 @@ export class Tiers implements SessionService {
         await host.remove();
       }),
       ...own.map((tier) => this.#configureFront(tier)),
-      this.#reliefs.configure(tiers.filter(isShared)),
+      this.#reliefs.configure(sharedTiers),
     ]);
   }
 
   /**
-   * The state of each tier's table, or else of its relief store. A tier whose table is still being
-   * created is left out.
+   * The state of each tier's table, or else of its relief store, or else of its relay. A tier whose
+   * table is still being created is left out.
    */
   states(): readonly TierState[] {
-    const reliefStates = this.reliefStates.filter(({ name }) => !this.#fronts.has(name));
-    return [...[...this.#fronts.values()].flatMap(({ host }) => host.state ?? []), ...reliefStates];
+    const byName = new Map([...this.relayStates, ...this.reliefStates].map((it) => [it.name, it]));
+    const others = [...byName.values()].filter(({ name }) => !this.#fronts.has(name));
+    return [...[...this.#fronts.values()].flatMap(({ host }) => host.state ?? []), ...others];
   }
 
   tiers(): readonly TierView[] {
@@ -99,14 +112,15 @@ export class Tiers implements SessionService {
     return front === undefined ? this.#unknown(tier) : { ok: true, value: front.sessions };
   }
 
-  /** Hands this node's partitions over to other relief pods, before it shuts down. */
-  leave(): Promise<void> {
-    return this.#reliefs.leave();
+  /** Hands this node's partitions and relayed channels over to others, before it shuts down. */
+  async leave(): Promise<void> {
+    await Promise.all([this.#reliefs.leave(), this.#relays.leave()]);
   }
 
   /** Closes all tables. They stay for the applications, and for the next start. */
   async close(): Promise<void> {
     for (const { shared } of this.#fronts.values()) shared?.close();
+    this.#relays.close();
     const hosts = [...this.#fronts.values()].map(({ host }) => host.close());
     await Promise.all([...hosts, this.#reliefs.close()]);
   }
@@ -114,7 +128,8 @@ export class Tiers implements SessionService {
   #configureFront(tier: TierResource): Promise<void> {
     const front = this.#fronts.get(tier.name) ?? this.#newFront(tier);
     this.#fronts.set(tier.name, front);
-    if (isShared(tier)) front.shared?.configure(sharedOptionsOf(tier));
+    const { nodeId } = this.#components.network;
+    if (isShared(tier)) front.shared?.configure(sharedOptionsOf(tier, nodeId));
     return front.host.configure(tier);
   }
 
@@ -122,8 +137,15 @@ export class Tiers implements SessionService {
     const host = new TierHost(tier, this.#components);
     if (!isShared(tier)) return { host, sessions: new PodSessions(host), shared: undefined };
     const { network, timers, logger, machineClock = realHostClock } = this.#components;
-    const components = { timers, logger, machineClock, channels: network.neighbourhood.channels };
-    const shared = new SharedTier(host, sharedOptionsOf(tier), components);
+    const { nodeId, neighbourhood } = network;
+    const shared = new SharedTier(host, sharedOptionsOf(tier, nodeId), {
+      nodeId,
+      timers,
+      logger,
+      machineClock,
+      channels: neighbourhood.channels,
+      wantRelays: (relays) => neighbourhood.want(`relays of ${tier.name}`, relays),
+    });
     return { host, sessions: shared, shared };
   }
 
@@ -141,7 +163,10 @@ function isShared(tier: TierResource): tier is SharedTierResource {
   return tier.sharing !== undefined;
 }
 
-function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierOptions {
+function sharedOptionsOf(
+  { settings, sharing }: SharedTierResource,
+  nodeId: string,
+): SharedTierOptions {
   const { maxStalenessMs, relief, table } = settings;
   const { hashSeed, epoch, nodes } = sharing;
   const { entrySizeBytes } = table;
@@ -149,6 +174,7 @@ function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierO
     hashSeed,
     epoch,
     nodes,
+    relays: relaysFor(nodeId, sharing),
     entrySizeBytes,
     maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,
@@ -158,8 +184,9 @@ function sharedOptionsOf({ settings, sharing }: SharedTierResource): SharedTierO
 function viewOf({ host, shared }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
-  const unavailable = shared.isUnavailable
-    ? { notServing: "too few of its relief pods respond" }
-    : {};
+  const notServing = shared.lacksRelay
+    ? "none of its relays can be reached"
+    : "too few of its relief pods respond";
+  const unavailable = shared.isUnavailable ? { notServing } : {};
   return { ...unavailable, ...view, sharedTable: table };
 }

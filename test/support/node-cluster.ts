@@ -47,7 +47,8 @@ export function echoDescriptorSet(version: EchoVersion = 1): Uint8Array {
   return compiled;
 }
 
-const port = 17_077;
+/** Every node listens on it, at the host that has its name. */
+export const port = 17_077;
 
 /** A demand or capability; its messages are `echo.v1.Ask` and `echo.v1.Answer` unless named. */
 export interface ClusterContract {

@@ -9,7 +9,7 @@ import type { Channels } from "../../sidecar/peers/channels.ts";
 import type { PrimaryListener, TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
-import { type ClusterNode, NodeCluster } from "./node-cluster.ts";
+import { type ClusterNode, NodeCluster, port } from "./node-cluster.ts";
 import { shmTable } from "./shm-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 import { tierResource } from "./tier-resource.ts";
@@ -21,6 +21,8 @@ export interface RigOptions {
   readonly aheadMs?: Readonly<Record<string, number>>;
   /** Pods that use the tier. @default 2 */
   readonly fronts?: number;
+  /** Pods between the fronts and the relief pods. @default 0 */
+  readonly relays?: number;
   /** @default 0 */
   readonly maxStalenessMs?: number;
 }
@@ -31,7 +33,7 @@ interface Pod {
   readonly health: Health;
 }
 
-/** Pods are `web-0`, `web-1`, and `relief-0` … */
+/** Pods are `web-0`, `web-1`, `relay-0` … and `relief-0` … */
 export class SharedSessionsRig {
   readonly cluster = new NodeCluster();
   /** Gets the events of all primaries. */
@@ -44,7 +46,7 @@ export class SharedSessionsRig {
   readonly #maxStalenessMs: number;
 
   private constructor(reliefs: number, folder: string, options: RigOptions) {
-    const { aheadMs = {}, fronts = 2, maxStalenessMs = 0 } = options;
+    const { aheadMs = {}, fronts = 2, relays = 0, maxStalenessMs = 0 } = options;
     this.#maxStalenessMs = maxStalenessMs;
     this.#folder = folder;
     this.#aheadMs = aheadMs;
@@ -53,7 +55,7 @@ export class SharedSessionsRig {
     }));
     this.#sharing = {
       fronts: new Set(Array.from({ length: fronts }, (_, index) => `web-${String(index)}`)),
-      relays: [],
+      relays: Array.from({ length: relays }, (_, index) => `relay-${String(index)}`),
       epoch: { number: 1, members },
       nodes: new Map(members.map(({ nodeId }) => [nodeId, nodeId])),
       hashSeed: "0123456789abcdef",
@@ -78,6 +80,7 @@ export class SharedSessionsRig {
       await Promise.all([...rig.#pods.values()].map(({ tiers }) => tiers.close()));
     });
     for (const { nodeId } of rig.#sharing.epoch.members) await rig.startPod(nodeId);
+    for (const nodeId of rig.#sharing.relays) await rig.startPod(nodeId);
     for (const nodeId of rig.#sharing.fronts) await rig.startPod(nodeId);
     // A relief pod votes one vote time after it has caught up.
     await rig.cluster.time.elapse(5_000);
@@ -90,9 +93,10 @@ export class SharedSessionsRig {
    */
   async startPod(nodeId: string, state = nodeId, sharing: Partial<Sharing> = {}): Promise<void> {
     const { time, random } = this.cluster;
-    const { members } = this.#sharing.epoch;
-    const peers = [...members.map((it) => it.nodeId), ...this.#sharing.fronts];
-    const node = await this.cluster.start(nodeId, { peers: peers.filter((it) => it !== nodeId) });
+    const { epoch, relays, fronts } = this.#sharing;
+    const peers = [...epoch.members.map((it) => it.nodeId), ...relays, ...fronts];
+    const node = await this.cluster.start(nodeId, {});
+    this.#introduce(node, peers);
     const network = {
       nodeId,
       stateFolder: join(this.#folder, state),
@@ -113,10 +117,26 @@ export class SharedSessionsRig {
 
   /** Tells every pod where those run that keep the sessions, and who else knows some. */
   async tellAll(sharing: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
-    for (const { node, tiers } of this.#pods.values()) {
-      node.configure({ peers: [...this.#pods.keys()].filter((it) => it !== node.nodeId) });
-      await tiers.configure([this.#tier(sharing, gatewayUrl)]);
-    }
+    for (const nodeId of this.#pods.keys()) await this.tell(nodeId, sharing, gatewayUrl);
+  }
+
+  /** The same for one pod. Without `sharing`, the tier is taken from it. */
+  async tell(nodeId: string, sharing?: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
+    const { node, tiers } = this.#podOf(nodeId);
+    this.#introduce(node, [...this.#pods.keys()]);
+    await tiers.configure(sharing === undefined ? [] : [this.#tier(sharing, gatewayUrl)]);
+  }
+
+  /** Gives a pod the addresses of others. It dials only those that its tiers want. */
+  #introduce({ node }: ClusterNode, nodeIds: readonly string[]): void {
+    const peers = nodeIds.map((nodeId) => ({ nodeId, endpoints: [{ host: nodeId, port }] }));
+    node.neighbourhood.configurePeers("control", peers, false);
+  }
+
+  /** The nodes that a pod is connected to, in alphabetical order. */
+  peersOf(nodeId: string): string[] {
+    const connections = this.#podOf(nodeId).node.node.neighbourhood.connections();
+    return connections.map(({ peer }) => peer.nodeId).toSorted();
   }
 
   #tier(sharing: Partial<Sharing>, gatewayUrl?: string): SharedTierResource {

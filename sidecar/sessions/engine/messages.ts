@@ -109,4 +109,6 @@ export type ReliefMessage =
   /** Earlier events may not have been sent. Later ones are. */
   | { readonly type: "missed" }
   /** The pod is shutting down. A write that is sent to it now might get no response. */
-  | { readonly type: "leaving" };
+  | { readonly type: "leaving" }
+  /** From a relay: the channel is to be opened elsewhere when its calls have ended. */
+  | { readonly type: "reroute" };

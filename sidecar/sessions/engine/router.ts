@@ -37,10 +37,13 @@ export interface CacheEntry {
   readonly ownTtlMs: number | undefined;
 }
 
-/** `unavailable`: no primary was found in time, and the call has had no effect. */
+/**
+ * `unavailable`: no primary was found in time, and the call has had no effect. The host adds
+ * `lacksRelay` if it is connected to none of the tier's relays.
+ */
 export type RouterResult =
   | Exclude<CallResult, { type: "moved" }>
-  | { readonly type: "unavailable" };
+  | { readonly type: "unavailable"; readonly lacksRelay?: boolean };
 
 /** The inputs of a front. */
 export type RouterInput =
@@ -64,8 +67,11 @@ export type RouterInput =
 /** Each must be complete before the next begins: a confirmation says that an entry is gone. */
 export type RouterEffect =
   | { readonly type: "send"; readonly pod: NodeId; readonly message: FrontMessage }
-  /** Close the channel, deliver nothing more of it, and open another. */
-  | { readonly type: "reconnect"; readonly pod: NodeId }
+  /**
+   * Close the channel, deliver nothing more of it, and open another. `isPlanned`: it has not timed
+   * out, so what was sent on it is still to be delivered.
+   */
+  | { readonly type: "reconnect"; readonly pod: NodeId; readonly isPlanned?: boolean }
   | { readonly type: "cache"; readonly entry: CacheEntry }
   | { readonly type: "drop"; readonly keys: readonly string[] }
   /** Drop the entries of a pod. Without `partitions`, all of them. */
@@ -112,6 +118,8 @@ interface Channel {
   /** A pod that is paused may accept a connection. Calls wait for its first response. */
   hasResponded: boolean;
   isLeaving: boolean;
+  /** It gets no more calls, and is replaced when those in flight have ended. */
+  isRerouting: boolean;
   hasCached: boolean;
   isSubscribed: boolean;
   /** The keys of the entries that have a time limit, by that time. */
@@ -227,6 +235,7 @@ export class Router {
       waiting: new Set(),
       hasResponded: false,
       isLeaving: false,
+      isRerouting: false,
       hasCached: false,
       isSubscribed: false,
       limited: new Map(),
@@ -299,7 +308,8 @@ export class Router {
   #channelFor(call: Call, tried: ReadonlySet<NodeId>): Channel | undefined {
     const usable = (pod: NodeId | undefined): Channel | undefined => {
       const channel = pod === undefined || tried.has(pod) ? undefined : this.#channels.get(pod);
-      return channel?.hasResponded === true && !channel.isLeaving ? channel : undefined;
+      if (channel?.hasResponded !== true) return undefined;
+      return channel.isLeaving || channel.isRerouting ? undefined : channel;
     };
     const partition = call.type === "search" ? 0 : partitionOf(call.key);
     const known = usable(this.#primaries.get(partition));
@@ -335,6 +345,7 @@ export class Router {
         this.#route(pending, nowMs);
       }
     } else if (message.type === "leaving") channel.isLeaving = true;
+    else if (message.type === "reroute") channel.isRerouting = true;
     else if (message.type === "event") this.#effects.push(message);
     else if (message.type === "missed") this.#subscription?.miss(nowMs);
     else {
@@ -346,6 +357,20 @@ export class Router {
         { type: "send", pod, message: { type: "confirm" } },
       );
     }
+    if (channel.isRerouting && channel.callCount === 0) this.#reroute(channel, nowMs);
+  }
+
+  /** Gives the lease up, so that no write waits for it. Its entries can still be read as stale. */
+  #reroute({ pod, hasResponded, leaseEndMs }: Channel, nowMs: number): void {
+    // A channel without a response has no entries, and the lease is that of the one before.
+    if (hasResponded) {
+      this.#effects.push({ type: "lease", pod, untilMs: Math.min(leaseEndMs, nowMs) });
+    }
+    this.#effects.push(
+      { type: "send", pod, message: { type: "goodbye" } },
+      { type: "reconnect", pod, isPlanned: true },
+    );
+    this.#lose(pod, nowMs);
   }
 
   #responded(

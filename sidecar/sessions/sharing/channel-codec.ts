@@ -1,6 +1,6 @@
 /**
  * The wire format of a channel between a front and a relief pod. The channel has the service
- * `sessions`. Its first message is the tier's name. Each later one is a batch of the
+ * `sessions`. Its first message names the tier and the member. Each later one is a batch of the
  * messages below, usually all that one tick of the event loop has produced.
  *
  * The format is fixed and not protobuf, because every read miss and every write passes through it.
@@ -23,6 +23,7 @@
  *     9 reserve  id key count(8) tag…          9 unknown     id
  *    10 subscribe                             10 event       kind(8) key
  *    11 unsubscribe                           11 missed
+ *                                             12 reroute
  */
 import { keyBytes } from "../../store/record-bytes.ts";
 import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
@@ -30,6 +31,10 @@ import { decodeAll, malformed, type Reader, tagBytes, Writer } from "./wire.ts";
 
 /** The service of the channels between fronts and relief pods. */
 export const channelService = "sessions";
+/** The service of such a channel between a front and a relay (relays.ts). */
+export const relayService = "relay";
+/** The service of its other half, between the relay and a relief pod. */
+export const relayedService = "relayed";
 
 /** No message is longer, without its value and its list of keys or partitions. */
 const maxFixedBytes = 104;
@@ -62,6 +67,7 @@ const reliefCodes = {
   unknown: 9,
   event: 10,
   missed: 11,
+  reroute: 12,
 } as const;
 
 const reasons = ["none", "ended", "revoked", "conflict", "full"] as const;
@@ -235,6 +241,7 @@ function readReliefMessage(reader: Reader): ReliefMessage {
   if (code === reliefCodes.invalidate) return { type: "invalidate", keys: reader.keys() };
   if (code === reliefCodes.recall) return { type: "recall", partitions: reader.partitions() };
   if (code === reliefCodes.missed) return { type: "missed" };
+  if (code === reliefCodes.reroute) return { type: "reroute" };
   if (code === reliefCodes.event) {
     const kind = eventKinds[reader.byte()] ?? malformed();
     return { type: "event", kind, key: reader.latin1(keyBytes) };

@@ -13,7 +13,6 @@ import {
 } from "../../peers/named-channels.ts";
 import { isMajority, membersOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
-import { MemberChannels } from "../../ring/member-channels.ts";
 import type { Call, FrontMessage } from "../engine/messages.ts";
 import {
   type CacheEntry,
@@ -31,16 +30,21 @@ import type { TierHost } from "../tier-host.ts";
 import type { Sharing } from "../tier-state.ts";
 import { channelService, decodeReliefMessages, encodeFrontMessages } from "./channel-codec.ts";
 import { EventListeners } from "./event-listeners.ts";
+import { FrontRoutes, type RouteComponents } from "./front-routes.ts";
 import { Outbox } from "./outbox.ts";
 
 /** The relief pods of a tier, and the size of its sessions. */
 export interface FrontOptions extends Pick<Sharing, "epoch" | "nodes"> {
+  /** The relays through which it reaches them. Empty: it connects to them itself. */
+  readonly relays: readonly string[];
   /** The largest session of the tier. */
   readonly entrySizeBytes: number;
 }
 
 /** The dependencies of a front. */
-export interface FrontComponents extends ReconnectingChannelComponents {
+export interface FrontComponents
+  extends RouteComponents,
+    Pick<ReconnectingChannelComponents, "logger"> {
   /** The clock by which programs read the table's leases. */
   readonly machineClock: Clock;
 }
@@ -76,7 +80,7 @@ const lateMs = 100;
 export class FrontHost {
   readonly #tier: Pick<TierHost, "name" | "table">;
   readonly #components: FrontComponents;
-  readonly #channels: MemberChannels;
+  readonly #channels: FrontRoutes;
   readonly #router: Router;
   readonly #scheduler: Scheduler;
   readonly #pods = new Map<string, Pod>();
@@ -108,7 +112,7 @@ export class FrontHost {
   ) {
     this.#tier = tier;
     this.#components = components;
-    this.#channels = new MemberChannels(components.channels, options.nodes);
+    this.#channels = new FrontRoutes(components);
     this.#listeners = new EventListeners(tier.name, components.logger);
     this.#router = new Router(options.epoch);
     this.#scheduler = new Scheduler({
@@ -121,11 +125,11 @@ export class FrontHost {
     this.configure(options);
   }
 
-  configure({ epoch, nodes, entrySizeBytes }: FrontOptions): void {
+  configure({ epoch, nodes, relays, entrySizeBytes }: FrontOptions): void {
     const calls = Math.min(window.calls, Math.ceil(window.bytes / entrySizeBytes));
     this.#handle({ type: "window", calls });
     this.#handle({ type: "epoch", epoch });
-    this.#channels.configure(nodes);
+    this.#channels.configure(nodes, relays);
     this.#members = epoch.members.map(({ nodeId }) => nodeId);
     const pods = membersOf(epoch);
     for (const [pod, { channel }] of this.#pods) {
@@ -145,6 +149,11 @@ export class FrontHost {
     return (
       nowMs - this.#disconnectedAtMs > callTimeoutMs || nowMs - this.#failedAtMs < callTimeoutMs
     );
+  }
+
+  /** Whether the tier has relays, and this front is connected to none. */
+  get lacksRelay(): boolean {
+    return this.#channels.lacksRelay;
   }
 
   /**
@@ -177,6 +186,7 @@ export class FrontHost {
     this.#flush();
     this.#isClosed = true;
     this.#scheduler.close();
+    this.#channels.stop();
     this.#listeners.end();
     for (const { channel } of this.#pods.values()) channel.close();
   }
@@ -198,7 +208,7 @@ export class FrontHost {
       message: (bytes: Uint8Array) => this.#receive(pod, bytes),
       lost: () => this.#lost(pod),
     };
-    const target = { nodeId: pod, service: channelService, name: this.#tier.name };
+    const target = { nodeId: pod, service: channelService, name: this.#tier.name, argument: pod };
     return new ReconnectingChannel(target, events, {
       ...this.#components,
       channels: this.#channels,
@@ -270,7 +280,7 @@ export class FrontHost {
         break;
       }
       case "reconnect":
-        this.#reconnect(effect.pod);
+        this.#reconnect(effect.pod, effect.isPlanned === true);
         break;
       case "cache":
         this.#cache(effect.entry);
@@ -289,18 +299,19 @@ export class FrontHost {
         this.#listeners.emit(effect);
         break;
       case "done":
-        this.#done(effect.id, effect.result);
+        this.#done(effect.id, this.#withCause(effect.result));
         break;
       default:
         assertNever(effect);
     }
   }
 
-  #reconnect(pod: string): void {
+  #reconnect(pod: string, isPlanned: boolean): void {
     const known = this.#pods.get(pod);
     if (known === undefined) return;
     const fields = { tier: this.#tier.name, pod };
-    this.#components.logger.info(fields, "a relief pod timed out, so its channel is reopened");
+    if (isPlanned) this.#outbox.flush();
+    else this.#components.logger.info(fields, "a relief pod timed out, so its channel is reopened");
     known.channel.close();
     known.channel = this.#connect(pod);
     this.#reset(pod);
@@ -311,6 +322,12 @@ export class FrontHost {
     const pod = this.#numberOf(name);
     if (id === undefined || pod === 0) return;
     this.#table?.putCached(id, { ...entry, pod, partition: partitionOf(key) });
+  }
+
+  #withCause(result: RouterResult): RouterResult {
+    return result.type === "unavailable" && this.lacksRelay
+      ? { ...result, lacksRelay: true }
+      : result;
   }
 
   #done(id: number, result: RouterResult): void {

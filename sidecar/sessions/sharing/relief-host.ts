@@ -42,6 +42,7 @@ import { EventListeners } from "./event-listeners.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
 import { type PeerChannel, PeerChannels } from "./peer-channels.ts";
+import { relayDrainMs } from "./relays.ts";
 
 /** A connection to the external server that stores a tier's records. */
 interface ExternalServer {
@@ -81,8 +82,8 @@ export interface ReliefHostComponents extends ReconnectingChannelComponents {
   readonly openServer: OpenServer | undefined;
   /** Gets the events of the sessions whose primary this pod is. */
   readonly onEvent?: PrimaryListener | undefined;
-  /** The channels that relief pods and fronts open. */
-  readonly served: { readonly peers: NamedChannels; readonly fronts: NamedChannels };
+  /** The channels that relief pods, fronts and relays open. */
+  readonly served: Readonly<Record<"peers" | "fronts" | "relayed", NamedChannels>>;
 }
 
 type Input = ReliefInput & { readonly replyChannel?: PeerChannel };
@@ -123,6 +124,8 @@ export class ReliefHost {
   readonly #listeners: EventListeners;
   /** The events of the current batch. */
   readonly #events: KeyEvent[] = [];
+  /** The relays, with the time at which each stops counting. Infinity: it is listed. */
+  readonly #relays = new Map<NodeId, number>();
   #connectedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
   #isClosed = false;
@@ -230,8 +233,10 @@ export class ReliefHost {
     });
     served.fronts.serve(name, {
       from: sharing.fronts,
-      accept: (channel) => this.#acceptFront(channel),
+      accept: (channel) => this.#acceptFront(channel, false),
     });
+    this.#cancelTimers.get("relays")?.();
+    this.#repeat("relays", () => this.#serveRelays(tier));
   }
 
   /** Hands all partitions over. Resolves when nobody depends on this pod as a primary any more. */
@@ -255,8 +260,8 @@ export class ReliefHost {
     for (const cancel of this.#cancelTimers.values()) cancel();
     this.#peers.close();
     this.#server?.close();
-    const { peers, fronts } = this.#components.served;
-    for (const served of [peers, fronts]) served.serve(this.#options.tier.name, undefined);
+    for (const served of Object.values(this.#components.served))
+      served.serve(this.#options.tier.name, undefined);
     this.#onStopped?.();
   }
 
@@ -303,6 +308,7 @@ export class ReliefHost {
     const tier = this.#options.tier.name;
     logger.info({ tier }, "a front has not confirmed an invalidation, so its channel is closed");
     served.fronts.close(channel);
+    served.relayed.close(channel);
   }
 
   #sendToServer({ id, request }: ServerEffect): void {
@@ -333,15 +339,37 @@ export class ReliefHost {
     this.#options.onFailure(error);
   }
 
-  #acceptFront(channel: ChannelId): ChannelHandler {
+  /** Admits the relays, and those that were removed lately and drain. Returns the pause in ms. */
+  #serveRelays({ name, sharing }: SharedTierResource): number {
+    const { clock, served } = this.#components;
+    const nowMs = clock.nowMs();
+    for (const [relay, untilMs] of this.#relays) {
+      if (untilMs <= nowMs) this.#relays.delete(relay);
+      else this.#relays.set(relay, Math.min(untilMs, nowMs + relayDrainMs));
+    }
+    for (const relay of sharing.relays) this.#relays.set(relay, Infinity);
+    served.relayed.serve(name, {
+      from: this.#relays,
+      arguments: sharing.fronts,
+      accept: (channel) => this.#acceptFront(channel, true),
+    });
+    return periodMs;
+  }
+
+  #acceptFront(channel: ChannelId, isRelayed: boolean): ChannelHandler {
+    const { channels, served, logger } = this.#components;
+    const malformed = "a message of a front is malformed";
     this.#pump.later({ type: "opened", channel });
     return {
       onMessage: (_channel, bytes) => {
         // The engine gets the messages after this call, when `bytes` is no longer valid.
         const messages = decodeFrontMessages(Buffer.from(bytes));
-        if (messages === undefined) {
-          this.#components.channels.refuse(channel, "a message of a front is malformed");
-        }
+        if (messages === undefined && isRelayed) {
+          // The relay's connection stays, because other fronts share it.
+          logger.warn({ tier: this.#options.tier.name }, malformed);
+          served.relayed.close(channel);
+          this.#pump.later({ type: "closed", channel });
+        } else if (messages === undefined) channels.refuse(channel, malformed);
         for (const message of messages ?? []) this.#pump.later({ type: "front", channel, message });
       },
       onLost: () => this.#pump.later({ type: "closed", channel }),

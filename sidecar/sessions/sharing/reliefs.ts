@@ -8,8 +8,13 @@ import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.t
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import type { PrimaryListener } from "../session-service.ts";
-import { reliefNodesOf, type SharedTierResource, type TierState } from "../tier-state.ts";
-import { channelService } from "./channel-codec.ts";
+import {
+  relaysFor,
+  reliefNodesOf,
+  type SharedTierResource,
+  type TierState,
+} from "../tier-state.ts";
+import { channelService, relayedService } from "./channel-codec.ts";
 import { peerService } from "./peer-codec.ts";
 import type { Relief, ReliefComponents } from "./relief.ts";
 
@@ -49,16 +54,18 @@ export class Reliefs {
     this.#served = {
       peers: new NamedChannels(channels, peerService),
       fronts: new NamedChannels(channels, channelService),
+      relayed: new NamedChannels(channels, relayedService),
     };
   }
 
   /** Applies the list of all shared tiers in which this node takes part. */
   configure(tiers: readonly SharedTierResource[]): Promise<void> {
     const { neighbourhood, nodeId } = this.#components.network;
-    // Fronts connect to the relief pods, and those connect to each other.
+    // Relief pods are dialled by each other, by relays, and by the fronts of tiers without relays.
+    const direct = tiers.filter((tier) => relaysFor(nodeId, tier.sharing).length === 0);
     neighbourhood.want(
       channelService,
-      new Set(tiers.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
+      new Set(direct.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
     );
     const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.sharing).has(nodeId));
     this.#configuring = this.#configuring.then(() => this.#reconcile(ownTiers));

@@ -5,9 +5,15 @@ import { endedSession, versionConflict, unknownSession } from "../session-refusa
 
 type Refused = { readonly ok: false; readonly refusal: Refusal };
 
-/** @param effect a sentence on whether the call has changed anything. */
-export function sessionsUnavailable(effect: string): Refused {
-  const detail = `The SessionTier's relief pods do not respond. ${effect} Try again in a second.`;
+/**
+ * @param effect a sentence on whether the call has changed anything.
+ * @param lacksRelay whether the front is connected to none of the tier's relays.
+ */
+export function sessionsUnavailable(effect: string, lacksRelay = false): Refused {
+  const cause = lacksRelay
+    ? "None of the SessionTier's relays can be reached."
+    : "The SessionTier's relief pods do not respond.";
+  const detail = `${cause} ${effect} Try again in a second.`;
   return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
 }
 
@@ -24,6 +30,7 @@ export const storageFull: Refused = {
 
 /** No primary has carried the call out. */
 export const unavailable = sessionsUnavailable("Nothing was changed.");
+const noRelay = sessionsUnavailable("Nothing was changed.", true);
 const unknown = sessionsUnavailable("The change may have been saved, or may still take effect.");
 
 /**
@@ -31,7 +38,7 @@ const unknown = sessionsUnavailable("The change may have been saved, or may stil
  * @param revoked the refusal for a revoked id, which differs between reads and writes.
  */
 export function refusalOf(result: RouterResult, revoked: Refused): Refused {
-  if (result.type === "unavailable") return unavailable;
+  if (result.type === "unavailable") return result.lacksRelay === true ? noRelay : unavailable;
   if (result.type !== "refused") return unknown;
   const refusals = {
     none: unknownSession,

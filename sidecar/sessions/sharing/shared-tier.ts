@@ -88,6 +88,11 @@ export class SharedTier implements TierSessions {
     return this.#front.isUnavailable;
   }
 
+  /** Whether the tier has relays, and this front is connected to none. */
+  get lacksRelay(): boolean {
+    return this.#front.lacksRelay;
+  }
+
   /** The table counts its own hits. This counts the reads that it could not serve. */
   async read(id: string): Promise<Result<SessionView>> {
     const found = await this.#find(id);

@@ -15,8 +15,10 @@ import { sessionsUnavailable } from "./result-refusals.ts";
 /** The calls of one list or revocation in flight, and their values. Others wait behind them. */
 const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 
-const listFailed = sessionsUnavailable("The list may be incomplete, so none is returned.");
-const revocationFailed = sessionsUnavailable("Some sessions of the tag may have been revoked.");
+const listFailed = ({ lacksRelay }: FrontHost) =>
+  sessionsUnavailable("The list may be incomplete, so none is returned.", lacksRelay);
+const revocationFailed = ({ lacksRelay }: FrontHost) =>
+  sessionsUnavailable("Some sessions of the tag may have been revoked.", lacksRelay);
 
 /** @param which Its tag and cursor must be in the form that the relief pods use. */
 export async function listTagged(
@@ -28,13 +30,13 @@ export async function listTagged(
   const valuesAtOnce = withValue ? Math.ceil(inFlight.bytes / tier.entrySizeBytes) : Infinity;
   let bytes = 0;
   for await (const keys of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
-    if (keys === undefined || signal?.aborted === true) return listFailed;
+    if (keys === undefined || signal?.aborted === true) return listFailed(front);
     const peeks = keys.map(async (key) => {
       return [key, await front.call({ type: "peek", key, tag, withValue })] as const;
     });
     for (const [key, result] of await Promise.all(peeks)) {
       if (result.type === "refused") continue;
-      if (result.type !== "session") return listFailed;
+      if (result.type !== "session") return listFailed(front);
       const session = listed(key, result, tier.ttlMs);
       sessions.push(session);
       bytes += result.value?.length ?? 0;
@@ -50,10 +52,10 @@ export async function listTagged(
 export async function endTagged(front: FrontHost, tag: string): Promise<Result<number>> {
   let count = 0;
   for await (const keys of keysOf(front, tag, undefined, inFlight.calls)) {
-    if (keys === undefined) return revocationFailed;
+    if (keys === undefined) return revocationFailed(front);
     const ends = keys.map((key) => front.call({ type: "end", key, revokes: true, ifTagged: tag }));
     for (const result of await Promise.all(ends)) {
-      if (result.type !== "ended") return revocationFailed;
+      if (result.type !== "ended") return revocationFailed(front);
       if (result.wasAlive) count += 1;
     }
   }

@@ -75,7 +75,7 @@ const otherResult: fc.Arbitrary<CallResult | undefined> = fc.oneof(
   }),
 );
 const reliefMessage: fc.Arbitrary<ReliefMessage> = fc.oneof(
-  fc.record({ type: fc.constantFrom("leaving", "missed") }),
+  fc.record({ type: fc.constantFrom("leaving", "missed", "reroute") }),
   fc.record({ type: is("event"), kind: fc.constantFrom("arrive", "delete", "revoke"), key }),
   fc.record({ type: is("invalidate"), keys: fc.array(key) }),
   fc.record({ type: is("recall"), partitions: fc.array(fc.nat(1_023)) }),

@@ -31,7 +31,7 @@ const found = {
 
 function optionsOf(number: number, pod: string, entrySizeBytes = 256) {
   const epoch = { number, members: [{ nodeId: pod }] };
-  return { epoch, nodes: new Map([[pod, pod]]), entrySizeBytes };
+  return { epoch, nodes: new Map([[pod, pod]]), relays: [], entrySizeBytes };
 }
 
 /** A front whose one relief pod the test plays. */
@@ -53,8 +53,10 @@ async function front(entrySizeBytes?: number) {
     },
     refuse: () => void events.push("refuse"),
     close: () => void events.push("close"),
+    reaches: () => true,
   };
-  const components = { channels, timers: time, machineClock: time, logger: silentLogger };
+  const routing = { nodeId: "web-0", channels, wantRelays: () => undefined };
+  const components = { ...routing, timers: time, machineClock: time, logger: silentLogger };
   const start = () =>
     new FrontHost({ name: "web", table }, optionsOf(1, "relief", entrySizeBytes), components);
   const deliver = (bytes: Uint8Array) => owners.at(-1)?.onMessage(owners.length, bytes);
