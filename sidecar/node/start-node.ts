@@ -34,12 +34,13 @@ import { createWorkService, Node } from "../work/node.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
-import { startTiers } from "../sessions/start-tiers.ts";
+import { startTiers, type StartTiersComponents } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 
-export interface StartNodeComponents {
+export interface StartNodeComponents
+  extends Pick<StartTiersComponents, "onSessionEvent" | "openStore"> {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;

@@ -8,6 +8,7 @@ import {
   realWallClock,
   type RootLogger,
 } from "../../runtime/index.ts";
+import type { OpenStore } from "../store/relief-store.ts";
 import type { SharingNetwork } from "./sharing/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
 import type { PrimaryListener } from "./session-service.ts";
@@ -20,6 +21,8 @@ export interface StartTiersComponents {
   readonly health: Health;
   /** Gets the events of the sessions whose primary this node is. */
   readonly onSessionEvent?: PrimaryListener | undefined;
+  /** Opens the database that stores a tier's sessions in place of this relief node. */
+  readonly openStore?: OpenStore | undefined;
 }
 
 /** The folder of a node's tables, and its access to other nodes. */
@@ -32,7 +35,7 @@ export interface TiersLocation {
 export async function startTiers(
   { folder, network }: TiersLocation,
   configured: readonly TierResource[],
-  { logger, metrics, health, onSessionEvent }: StartTiersComponents,
+  { logger, metrics, health, onSessionEvent, openStore }: StartTiersComponents,
 ): Promise<Tiers> {
   const tiers = new Tiers({
     folder,
@@ -40,6 +43,7 @@ export async function startTiers(
     timers: realTimers,
     health,
     onSessionEvent,
+    openStore,
     network: { ...network, clock: realClock, wallClock: realWallClock, random: realRandom },
   });
   collectTierMetrics(tiers, metrics);

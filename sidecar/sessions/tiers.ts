@@ -1,6 +1,7 @@
 /** The session tiers of which this node is a front or a relief pod. */
 import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
+import type { OpenStore } from "../store/relief-store.ts";
 import { PodSessions } from "./pod-sessions.ts";
 import type { PrimaryListener, SessionService, TierSessions, TierView } from "./session-service.ts";
 import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
@@ -19,6 +20,8 @@ export interface TiersComponents extends TierComponents {
   readonly network: SharingNetwork;
   /** Gets the events of the sessions whose primary this node is. */
   readonly onSessionEvent?: PrimaryListener | undefined;
+  /** Opens the database that stores a tier's sessions in place of this relief node. */
+  readonly openStore?: OpenStore | undefined;
 }
 
 /** A tier whose programs are in this pod. */

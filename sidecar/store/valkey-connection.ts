@@ -11,6 +11,7 @@ import { Cluster, Redis, type RedisOptions } from "iovalkey";
 import type { Timers, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
 import { AgreedClock } from "./agreed-clock.ts";
+import type { StoreStatus } from "./relief-store.ts";
 import { probeScript } from "./valkey-scripts.ts";
 
 /** The address of a server, and the credentials for it. */
@@ -34,21 +35,16 @@ export interface ValkeyComponents {
   readonly timers: Timers;
 }
 
-/** The result of a check. */
-export interface ValkeyStatus {
-  /** The `run_id` of the server, or of all masters of a cluster. Undefined if it cannot be used. */
-  readonly runId: string | undefined;
-  /** Why calls fail, as one clause. With a `runId`, only writes fail. */
-  readonly problem: string | undefined;
-}
-
 /** The settings of a connection. */
 export interface ValkeyConnectionOptions {
   readonly address: ValkeyAddress;
   /** The check writes this key. */
   readonly probeKey: string;
-  /** Called after each check, and when the connection breaks. */
-  readonly onStatus: (status: ValkeyStatus) => void;
+  /**
+   * Called after each check, and when the connection breaks. `runId` is the `run_id` of the server,
+   * or of all masters of a cluster. If it comes with a `problem`, only writes fail.
+   */
+  readonly onStatus: (status: StoreStatus) => void;
 }
 
 const checkPeriodMs = 500;
@@ -108,11 +104,11 @@ export class ValkeyConnection {
     return this.#expectsReplica && !this.#replicas.areThere;
   }
 
-  get(key: Buffer): Promise<Buffer | null> {
+  get(key: string): Promise<Buffer | null> {
     return this.#watched(this.#client.getBuffer(key));
   }
 
-  run(script: string, key: Buffer | string, args: readonly (string | Buffer)[]): Promise<unknown> {
+  run(script: string, key: string, args: readonly (string | Buffer)[]): Promise<unknown> {
     // In lower case, or a cluster's client does not find the key.
     return this.#watched(this.#client.callBuffer("eval", script, 1, key, ...args));
   }

@@ -2,8 +2,8 @@
 
 /**
  * Writes a record if the one that was read is still there (compare-and-set).
- * KEYS: the record's key. ARGV: the record; after how many ms it may be forgotten; the bytes before
- * the value of the record that was read, empty if there was none. Returns 1 if it wrote, or 0.
+ * KEYS: the record's key. ARGV: the revision and the record; after how many ms it may be forgotten;
+ * the revision of the record that was read, empty if there was none. Returns 1 if it wrote, or 0.
  */
 export const writeScript = `
 local size = redis.call('STRLEN', KEYS[1])

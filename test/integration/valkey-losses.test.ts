@@ -6,6 +6,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { SessionCacheManager } from "../../sidecar/sdk/index.ts";
 import { decodeRecord } from "../../sidecar/store/record-bytes.ts";
+import { revisionBytes } from "../../sidecar/store/valkey-store.ts";
 import { findViolation } from "../linearizability/checker.ts";
 import type { Action, Operation } from "../linearizability/history.ts";
 import { eventually } from "../support/eventually.ts";
@@ -130,7 +131,9 @@ function unlessUnavailable(error: unknown): undefined {
 async function valuesAt({ client }: ValkeyServer): Promise<string[]> {
   const keys = await client.keysBuffer("spillway:*:session:*");
   const records = await Promise.all(keys.map((key) => client.getBuffer(key)));
-  return records.map((bytes) => String(bytes && decodeRecord(bytes)?.value));
+  return records.map((bytes) =>
+    String(bytes && decodeRecord(bytes.subarray(revisionBytes))?.value),
+  );
 }
 
 /** @param left the values that the server has after `lose`. */

@@ -2,24 +2,27 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
-import type { SessionRecord } from "../../sidecar/store/records/index.ts";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { realClock, realTimers, realWallClock, silentLogger } from "../../runtime/index.ts";
+import { storeContract } from "../../sidecar/sdk/relief.ts";
+import { ExternalStore } from "../../sidecar/sessions/sharing/external-store.ts";
+import type { Entry, SessionRecord } from "../../sidecar/store/records/index.ts";
 import { valkeyOpener, type ValkeySettings } from "../../sidecar/sessions/sharing/valkey-server.ts";
-import type { ValkeyAddress, ValkeyStatus } from "../../sidecar/store/valkey-connection.ts";
+import type { StoreStatus } from "../../sidecar/store/relief-store.ts";
+import type { ValkeyAddress } from "../../sidecar/store/valkey-connection.ts";
 import { ValkeyStore } from "../../sidecar/store/valkey-store.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePort } from "../support/running-folder.ts";
 import { skipUnless } from "../support/skip-unless.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { tierResource } from "../support/tier-resource.ts";
 import {
   hasValkey,
   startReplica,
   startSentinel,
   startValkey,
   startValkeyCluster,
+  type ValkeyServer,
 } from "../support/valkey-servers.ts";
 
 const components = { clock: realClock, wallClock: realWallClock, timers: realTimers };
@@ -41,27 +44,58 @@ function recordOf(low: number, rest: Partial<SessionRecord> = {}): SessionRecord
   };
 }
 
-async function openStore(where: Partial<ValkeyAddress> & { port: number }, aheadMs = 0) {
-  const address = { host: "127.0.0.1", tls: undefined, isCluster: false, masterName: undefined };
-  const statuses: ValkeyStatus[] = [];
-  const onStatus = (status: ValkeyStatus): void => void statuses.push(status);
-  const store = new ValkeyStore(
-    { tier: "web", hashSeed, address: { ...address, ...where }, onStatus },
-    { ...components, wallClock: { nowEpochMs: () => Date.now() + aheadMs } },
+function addressOf(where: Partial<ValkeyAddress> & { port: number }): ValkeyAddress {
+  return { host: "127.0.0.1", tls: undefined, isCluster: false, masterName: undefined, ...where };
+}
+
+/** The store as a relief pod uses it. Its calls reject if they fail. */
+function recordsIn(valkey: ValkeyStore, onStatus: (status: StoreStatus) => void) {
+  const external = new ExternalStore(
+    valkey,
+    { tier: "web", hashSeed, onStatus },
+    { ...components, logger: silentLogger },
   );
-  onTestFinished(() => store.close());
+  onTestFinished(() => external.close());
+  return {
+    clock: valkey.clock,
+    async load(key: string) {
+      const response = await external.request({ type: "load", key });
+      if (response.type !== "loaded") throw new Error("the load failed");
+      return response.record;
+    },
+    async store(entry: Entry, over: SessionRecord | undefined) {
+      const response = await external.request({ type: "store", entry, over });
+      if (response.type !== "stored") throw new Error("the write failed");
+      return response.result;
+    },
+  };
+}
+
+async function openStore(where: Partial<ValkeyAddress> & { port: number }, aheadMs = 0) {
+  const statuses: StoreStatus[] = [];
+  const wallClock = { nowEpochMs: () => Date.now() + aheadMs };
+  const valkey = new ValkeyStore("web", addressOf(where), { ...components, wallClock });
+  const store = recordsIn(valkey, (status) => statuses.push(status));
   /** @returns the `runId`, once it can be used and is not `former`. */
   const usable = (former?: string): Promise<string> =>
     eventually(() => {
       const { runId, problem } = statuses.at(-1) ?? {};
       return problem === undefined && runId !== former && runId;
     });
-  const unusable = (reason: string): Promise<ValkeyStatus> =>
+  const unusable = (reason: string): Promise<StoreStatus> =>
     eventually(() => statuses.at(-1)?.problem?.includes(reason) === true && statuses.at(-1));
   return { store, statuses, usable, unusable, runId: await usable() };
 }
 
 const withRedis = skipUnless(hasValkey(), "needs redis-server");
+
+withRedis("the contract of a store", () => {
+  let server: ValkeyServer;
+  beforeAll(async () => void (server = await startValkey([], { onEnd: () => undefined })));
+  afterAll(() => server.kill());
+  const open = () => new ValkeyStore("web", addressOf({ port: server.port }), components);
+  test.each(storeContract(open).map(({ name, run }) => [name, run]))("%s", (_name, run) => run());
+});
 
 withRedis("a write", () => {
   test("takes effect only over the term, version and expiry that were read", async () => {
@@ -82,15 +116,6 @@ withRedis("a write", () => {
     }
     expect(await store.store(["ann", recordOf(3)], await store.load("ann"))).toBe("stored");
     expect(await store.load("ann")).toMatchObject(recordOf(3));
-  });
-
-  test("that fails does not take a session out of its tag's index early", async () => {
-    const { store } = await openStore(await startValkey());
-    await store.store(["ann", recordOf(1, { tags: [tag] })], undefined);
-    const expired = recordOf(2, { tags: [tag], hardExpiresAtMs: Date.now() - 60_000 });
-    expect(await store.store(["ann", expired], undefined)).toBe("rejected");
-    await store.store(["bea", recordOf(1, { tags: [tag] })], undefined);
-    expect((await store.search(tag)).keys).toEqual(["ann", "bea"]);
   });
 
   test("to a full server is refused, unless it is a touch or a sign-out", async () => {
@@ -206,19 +231,11 @@ function tlsSetup() {
   return { secrets, argsFor };
 }
 
-function statusesOf(settings: ValkeySettings, secrets: string): readonly ValkeyStatus[] {
-  const statuses: ValkeyStatus[] = [];
-  const epoch = { number: 1, members: [] };
-  const sharing = {
-    fronts: new Set<string>(),
-    relays: [],
-    hashSeed,
-    nodes: new Map<string, string>(),
-    epoch,
-  };
-  const open = valkeyOpener(settings, secrets, components);
-  const server = open({ ...tierResource(), sharing }, (status) => statuses.push(status));
-  onTestFinished(() => server.close());
+function statusesOf(settings: ValkeySettings, secrets: string): readonly StoreStatus[] {
+  const statuses: StoreStatus[] = [];
+  const store = valkeyOpener(settings, secrets, components)("web");
+  store.watch((status) => statuses.push(status));
+  onTestFinished(() => store.close());
   return statuses;
 }
 

@@ -9,6 +9,7 @@ import type { Channels } from "../../sidecar/peers/channels.ts";
 import type { PrimaryListener, TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
+import type { OpenStore } from "../../sidecar/store/relief-store.ts";
 import { type ClusterNode, NodeCluster } from "./node-cluster.ts";
 import { shmTable } from "./shm-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
@@ -23,6 +24,8 @@ export interface RigOptions {
   readonly fronts?: number;
   /** @default 0 */
   readonly maxStalenessMs?: number;
+  /** @default the relief pods store the sessions */
+  readonly openStore?: OpenStore;
 }
 
 interface Pod {
@@ -42,10 +45,12 @@ export class SharedSessionsRig {
   readonly #sharing: Sharing & { readonly fronts: ReadonlySet<string> };
   readonly #aheadMs: Readonly<Record<string, number>>;
   readonly #maxStalenessMs: number;
+  readonly #openStore: OpenStore | undefined;
 
   private constructor(reliefs: number, folder: string, options: RigOptions) {
     const { aheadMs = {}, fronts = 2, maxStalenessMs = 0 } = options;
     this.#maxStalenessMs = maxStalenessMs;
+    this.#openStore = options.openStore;
     this.#folder = folder;
     this.#aheadMs = aheadMs;
     const members = Array.from({ length: reliefs }, (_, index) => ({
@@ -106,7 +111,7 @@ export class SharedSessionsRig {
     const health = new Health();
     const onSessionEvent: PrimaryListener = (...event) => this.onSessionEvent(...event);
     const components = { folder, timers: time, machineClock: time, logger, health, network };
-    const tiers = new Tiers({ ...components, onSessionEvent });
+    const tiers = new Tiers({ ...components, onSessionEvent, openStore: this.#openStore });
     await tiers.configure([this.#tier(sharing)]);
     this.#pods.set(nodeId, { node, tiers, health });
   }

@@ -101,6 +101,7 @@ const sidecarModules: readonly Module[] = [
       "resources/settings",
       "sidecar/contract",
       "sidecar/peers/negotiation",
+      "sidecar/store/relief-store.ts",
       "sidecar/http",
       "sidecar/work",
       "sidecar/sessions",

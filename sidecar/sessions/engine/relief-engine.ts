@@ -156,7 +156,7 @@ export class ReliefEngine {
       emit({ type: "peer", to, message: { type: "request", by: "coordinator", request } });
     this.#backend =
       options.hasServer === true
-        ? new ServerBackend({ client, epochMsOf: options.epochMsOf, endTerms, emit })
+        ? new ServerBackend({ ...options, client, endTerms, emit })
         : new RingBackend({ ...options, client, owner: this.#owner, send });
   }
 

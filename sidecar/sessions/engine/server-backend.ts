@@ -1,7 +1,7 @@
 /**
- * The backend whose records are stored by an external server, a Valkey or Redis. The relief pods
- * elect primaries and invalidate cache entries as relief-engine.ts explains, but their own stores
- * hold no records.
+ * The backend whose records are stored by an external server, a Valkey, a Redis or a store of the
+ * user's. The relief pods elect primaries and invalidate cache entries as relief-engine.ts
+ * explains, but their own stores hold no records.
  *
  * **Fencing.** The server does not know the terms, so a write of an old primary may arrive at any
  * time, even after that primary has died. Three rules make it harmless:
@@ -43,6 +43,8 @@ export interface ServerBackendOptions {
   readonly client: BackendClient;
   /** The server's time, ms since 1970, for a time of the monotonic clock. */
   readonly epochMsOf: (nowMs: number) => number;
+  /** False while `epochMsOf` may be wrong. @default it is always right */
+  readonly knowsTime?: (() => boolean) | undefined;
   readonly endTerms: (nowMs: number) => void;
   readonly emit: (effect: ServerEffect) => void;
 }
@@ -83,6 +85,7 @@ export class ServerBackend implements Backend {
   }
 
   termFloor(nowMs: number): number {
+    if (this.#options.knowsTime?.() === false) return Infinity;
     return this.#runId === undefined ? Infinity : Math.ceil(this.#options.epochMsOf(nowMs));
   }
 

@@ -21,10 +21,10 @@ import {
 import { partitionCount, partitionOf } from "../../store/records/index.ts";
 import { MemberChannels } from "../../ring/member-channels.ts";
 import { AgreedClock } from "../../store/agreed-clock.ts";
-import { type RecordLayout, recordLayouts } from "../../store/record-bytes.ts";
+import { recordLayouts } from "../../store/record-bytes.ts";
 import type { RecordFile } from "../../store/record-file.ts";
-import type { ValkeyStatus } from "../../store/valkey-connection.ts";
-import type { ServerEffect, ServerRequest, ServerResponse } from "../engine/backend.ts";
+import type { OpenStore, StoreStatus } from "../../store/relief-store.ts";
+import type { ServerEffect } from "../engine/backend.ts";
 import type { KeyEvent, ReliefMessage } from "../engine/messages.ts";
 import type { PrimarySettings } from "../engine/primary.ts";
 import {
@@ -39,24 +39,10 @@ import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "..
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
 import { EventListeners } from "./event-listeners.ts";
+import { ExternalStore } from "./external-store.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pong } from "./peer-codec.ts";
 import { type PeerChannel, PeerChannels } from "./peer-channels.ts";
-
-/** A connection to the external server that stores a tier's records. */
-interface ExternalServer {
-  /** The server's time. */
-  readonly clock: WallClock;
-  /** Never rejects. */
-  request(request: ServerRequest, layout: RecordLayout): Promise<ServerResponse>;
-  close(): void;
-}
-
-/** Connects to a tier's server. `onStatus` is called only later, and not after `close`. */
-export type OpenServer = (
-  tier: SharedTierResource,
-  onStatus: (status: ValkeyStatus) => void,
-) => ExternalServer;
 
 /** One run of a relief pod's engine. */
 export interface ReliefHostOptions {
@@ -77,8 +63,8 @@ export interface ReliefHostComponents extends ReconnectingChannelComponents {
   readonly random: Random;
   /** The local wall clock, not the agreed one. */
   readonly wallClock: WallClock;
-  /** Undefined: the relief pods store the records. */
-  readonly openServer: OpenServer | undefined;
+  /** Opens the external store. Without one, the relief pods store the records. */
+  readonly openStore: OpenStore;
   /** Gets the events of the sessions whose primary this pod is. */
   readonly onEvent?: PrimaryListener | undefined;
   /** The channels that relief pods and fronts open. */
@@ -114,7 +100,7 @@ export class ReliefHost {
   readonly #peers: PeerChannels;
   readonly #toFronts: Outbox<ChannelId, ReliefMessage>;
   readonly #agreedClock: AgreedClock;
-  readonly #server: ExternalServer | undefined;
+  readonly #server: ExternalStore | undefined;
   #serverProblem: string | undefined = "its server could not be reached yet";
   /** The last pong of each member. */
   readonly #pongs = new Map<NodeId, Pong>();
@@ -125,6 +111,7 @@ export class ReliefHost {
   readonly #events: KeyEvent[] = [];
   #connectedEpoch: Epoch | undefined;
   #onStopped: (() => void) | undefined;
+  #closingServer: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(options: ReliefHostOptions, components: ReliefHostComponents) {
@@ -134,6 +121,7 @@ export class ReliefHost {
     this.#components = components;
     this.#listeners = listenersOf(tier.name, components);
     this.#agreedClock = new AgreedClock(wallClock, clock);
+    this.#server = this.#openServer();
     this.#engine = new ReliefEngine(
       {
         self,
@@ -146,9 +134,9 @@ export class ReliefHost {
         terms: file.terms,
         state: file.state,
         newGeneration: Math.floor((wallClock.nowEpochMs() + random.next()) * generationsPerMs),
-        hasServer: components.openServer !== undefined,
+        hasServer: this.#server !== undefined,
         epochMsOf: () => (this.#server?.clock ?? this.#agreedClock).nowEpochMs(),
-        knowsTime: () => this.#knowsTime,
+        knowsTime: () => this.#server?.clock !== undefined || this.#knowsTime,
         isFullFor: (key, moreBytes) => this.#isFullFor(key, moreBytes),
       },
       clock.nowMs(),
@@ -172,10 +160,6 @@ export class ReliefHost {
       send: (channel, bytes) => channels.send(channel, bytes),
     });
     this.#pump = this.#newPump();
-    this.#server = components.openServer?.(tier, ({ runId, problem }) => {
-      this.#serverProblem = problem;
-      this.#pump.later({ type: "server", runId });
-    });
     this.#repeat("ping", () => this.#ping());
     // The first sweep runs before any digest is sent, so that no expired records are copied.
     this.#repeat("sweep", () => this.#sweep());
@@ -185,6 +169,11 @@ export class ReliefHost {
   /** Whether the pod counts for the majorities of the partitions that it owns now. */
   get isVoting(): boolean {
     return this.#engine.isVoting(this.#components.clock.nowMs());
+  }
+
+  /** Whether an external store has the records. */
+  get hasServer(): boolean {
+    return this.#server !== undefined;
   }
 
   /** Why the tier's external server cannot be used, as one clause. */
@@ -247,17 +236,29 @@ export class ReliefHost {
     return promise;
   }
 
-  /** Stops at once, and leaves the file open. */
-  close(): void {
-    if (this.#isClosed) return;
+  /** Stops at once, and leaves the file open. Resolves when the external store is closed. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return this.#closingServer;
     this.#isClosed = true;
     this.#pump.close();
     for (const cancel of this.#cancelTimers.values()) cancel();
     this.#peers.close();
-    this.#server?.close();
+    this.#closingServer = this.#server?.close();
     const { peers, fronts } = this.#components.served;
     for (const served of [peers, fronts]) served.serve(this.#options.tier.name, undefined);
     this.#onStopped?.();
+    return this.#closingServer;
+  }
+
+  #openServer(): ExternalStore | undefined {
+    const { name: tier, sharing } = this.#options.tier;
+    const store = this.#components.openStore(tier);
+    const onStatus = ({ runId, problem }: StoreStatus): void => {
+      this.#serverProblem = problem ?? (runId === undefined ? "its store is unusable" : undefined);
+      this.#pump.later({ type: "server", runId });
+    };
+    const options = { tier, hashSeed: sharing.hashSeed, onStatus };
+    return store && new ExternalStore(store, options, this.#components);
   }
 
   #newPump(): BatchPump<Input, never> {
@@ -329,7 +330,7 @@ export class ReliefHost {
 
   #fail(error: unknown): void {
     if (this.#isClosed) return;
-    this.close();
+    void this.close();
     this.#options.onFailure(error);
   }
 

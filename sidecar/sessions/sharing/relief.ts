@@ -33,11 +33,11 @@ export class Relief {
   #running: { readonly host: ReliefHost; readonly file: RecordFile<OwnerState> } | undefined;
   /** When the next start is due. Infinity: none is. */
   #restartAtMs = Infinity;
-  #closingFile: Promise<void> = Promise.resolve();
+  #closingFile: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
   #cancelCheck: () => void = () => undefined;
 
-  /** @throws LMDB's error if the file cannot be opened. */
+  /** @throws if the file or the external store cannot be opened. */
   constructor(tier: SharedTierResource, location: ReliefLocation, components: ReliefComponents) {
     this.#tier = tier;
     this.#location = location;
@@ -56,7 +56,7 @@ export class Relief {
   get state(): TierState {
     const { host, file } = this.#running ?? {};
     // Only an external server knows how many records it has, and its capacity.
-    const fileStats = this.#components.openServer === undefined ? file?.stats : undefined;
+    const fileStats = host?.hasServer === true ? undefined : file?.stats;
     const stored = {
       ...(fileStats ?? { entries: 0, capacity: 0 }),
       wholeEpoch: host?.wholeEpoch,
@@ -87,14 +87,20 @@ export class Relief {
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };
-    this.#running = { host: new ReliefHost(options, this.#components), file };
+    try {
+      this.#running = { host: new ReliefHost(options, this.#components), file };
+    } catch (error) {
+      // The user's `openStore` has thrown.
+      this.#closingFile = file.close();
+      throw error;
+    }
   }
 
   #stop(): void {
     const running = this.#running;
     this.#running = undefined;
-    running?.host.close();
-    if (running !== undefined) this.#closingFile = running.file.close();
+    if (running === undefined) return;
+    this.#closingFile = Promise.all([running.host.close(), running.file.close()]);
   }
 
   #fail(error: unknown): void {

@@ -7,6 +7,7 @@ import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
+import type { OpenStore } from "../../store/relief-store.ts";
 import type { PrimaryListener } from "../session-service.ts";
 import { reliefNodesOf, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { channelService } from "./channel-codec.ts";
@@ -32,6 +33,8 @@ export interface ReliefsComponents {
   readonly health: Pick<Health, "set">;
   /** Gets the events of the sessions whose primary this node is. */
   readonly onSessionEvent?: PrimaryListener | undefined;
+  /** Opens the database that stores a tier's sessions in place of this relief node. */
+  readonly openStore?: OpenStore | undefined;
 }
 
 /** One `Relief` for each tier of which this node is a member. */
@@ -120,7 +123,7 @@ export class Reliefs {
     const folder = join(stateFolder, "sessions");
     const valkey = tier.settings.relief?.valkey;
     // The Valkey client is loaded only for a tier that stores its sessions in Valkey.
-    const openServer =
+    const openValkey =
       valkey &&
       (await import("./valkey-server.ts")).valkeyOpener(valkey, join(stateFolder, "valkey"), {
         clock,
@@ -139,7 +142,7 @@ export class Reliefs {
         health,
         channels: neighbourhood.channels,
         served: this.#served,
-        openServer,
+        openStore: (name) => this.#components.openStore?.(name) ?? openValkey?.(name),
         onEvent: this.#components.onSessionEvent,
       },
     );

@@ -1,12 +1,9 @@
-/** Carries out a relief engine's requests at the Valkey or Redis that a SessionTier names. */
+/** Opens the Valkey or Redis that a SessionTier names. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RecordLayout } from "../../store/record-bytes.ts";
 import type { ValkeyAddress, ValkeyComponents } from "../../store/valkey-connection.ts";
 import { ValkeyStore } from "../../store/valkey-store.ts";
-import type { ServerRequest, ServerResponse } from "../engine/backend.ts";
 import type { SharedTierResource } from "../tier-state.ts";
-import type { OpenServer } from "./relief-host.ts";
 
 /** `spec.relief.valkey` of a SessionTier. */
 export type ValkeySettings = NonNullable<
@@ -20,30 +17,8 @@ export function valkeyOpener(
   settings: ValkeySettings,
   secrets: string,
   components: ValkeyComponents,
-): OpenServer {
-  return ({ name: tier, sharing: { hashSeed } }, onStatus) => {
-    const address = addressOf(settings, secrets);
-    const store = new ValkeyStore({ tier, hashSeed, address, onStatus }, components);
-    return {
-      clock: store.clock,
-      // If the server stays unusable, the connection's next check reports why.
-      request: (request, layout) =>
-        carryOut(store, request, layout).catch(() => ({ type: "failed" })),
-      close: () => store.close(),
-    };
-  };
-}
-
-async function carryOut(
-  store: ValkeyStore,
-  request: ServerRequest,
-  layout: RecordLayout,
-): Promise<ServerResponse> {
-  if (request.type === "load") return { type: "loaded", record: await store.load(request.key) };
-  if (request.type === "store") {
-    return { type: "stored", result: await store.store(request.entry, request.over, layout) };
-  }
-  return { type: "keys", ...(await store.search(request.tag, request.after)) };
+): (tier: string) => ValkeyStore {
+  return (tier) => new ValkeyStore(tier, addressOf(settings, secrets), components);
 }
 
 function addressOf({ address, cluster, sentinel }: ValkeySettings, secrets: string): ValkeyAddress {
