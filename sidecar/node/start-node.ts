@@ -36,12 +36,13 @@ import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multic
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { type FollowComponents, followCredentials } from "./follow-credentials.ts";
 import { RingTiers, type RingTiersComponents } from "../sessions/ring-tiers.ts";
-import { startTiers } from "../sessions/start-tiers.ts";
+import { startTiers, type StartTiersComponents } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 
-export interface StartNodeComponents {
+export interface StartNodeComponents
+  extends Pick<StartTiersComponents, "onSessionEvent" | "openStore"> {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;

@@ -108,6 +108,7 @@ const sidecarModules: readonly Module[] = [
       "resources",
       "sidecar/contract",
       "sidecar/peers/negotiation",
+      "sidecar/store/relief-store.ts",
       "sidecar/http",
       "sidecar/work",
       "sidecar/ring",
