@@ -35,10 +35,12 @@ export const conditionReasons = {
     "Some relief pods share a node, so its loss would take two or all three replicas of some sessions. Add a node. If one is free already, `spillway status` says which pod to move.",
   ValkeyAway:
     "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. If two or more are missing, reads and writes fail. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
+  RelaysMissing:
+    "Fewer relay pods of a SessionTier are ready than `spec.relay.replicas`. Sessions work: the fronts use the other relays, or connect to the relief pods if none is ready. If it stays like this, look at the pods and the events of the Deployment `TIER-relay`.",
   StorageFull:
     "The pods that keep the sessions of a SessionTier have no room for new ones. Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`.",
   SessionsMove:
-    "The number of pods that keep the sessions of a SessionTier is changing, and sessions are being copied.",
+    "The number of relief pods of a SessionTier or the zone of one is changing, and sessions are being copied.",
   ScaledToZero:
     "There is no work, so the Capability is scaled to zero. New items start its pods again.",
   Settled: "No change is under way.",

@@ -21,6 +21,13 @@ interface KindNames {
   readonly selectableFields: readonly string[];
 }
 
+/** The fields behind the subresource `scale`, which `kubectl scale` and autoscalers use. */
+const relayScale = {
+  specReplicasPath: ".spec.relay.replicas",
+  statusReplicasPath: ".status.relays",
+  labelSelectorPath: ".status.relaySelector",
+} as const;
+
 const contractFields = [".spec.contract.json", ".spec.contract.request", ".spec.contract.response"];
 
 const kinds = {
@@ -86,7 +93,10 @@ export interface CustomResourceDefinition {
       readonly served: boolean;
       readonly storage: boolean;
       readonly schema: { readonly openAPIV3Schema: SchemaDocument };
-      readonly subresources: { readonly status: Readonly<Record<string, never>> };
+      readonly subresources: {
+        readonly status: Readonly<Record<string, never>>;
+        readonly scale?: typeof relayScale;
+      };
       readonly additionalPrinterColumns: readonly PrintedColumn[];
       readonly selectableFields: readonly { readonly jsonPath: string }[];
     }[];
@@ -117,7 +127,7 @@ export function customResourceDefinition(kind: DefinedKind): CustomResourceDefin
           served: true,
           storage: true,
           schema: { openAPIV3Schema: resourceSchema(kind) },
-          subresources: { status: {} },
+          subresources: { status: {}, ...(kind === "SessionTier" && { scale: relayScale }) },
           additionalPrinterColumns: printedColumns[kind],
           selectableFields: selectableFields.map((jsonPath) => ({ jsonPath })),
         },

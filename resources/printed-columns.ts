@@ -75,6 +75,7 @@ export const printedColumns = {
       "Sessions that were removed early because a table was full.",
     ),
     wide(count("Synced", ".status.reliefPodsInSync", "Relief pods that have all their sessions.")),
+    wide(count("Relays", ".status.readyRelays", "Relay pods that the fronts may use.")),
     wide(count("Misses", ".status.misses", "Reads that found no session.")),
     wide(text("Idle", ".spec.ttl.idle", "How long a session lasts without use.")),
     wide(text("Absolute", ".spec.ttl.absolute", "How long a session lasts at most.")),

@@ -19,6 +19,11 @@ export const sessionTierStatus = z
     reliefPodsInSync: countField(
       "Relief pods that have all their sessions, or that reach the Valkey. Absent without spec.relief.",
     ),
+    relays: countField("Relay pods that are starting or running. Absent without spec.relay."),
+    readyRelays: countField("Relay pods that the fronts may use. Absent without spec.relay."),
+    relaySelector: z.string().max(128).optional().meta({
+      description: "Label selector of the relay pods, for autoscalers. Absent without spec.relay.",
+    }),
     entries: sumField("Number of sessions. A session that several pods share counts once."),
     capacity: sumField("Number of sessions for which there is room."),
     hits: sumField("Reads that found a session, since the tables were created."),

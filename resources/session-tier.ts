@@ -221,6 +221,24 @@ const relief = z
     ],
   });
 
+const relay = z
+  .strictObject({
+    replicas: z.int().min(1).max(64).default(2).meta({
+      description: "Number of relay pods. `kubectl scale` and autoscalers change this field.",
+    }),
+  })
+  .meta({
+    description:
+      "Puts relay pods between the fronts and the relief pods, so that a relief pod has few " +
+      "connections however many fronts there are. It needs `relief`. You can add and remove it " +
+      "at any time. `spillway up` ignores it.",
+  });
+
+const relayWithoutRelief = {
+  problem: "has relay without relief, but relays only forward calls to relief pods",
+  remedy: "Remove relay, or create the SessionTier with relief: {}.",
+};
+
 const immutableSeed = celRule(
   "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
     "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
@@ -237,15 +255,24 @@ export const sessionTierSpec = z
     front,
     ttl: ttl.prefault({}),
     relief: relief.optional(),
+    relay: relay.optional(),
     maxStaleness: durationField(
       "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail.",
       { min: "0s", max: "1h" },
     ).default("0s"),
   })
+  .refine(
+    (it) => it.relay === undefined || it.relief !== undefined,
+    refusedWith(relayWithoutRelief),
+  )
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",
     [exampleKeyword]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
-    "x-kubernetes-validations": [immutablePresence("relief"), immutableSeed],
+    "x-kubernetes-validations": [
+      immutablePresence("relief"),
+      immutableSeed,
+      celRule("!has(self.relay) || has(self.relief)", relayWithoutRelief),
+    ],
   });
 
 export const sessionTierResource = resource({

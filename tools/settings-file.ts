@@ -16,7 +16,7 @@ import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 const leftOut = {
   Demand: ["contract", "selector", "rateLimit"],
   Capability: ["contract", "selector", "scale"],
-  SessionTier: ["front", "relief.expansion", "relief.aging", "relief.pods"],
+  SessionTier: ["front", "relief.expansion", "relief.aging", "relief.pods", "relay"],
 } as const;
 
 type Properties = Readonly<Record<string, SchemaDocument>>;

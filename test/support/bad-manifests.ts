@@ -492,6 +492,13 @@ const sessionTiers: readonly BadManifest[] = [
     ({ pods, ...bad }): BadManifest => ({ ...bad, change: (it) => (it.spec.relief = { pods }) }),
   ),
   {
+    name: "relays without relief pods",
+    change: (it) => (it.spec.relay = {}),
+    up: "spec has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}.",
+    server:
+      "spec: Invalid value: has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}.",
+  },
+  {
     name: "a table without entries",
     change: (it) => (it.spec.table = { entryCount: 0 }),
     up: "spec.table.entryCount is out of range (it is 0). Write a whole number from 1 to 67108864.",

@@ -60,6 +60,8 @@ spec:
                 - rule: "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && (!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))"
                   message: cannot be changed in a tier with relief, because every user would be signed out. Leave it as it was.
                   fieldPath: .table.hashSeed
+                - rule: "!has(self.relay) || has(self.relief)"
+                  message: "has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}."
               properties:
                 table:
                   type: object
@@ -432,6 +434,17 @@ spec:
                                 x-kubernetes-validations:
                                   - rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                     message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
+                relay:
+                  type: object
+                  description: Puts relay pods between the fronts and the relief pods, so that a relief pod has few connections however many fronts there are. It needs `relief`. You can add and remove it at any time. `spillway up` ignores it.
+                  properties:
+                    replicas:
+                      description: Number of relay pods. `kubectl scale` and autoscalers change this field.
+                      type: integer
+                      minimum: 1
+                      maximum: 64
+                      default: 2
+                      format: int32
                 maxStaleness:
                   type: string
                   maxLength: 32
@@ -470,6 +483,22 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
+                relays:
+                  description: Relay pods that are starting or running. Absent without spec.relay.
+                  type: integer
+                  minimum: 0
+                  maximum: 1000000000000
+                  format: int64
+                readyRelays:
+                  description: Relay pods that the fronts may use. Absent without spec.relay.
+                  type: integer
+                  minimum: 0
+                  maximum: 1000000000000
+                  format: int64
+                relaySelector:
+                  description: Label selector of the relay pods, for autoscalers. Absent without spec.relay.
+                  type: string
+                  maxLength: 128
                 entries:
                   description: Number of sessions. A session that several pods share counts once.
                   type: integer
@@ -594,6 +623,10 @@ spec:
                         description: The reason in a sentence.
       subresources:
         status: {}
+        scale:
+          specReplicasPath: .spec.relay.replicas
+          statusReplicasPath: .status.relays
+          labelSelectorPath: .status.relaySelector
       additionalPrinterColumns:
         - name: Ready
           type: string
@@ -627,6 +660,11 @@ spec:
           type: integer
           jsonPath: .status.reliefPodsInSync
           description: Relief pods that have all their sessions.
+          priority: 1
+        - name: Relays
+          type: integer
+          jsonPath: .status.readyRelays
+          description: Relay pods that the fronts may use.
           priority: 1
         - name: Misses
           type: integer
