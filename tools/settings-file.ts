@@ -16,7 +16,14 @@ import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 const leftOut = {
   Demand: ["contract", "selector", "rateLimit"],
   Capability: ["contract", "selector", "scale"],
-  SessionTier: ["front", "relief.expansion", "relief.aging", "relief.pods", "relay", "certificates"],
+  SessionTier: [
+    "front",
+    "relief.expansion",
+    "relief.aging",
+    "relief.pods",
+    "relay",
+    "certificates",
+  ],
 } as const;
 
 type Properties = Readonly<Record<string, SchemaDocument>>;

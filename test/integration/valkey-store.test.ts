@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { realClock, realTimers, realWallClock, silentLogger } from "../../runtime/index.ts";
-import { storeContract } from "../../sidecar/sdk/relief.ts";
+import { storeContract } from "../../cli/relief.ts";
 import { ExternalStore } from "../../sidecar/sessions/sharing/external-store.ts";
 import type { Entry, SessionRecord } from "../../sidecar/store/records/index.ts";
 import { valkeyOpener, type ValkeySettings } from "../../sidecar/sessions/sharing/valkey-server.ts";

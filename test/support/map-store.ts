@@ -1,5 +1,5 @@
 /** The smallest store that a user could write. */
-import type { ReliefStore, StoreWrite } from "../../sidecar/sdk/relief.ts";
+import type { ReliefStore, StoreWrite } from "../../cli/relief.ts";
 
 /** A database in memory. */
 export class MapStore implements ReliefStore {

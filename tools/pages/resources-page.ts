@@ -38,7 +38,7 @@ export const fieldHead = ["field", "type and bounds", "default", "meaning"] as c
 export function fieldRows(part: Json, path: string, initial: string): string[][] {
   const row = [`\`${path}\``, typeText(part), initial, part.description];
   const fields = Object.entries<Json>(part.properties ?? {}).flatMap(([name, field]) =>
-    fieldRows(field, `${path}.${name}`, defaultText(part, name)),
+    fieldRows(field, path === "" ? name : `${path}.${name}`, defaultText(part, name)),
   );
   const isRecord = part.items?.type === "object";
   const items = isRecord ? fieldRows(part.items, `${path}[]`, "").slice(1) : [];

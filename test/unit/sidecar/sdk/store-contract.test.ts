@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { type ReliefStore, storeContract } from "../../../../sidecar/sdk/relief.ts";
+import { type ReliefStore, storeContract } from "../../../../cli/relief.ts";
 import { MapStore } from "../../../support/map-store.ts";
 
 /** @returns the names of the checks that fail. */

@@ -1,6 +1,6 @@
 /** A store of the user's, behind relief pods. */
 import { expect, test, vi } from "vitest";
-import type { ReliefStore, StoreStatus } from "../../../../../sidecar/sdk/relief.ts";
+import type { ReliefStore, StoreStatus } from "../../../../../cli/relief.ts";
 import { MapStore } from "../../../../support/map-store.ts";
 import { type RigOptions, SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 import { valueOf } from "../../../../support/tier-rig.ts";

@@ -1,0 +1,82 @@
+/** `spillway/ring`. */
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { type Ring, type RingOptions, startRing } from "../../../sidecar/sdk/ring.ts";
+import { eventually } from "../../support/eventually.ts";
+import { usersFolder } from "../../support/packed-package.ts";
+import { members, PlainNodes } from "../../support/plain-nodes.ts";
+import { freePort } from "../../support/running-folder.ts";
+import { blocksOf } from "../../tidy/page-rules.ts";
+import { top } from "../../tidy/tree.ts";
+
+const cwd = usersFolder();
+
+test("the program of docs/ring.md prints what the page says, and ends by itself", async () => {
+  const [program, commands, printed] = blocksOf(readFileSync(join(top, "docs/ring.md"), "utf8"));
+  let text = program?.text ?? "";
+  for (const port of ["7711", "7712", "7713"])
+    text = text.replaceAll(port, String(await freePort()));
+  writeFileSync(join(cwd, "counter.ts"), text);
+  writeFileSync(join(cwd, "package.json"), '{ "type": "module" }');
+  const script = (commands?.text ?? "")
+    .replaceAll(/^node/gm, process.execPath)
+    .replace("npx spillway", `${process.execPath} node_modules/spillway/dist/cli/main.js`);
+  const run = () =>
+    execFileSync("bash", ["-ec", script], { cwd, encoding: "utf8", timeout: 80_000 });
+  expect(run()).toBe(`${printed?.text}\n`);
+  expect(run()).toContain("6 visits");
+});
+
+function optionsOf(nodes: PlainNodes, name: string): RingOptions {
+  return {
+    name,
+    credentials: {
+      certificateFile: nodes.path(`${name}.pem`),
+      privateKeyFile: nodes.path(`${name}.key`),
+    },
+    listen: `127.0.0.1:${nodes.ports.get(name)}`,
+    peers: [`127.0.0.1:${nodes.ports.get("r1")}`],
+    folder: nodes.path(name),
+    bootstrap: members,
+  };
+}
+
+test("values expire, give events, and move with the members", async () => {
+  const nodes = await PlainNodes.create([...members, "r4"]);
+  const rings = await Promise.all([...members, "r4"].map((it) => startRing(optionsOf(nodes, it))));
+  onTestFinished(async () => void (await Promise.all(rings.map((it) => it.close()))));
+  const [first, second, , spare] = rings as [Ring, Ring, Ring, Ring];
+  const events: string[] = [];
+  spare.on("missed", () => events.push("missed"));
+  spare.on("delete", ({ handle }) => events.push(handle));
+  await eventually(() => first.set("kept", "1"));
+  await spare.set("brief", "2", { ttlMs: 500 });
+  await eventually(() => events.includes("missed"));
+  await eventually(async () => {
+    await first.set("deleted", "3");
+    await first.delete("deleted");
+    return events.includes(first.handleOf("deleted"));
+  });
+
+  await expect(second.remove("r1")).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
+  await second.add("r4");
+  await second.remove("r1");
+  await Promise.all([first.close(), second.close()]);
+  expect(spare.members().map(({ name }) => name)).toEqual(["r2", "r3", "r4"]);
+  expect(String(await spare.get("kept"))).toBe("1");
+  expect(await spare.get("brief")).toBeUndefined();
+});
+
+test.each([
+  [{ peers: ["nowhere"] }, "INVALID_OPTION", "peers[0]"],
+  [{ bootstrap: ["r1", "r2"] }, "INVALID_OPTION", "bootstrap"],
+  [{ name: "r2" }, "NODE_FAILED", "r1.pem"],
+])("%j is refused", async (wrong, code, text) => {
+  const options = { ...optionsOf(await PlainNodes.create(), "r1"), ...wrong };
+  await expect(startRing(options)).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining(text),
+  });
+});

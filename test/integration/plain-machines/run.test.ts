@@ -1,0 +1,224 @@
+/** `spillway run`, `spillway ring`, and programs that use their nodes. */
+import { X509Certificate } from "node:crypto";
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { connect } from "node:tls";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { makeCertificates } from "../../../cli/certs-command.ts";
+import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { members, PlainNodes, prints, removeNodeFolder } from "../../support/plain-nodes.ts";
+import { shmTable } from "../../support/shm-folder.ts";
+import { blocksOf } from "../../tidy/page-rules.ts";
+import { top } from "../../tidy/tree.ts";
+
+function relayOf(nodes: PlainNodes, name = "r1", certificate = "web"): RelayOptions {
+  const [server_cert, server_key] = [
+    nodes.path(`${certificate}.pem`),
+    nodes.path(`${certificate}.key`),
+  ];
+  const port = nodes.ports.get(name) ?? 0;
+  return { auth_path: "logins", address: "127.0.0.1", port, tls: { server_cert, server_key } };
+}
+
+function open(relay: RelayOptions, { table = shmTable(), create = true, waitMs = 30_000 } = {}) {
+  const sessions = new SessionCacheManager({ table, create, waitMs }, relay);
+  onTestFinished(async () => {
+    await sessions.close();
+    removeNodeFolder(`${table}.logins`);
+  });
+  return sessions;
+}
+
+const read = (sessions: SessionCacheManager, id: string) =>
+  eventually(async () => String(await sessions.get(id)));
+
+describe("a node that cannot start says why, and exits with 2", () => {
+  const webFiles = { certificateFile: "web.pem", privateKeyFile: "web.key" };
+  test.each([
+    ["a wrong field", { listen: "everywhere" }, /r1\.yaml:7:\d+: listen /],
+    ["a role without a manifest", { roles: ["sidecar"] }, /r1\.yaml:3:\d+: roles\[0\] /],
+    ["the certificate of another", { name: "r2" }, /r1\.pem: .*r1, not of r2/],
+    ["a service certificate", { name: "web", credentials: webFiles }, /web\.pem: .*--service/],
+    ["the key of another", { credentials: { ...webFiles, certificateFile: "r1.pem" } }, /key/],
+  ])("with %s", async (_, fields, message) => {
+    const nodes = await PlainNodes.create();
+    nodes.writeNode("r1", fields);
+    expect(await nodes.cli("run r1.yaml")).toEqual({
+      code: 2,
+      output: expect.stringMatching(message),
+    });
+  });
+
+  test("with an expired certificate", async () => {
+    const nodes = await PlainNodes.create();
+    await makeCertificates(nodes.folder, ["r1"], { days: 1 }, Date.now() - 2 * 86_400_000);
+    const output = expect.stringMatching(/r1\.pem: .*expired.*spillway certs/);
+    expect(await nodes.cli("run r1.yaml")).toEqual({ code: 2, output });
+  });
+});
+
+test("a lone node names its peers, keeps its folder, and takes a renewed certificate", async () => {
+  const nodes = await PlainNodes.create();
+  await nodes.start(["r1"]);
+  await prints(nodes.node("r1"), `127.0.0.1:${nodes.ports.get("r2")}`);
+  expect(await nodes.cli("run r1.yaml")).toMatchObject({ code: 2 });
+  const status = JSON.parse((await nodes.cli("status --json r1.yaml")).output);
+  expect(status.problems.join()).toContain("ring init");
+
+  await makeCertificates(nodes.folder, ["r1"], { days: 2 }, Date.now());
+  const renewed = new X509Certificate(readFileSync(nodes.path("r1.pem"))).fingerprint256;
+  const [cert, key] = ["web.pem", "web.key"].map((it) => readFileSync(nodes.path(it)));
+  await eventually(
+    async () => {
+      const socket = connect({
+        host: "127.0.0.1",
+        port: nodes.ports.get("r1"),
+        cert,
+        key,
+        rejectUnauthorized: false,
+      });
+      await once(socket, "secureConnect");
+      const served = socket.getPeerCertificate().fingerprint256;
+      socket.destroy();
+      return served === renewed;
+    },
+    { intervalMs: 250 },
+  );
+  expect(await nodes.stop(["r1"], "SIGTERM")).toEqual([0]);
+});
+
+test("sessions survive an empty disk, a stop of all members, and two empty disks", async () => {
+  const nodes = await PlainNodes.create();
+  await nodes.startRing();
+  await open(relayOf(nodes)).set("ann", "signed in");
+  const allInSync = () => eventually(async () => (await nodes.cli("ring r1.yaml")).code === 0);
+  for (const [stopped, wiped] of [
+    [["r2"], ["r2"]],
+    [members, []],
+    [
+      ["r1", "r3"],
+      ["r1", "r3"],
+    ],
+  ]) {
+    await nodes.stop(stopped ?? []);
+    for (const name of wiped ?? []) nodes.wipe(name);
+    await nodes.start(stopped ?? []);
+    await allInSync();
+    expect(await read(open(relayOf(nodes)), "ann")).toBe("signed in");
+  }
+  expect(await nodes.stop(members, "SIGTERM")).toEqual([0, 0, 0]);
+});
+
+test("a change is refused if it is unsafe, and a dead member can be removed", async () => {
+  const nodes = await PlainNodes.create([...members, "r4", "r5"]);
+  nodes.writeNode("r4", { zone: "rack-2" });
+  await Promise.all([nodes.startRing(), nodes.start(["r4", "r5"])]);
+  await open(relayOf(nodes)).set("ann", "signed in");
+  const refused = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
+  expect(await nodes.cli("ring remove r1.yaml r3")).toEqual(refused("needs 3"));
+  expect(await nodes.cli("ring init r4.yaml r3 r4 r5")).toEqual(refused("exists"));
+  expect(await nodes.cli("ring add r1.yaml r4")).toEqual({
+    code: 0,
+    output: expect.stringContaining("rack-2"),
+  });
+
+  await nodes.stop(["r1"]);
+  expect(await nodes.cli("status r2.yaml")).toEqual(refused("r1"));
+  expect(await nodes.cli("ring remove r2.yaml r1")).toMatchObject({ code: 0 });
+  expect(await read(open(relayOf(nodes, "r4")), "ann")).toBe("signed in");
+  // It has missed its removal, and must not serve or keep what it has.
+  await nodes.start(["r1"]);
+  await eventually(() => !existsSync(nodes.path("r1/sessions/logins.mdb")));
+
+  await nodes.stop(["r3", "r4"]);
+  expect(await nodes.cli("ring add r2.yaml r5")).toEqual(refused("majority"));
+});
+
+test("SIGHUP applies a changed manifest, and keeps the old one if it is invalid", async () => {
+  const nodes = await PlainNodes.create(members, { certificates: { fronts: ["api-*"] } });
+  await nodes.startRing();
+  const sessions = open(relayOf(nodes), { waitMs: 3_000 });
+  await eventually(() =>
+    expect(sessions.get("ann"))
+      .rejects.toThrow("certificates.fronts")
+      .then(() => true),
+  );
+  const reload = (): void => members.forEach((it) => nodes.node(it).child.kill("SIGHUP"));
+  nodes.writeTier({ certificates: { fronts: ["w*"] } });
+  reload();
+  await eventually(() => sessions.set("ann", "signed in"));
+
+  nodes.writeTier({ certificates: { fronts: [] }, ttl: { idle: "soon" } });
+  reload();
+  await prints(nodes.node("r1"), "spec.ttl.idle");
+  expect((await nodes.cli("status r1.yaml")).output).toMatch(/tier\.yaml:\d+:\d+: spec\.ttl\.idle/);
+  expect(await read(open(relayOf(nodes)), "ann")).toBe("signed in");
+});
+
+test("processes of one machine share a cache, and one takes over from the manager", async () => {
+  const nodes = await PlainNodes.create();
+  await nodes.startRing();
+  const [relay, table] = [relayOf(nodes), shmTable()];
+  const manager = nodes.spawn(
+    "--eval",
+    `
+    const { SessionCacheManager } = require("spillway");
+    const sessions = new SessionCacheManager({ table: "${table}", create: true }, ${JSON.stringify(relay)});
+    sessions.set("ann", "signed in");
+    sessions.get("ann").then((value) => console.log("read", String(value)));`,
+  );
+  await prints(manager, "read signed in");
+  const attached = open(relay, { table, create: false });
+  await attached.get("ann");
+  await eventually(
+    async () => (await attached.get("ann")) && String(attached.getLocal("ann")) === "signed in",
+  );
+
+  await open(relay, { table }).ready;
+  manager.child.kill("SIGKILL");
+  await manager.exited;
+  await eventually(() => attached.set("bob", "signed in"));
+});
+
+test("a program that cannot use its relay says why", async () => {
+  const [nodes, others] = [await PlainNodes.create(), await PlainNodes.create()];
+  await nodes.start(["r1"]);
+  for (const end of ["pem", "key"])
+    copyFileSync(others.path(`web.${end}`), nodes.path(`foreign.${end}`));
+  const cases: [RelayOptions, string][] = [
+    [relayOf(nodes), "ring init"],
+    [relayOf(nodes, "r2"), `127.0.0.1:${nodes.ports.get("r2")}`],
+    [relayOf(nodes, "r1", "foreign"), "same CA"],
+    [relayOf(nodes, "r1", "r3"), "--service"],
+    [{ ...relayOf(nodes), auth_path: "auths" }, "Check its name"],
+  ];
+  await Promise.all(
+    cases.map(([relay, text]) =>
+      expect(open(relay, { waitMs: 10_000 }).ready).rejects.toThrow(text),
+    ),
+  );
+});
+
+test("the audit log of docs/custom-relief.md has each arrival and each end once", async () => {
+  const nodes = await PlainNodes.create();
+  const blocks = blocksOf(readFileSync(`${top}/docs/custom-relief.md`, "utf8"));
+  writeFileSync(
+    nodes.path("audit.cjs"),
+    blocks.find(({ language }) => language === "js")?.text ?? "",
+  );
+  await nodes.startRing(["audit.cjs"]);
+  const sessions = open(relayOf(nodes));
+  for (const id of ["ann", "bob", "ann"]) await sessions.set(id, "signed in");
+  await sessions.delete("ann");
+  await sessions.revoke({ id: "bob" });
+  const [ann, bob] = ["ann", "bob"].map((it) => sessions.handleOf(it));
+  const logged = () => readFileSync(nodes.path("audit.log"), "utf8").trim().split("\n");
+  await eventually(() => logged().length >= 4);
+  expect(await nodes.stop(members, "SIGTERM")).toEqual([0, 0, 0]);
+  expect(
+    logged()
+      .map((it) => it.split(" ").slice(2).join(" "))
+      .toSorted(),
+  ).toEqual([`arrive ${ann}`, `arrive ${bob}`, `delete ${ann}`, `revoke ${bob}`].toSorted());
+});
