@@ -87,12 +87,12 @@ const promises: Record<string, (running: Running) => Promise<void>> = {
 };
 
 /** @param startBackend returns `spec.relief`. */
-function testContract(startBackend: (onEnd: OnEnd) => Promise<Json>): void {
+function testContract(startBackend: (onEnd: OnEnd) => Promise<Json>, relays = 0): void {
   const ends: (() => unknown)[] = [];
   let running: Running;
   beforeAll(async () => {
     const relief = await startBackend((end) => ends.push(end));
-    const tier = await TierProcesses.start({ fronts: 2, reliefs: 3, spec: { relief } });
+    const tier = await TierProcesses.start({ fronts: 2, reliefs: 3, relays, spec: { relief } });
     const users = new TierUsers(tier);
     ends.push(tier.close, () => users.close());
     running = { tier, users, one: users.at("web-0"), other: users.at("web-1") };
@@ -114,6 +114,15 @@ skipUnless(hasValkey(), "needs redis-server")("in a Redis", () =>
 );
 
 if (isFull) {
+  describe("in the relief pods, behind a relay", () => testContract(() => Promise.resolve({}), 1));
+
+  skipUnless(hasValkey(), "needs redis-server")("in a Redis, behind a relay", () =>
+    testContract(async (onEnd) => {
+      const { port } = await startValkey([], { onEnd });
+      return { valkey: { address: `redis://127.0.0.1:${port}` } };
+    }, 1),
+  );
+
   skipUnless(hasValkey(), "needs redis-server")("in a Redis cluster with replicas", () =>
     testContract(async (onEnd) => {
       const [first] = await startValkeyCluster(onEnd);

@@ -59,6 +59,34 @@ test("a sign-out everywhere holds at once, also at pods that save, pause or are 
   }
 });
 
+test("a relay that is stopped fails no call, and one that is killed loses no session", async () => {
+  const { tier, users } = await startTier({ fronts: 2, reliefs: 1, relays: 2 });
+  const ids = idsOf("ann", 20);
+  for (const front of tier.fronts) await users.write(front, ids);
+  const channelsAt = (relay: string) => tier.metricOf(relay, "spillway_relay_channels");
+  const state = { isRunning: true };
+  const writing = tier.fronts.map(async (front) => {
+    const codes = new Set<string>();
+    const write = () => users.at(front).set("bea", front);
+    while (state.isRunning) codes.add(await write().then(() => "saved", codeOf));
+    return [...codes];
+  });
+  await tier.end("relay-0", "SIGTERM");
+  await eventually(async () => (await channelsAt("relay-1")) === 2);
+  await tier.start("relay-0");
+  await tier.ready();
+  await tier.end("relay-1", "SIGTERM");
+  await eventually(async () => (await channelsAt("relay-0")) === 2);
+  state.isRunning = false;
+  expect(await Promise.all(writing)).toEqual([["saved"], ["saved"]]);
+
+  await tier.start("relay-1");
+  expect(await users.check("web-1", ids)).toEqual([]);
+  await tier.end("relay-0", "SIGKILL");
+  await users.write("web-0", ids);
+  expect(await users.check("web-1", ids)).toEqual([]);
+});
+
 skipUnless(hasWrongClocks, "needs faketime")("with clocks that are an hour off", () => {
   test("nobody is signed out, and a sign-out holds an hour later", async () => {
     const aheadS: Record<string, number> = { "relief-1": 3_600, "web-1": 3_600 };

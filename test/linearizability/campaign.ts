@@ -14,6 +14,8 @@ export interface Campaign {
   readonly histories: number;
   /** One tier is run for each of these numbers of relief pods. */
   readonly reliefs: readonly number[];
+  /** The relays of each tier. @default 0 */
+  readonly relays?: number;
   readonly print: (line: string) => void;
 }
 
@@ -27,13 +29,13 @@ const historiesForAllFaults = 50;
 
 /** Prints one line for each history, and one with the sums. @returns whether all have passed. */
 export async function runCampaign(campaign: Campaign): Promise<boolean> {
-  const { firstSeed, histories, print } = campaign;
+  const { firstSeed, histories, relays = 0, print } = campaign;
   const seeds = Array.from({ length: histories }, (_, index) => firstSeed + index);
   const passed: Recording[] = [];
   const runTier = async (reliefs: number): Promise<void> => {
     let recorder: HistoryRecorder | undefined;
     for (let seed = seeds.shift(); seed !== undefined; seed = seeds.shift()) {
-      recorder ??= await HistoryRecorder.start(reliefs);
+      recorder ??= await HistoryRecorder.start(reliefs, relays);
       const recording = await recorder.record(seed);
       const problems = await problemsOf(recording);
       const faults = recording.faults.map(({ description }) => description).join(", ");
@@ -48,7 +50,8 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
       for (const problem of problems) print(`  ${problem}`);
       print(`  The history and the log are in ${save(recording, recorder.log)}`);
       print(
-        `  npm run torture -- linearizability --seed ${seed} --histories 1 --relief ${reliefs}`,
+        `  npm run torture -- linearizability --seed ${seed} --histories 1 --relief ${reliefs}` +
+          ` --relays ${relays}`,
       );
       recorder.close();
       recorder = undefined;

@@ -47,7 +47,7 @@ export const faultFamilies = [
   "table",
 ] as const;
 
-const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.reliefs];
+const everyone = ({ tier }: Scene): string[] => [...tier.fronts, ...tier.relays, ...tier.reliefs];
 
 function all(...undos: readonly Undo[]): Undo {
   return () => Promise.all(undos.map(async (undo) => undo()));
@@ -132,9 +132,12 @@ const firstFaults = [
   killAll,
 ];
 
-/** One or two faults of relief pods and two of fronts, which overlap and have different victims. */
+/**
+ * One or two faults of relief pods, two of fronts, and one of a relay if there are any. They
+ * overlap and have different victims.
+ */
 export function planFaults(
-  { fronts, reliefs }: Pick<TierProcesses, "fronts" | "reliefs">,
+  { fronts, relays, reliefs }: Pick<TierProcesses, "fronts" | "relays" | "reliefs">,
   usualReliefs: number,
   random: SeededRandom,
 ): PlannedFault[] {
@@ -156,5 +159,6 @@ export function planFaults(
   // It begins first, so that the front has entries, and it outlasts their leases.
   plan(random.pick(silencing), fronts, random.integer(300, 500), 1_500);
   plan(random.pick(ofFront), fronts, random.integer(2_000, 5_000));
+  if (relays.length > 0) plan(random.pick(ofSidecar), relays, random.integer(300, 4_000));
   return planned.toSorted((one, other) => one.atMs - other.atMs);
 }

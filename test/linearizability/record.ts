@@ -94,8 +94,8 @@ export class HistoryRecorder {
     process.once("exit", this.close);
   }
 
-  static async start(reliefs: number): Promise<HistoryRecorder> {
-    const recorder = new HistoryRecorder(await TierProcesses.start({ fronts: 3, reliefs }));
+  static async start(reliefs: number, relays = 0): Promise<HistoryRecorder> {
+    const recorder = new HistoryRecorder(await TierProcesses.start({ fronts: 3, reliefs, relays }));
     await Promise.all([...recorder.#programs.values()].map((program) => program.start()));
     return recorder;
   }

@@ -1,10 +1,11 @@
 /**
  * The sidecars of one shared SessionTier, as compiled programs on loopback, and the faults that can
- * happen to them. It needs no root. The fronts are `web-0` …, and the relief pods `relief-0` ….
+ * happen to them. It needs no root. The fronts are `web-0` …, the relays `relay-0` …, and the
+ * relief pods `relief-0` ….
  *
  * This class does the work of the operator and the kubelet: it writes each sidecar's configuration
  * file, starts and ends the processes, and changes the members in the operator's steps. Each pod
- * reaches each relief pod through a proxy of its own, so that any link can be cut in one direction.
+ * reaches each other one through a proxy of its own, so that any link can be cut in one direction.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -24,6 +25,8 @@ import { type Direction, TcpProxy } from "./tcp-proxy.ts";
 export interface TierPlan {
   readonly fronts: number;
   readonly reliefs: number;
+  /** @default 0 */
+  readonly relays?: number;
   /** Fields of the SessionTier's spec. @default none */
   readonly spec?: Json;
   /** Further environment variables of a pod, at each of its starts. @default none */
@@ -57,6 +60,7 @@ const sidecarMain = join(import.meta.dirname, "../../dist/sidecar/main.js");
 /** A running tier. `dist/` must have been built. */
 export class TierProcesses {
   readonly fronts: readonly string[];
+  readonly relays: readonly string[];
   /** The output of all sidecars. `close` removes it. */
   readonly logFile: string;
   /** One sentence for each process that has ended by itself. */
@@ -78,6 +82,7 @@ export class TierProcesses {
     this.#plan = plan;
     this.#authority = authority;
     this.fronts = namesOf("web", plan.fronts);
+    this.relays = namesOf("relay", plan.relays ?? 0);
     this.logFile = join(this.#logFolder, "sidecars.log");
     fs.writeFileSync(this.logFile, "");
     this.#ring = { epoch: 1, members: plan.reliefs, next: plan.reliefs };
@@ -88,7 +93,7 @@ export class TierProcesses {
   static async start(plan: TierPlan): Promise<TierProcesses> {
     const started = new TierProcesses(plan, await createTestCluster("test", 24 * 3_600_000));
     try {
-      const waiting = [...started.reliefs, ...started.fronts];
+      const waiting = [...started.reliefs, ...started.relays, ...started.fronts];
       while (waiting.length > 0) {
         await Promise.all(waiting.splice(0, startsAtOnce).map((it) => started.start(it)));
       }
@@ -193,10 +198,10 @@ export class TierProcesses {
     }
   }
 
-  /** Waits until each relief pod is in sync in the current epoch, and Ready. */
+  /** Waits until each relief pod is in sync in the current epoch, and relays too are Ready. */
   async ready(): Promise<void> {
     const check = async (): Promise<true> => {
-      for (const name of this.reliefs) {
+      for (const name of [...this.reliefs, ...this.relays]) {
         const probe = await this.#get(name, "/readyz");
         if (!probe.ok) throw new Error(`${name} is not ready: ${probe.text}`);
       }
@@ -353,13 +358,14 @@ export class TierProcesses {
 
   #configOf(pod: Pod): Json {
     const { name, nodeId, folder } = pod;
-    const staticPeers = this.reliefs.flatMap((relief) => {
-      const target = this.#pods.get(relief);
+    const usesRelays = this.fronts.includes(name) && this.relays.length > 0;
+    const staticPeers = (usesRelays ? this.relays : this.reliefs).flatMap((peer) => {
+      const target = this.#pods.get(peer);
       const isDirect = this.#plan.isDirect === true && target !== pod;
       const port = (isDirect ? target?.addresses?.peer : target?.proxies.get(pod))?.port;
       return port === undefined ? [] : [{ nodeId: target?.nodeId, host, port }];
     });
-    const takesPart = this.fronts.includes(name) || this.reliefs.includes(name);
+    const takesPart = [...this.fronts, ...this.relays, ...this.reliefs].includes(name);
     const shared = this.#resourceOf(name);
     const unsharedName = this.fronts.includes(name) ? this.#plan.unsharedTier : undefined;
     const unshared = { ...shared, name: unsharedName, sharing: undefined };
@@ -405,6 +411,7 @@ export class TierProcesses {
       spec: sidecarResource({ kind, spec }, { name: tier }).spec,
       sharing: {
         fronts: this.fronts,
+        relays: this.relays,
         owners: owners(members),
         nextOwners: next === members ? [] : owners(next),
         epoch,

@@ -16,6 +16,7 @@ const { positionals, values } = parseArgs({
     sessions: { type: "string", default: "100000" },
     histories: { type: "string", default: "100" },
     relief: { type: "string", default: "3,5" },
+    relays: { type: "string", default: "0" },
     seed: { type: "string", default: "1" },
     "own-pids": { type: "boolean", default: false },
   },
@@ -113,6 +114,7 @@ function linearizability(): Promise<boolean> {
     firstSeed: seed,
     histories: Number(values.histories),
     reliefs: values.relief.split(",").map(Number),
+    relays: Number(values.relays),
     print: (line) => process.stdout.write(`${line}\n`),
   });
 }
@@ -132,6 +134,7 @@ if (torture === undefined) {
       "       npm run torture -- table [--kills N] [--seed N] [--own-pids]\n" +
       "       npm run torture -- sessions [--sessions N] [--kills N] [--seed N]\n" +
       "       npm run torture -- linearizability [--histories N] [--relief 3,5] [--seed N]\n" +
+      "                                          [--relays N]\n" +
       "       npm run torture -- streams [--kills N] [--seed N]\n" +
       "       npm run torture -- operations [--count N] [--seed N]\n",
   );

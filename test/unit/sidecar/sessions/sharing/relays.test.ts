@@ -16,6 +16,14 @@ function start(options: RigOptions = {}, reliefs = 1): Promise<SharedSessionsRig
   return SharedSessionsRig.start(reliefs, temporaryFolder(), { relays: 2, ...options });
 }
 
+/** `web-0` depends on `relay-0`. `web-1` has no relays, and is connected to the relief pod. */
+async function startWithDirectWriter(): Promise<SharedSessionsRig> {
+  const rig = await start({ relays: 1 });
+  await rig.tell("web-1", { relays: [] });
+  await rig.cluster.time.elapse(2_000);
+  return rig;
+}
+
 function channelsAt(rig: SharedSessionsRig, relay: string): number | undefined {
   return rig.tiersOf(relay).relayStates[0]?.forwardedChannels;
 }
@@ -193,11 +201,7 @@ describe("a relay", () => {
   test.for(["is killed", "closes its channels"])(
     "that %s leaves its fronts their leases, so none reads an old value",
     async (fault) => {
-      const rig = await start({ relays: 1 });
-      // `web-1` becomes a relay too, which connects it to the relief pod. `web-0` does not know.
-      for (const pod of ["relief-0", "web-1"])
-        await rig.tell(pod, { relays: ["relay-0", "web-1"] });
-      await rig.cluster.time.elapse(2_000);
+      const rig = await startWithDirectWriter();
       await rig.write("web-0", "ann", "a");
       await (fault === "is killed" ? rig.kill("relay-0") : rig.tiersOf("relay-0").close());
       expect(await rig.read("web-0", "ann")).toBe("a from front");
@@ -205,6 +209,14 @@ describe("a relay", () => {
       expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
     },
   );
+
+  test("that drains makes its fronts stop reading before a write is acknowledged", async () => {
+    const rig = await startWithDirectWriter();
+    await rig.write("web-0", "ann", "a");
+    await rig.after(rig.tiersOf("relay-0").leave());
+    expect(await rig.write("web-1", "ann", "b")).toBe("ok");
+    expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");
+  });
 
   test("that is cut off from the relief pod is replaced by the next", async () => {
     const rig = await start({ fronts: 1 });
