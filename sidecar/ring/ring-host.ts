@@ -50,7 +50,7 @@ import {
   writeAcceptorFile,
 } from "./ring-state.ts";
 
-export const ringService = "ring";
+export const ringService = "epochs";
 
 export interface RingOptions {
   readonly part: RingPart;
@@ -63,7 +63,7 @@ export interface RingHostComponents {
   readonly stateFolder: string;
   readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   readonly gossip: Pick<GossipHost, "nodesWith" | "problem">;
-  /** The channels of the service `ring`. */
+  /** The channels of the service `epochs`. */
   readonly served: NamedChannels;
   readonly clock: Clock;
   readonly timers: Timers;
