@@ -195,7 +195,7 @@ export class GossipHost {
           "runs, that its port is open, and that both certificates are from the same CA"
         : undefined;
     if (problem !== undefined && this.#problem === undefined) {
-      logger.error({ reason: problem }, "no peer can be reached");
+      logger.error({ reason: problem }, "this node is alone");
     }
     this.#problem = problem;
     health.set("peers", problem);
