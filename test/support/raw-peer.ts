@@ -34,7 +34,7 @@ export async function openRawPeer(options: RawPeerOptions): Promise<RawPeer> {
     rejectUnauthorized: options.authorityPem !== undefined,
     checkServerIdentity: () => undefined,
     settings: { enableConnectProtocol: true, customSettings },
-    remoteCustomSettings: Object.keys(customSettings).map(Number),
+    remoteCustomSettings: [0x2b60, 0x2b66, ...Object.keys(customSettings).map(Number)],
   });
   try {
     return await new Promise<RawPeer>((resolve, reject) => {

@@ -99,8 +99,8 @@ describe("what comes instead of HTTP/2", () => {
 });
 
 describe("what comes instead of capsules", () => {
-  const data = (id: number, text: string) =>
-    Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 1 + text.length, id]), Buffer.from(text)]);
+  const data = (id: number, text: string, type = 0x3b) =>
+    Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, type, 1 + text.length, id]), Buffer.from(text)]);
 
   it.each<[string, Uint8Array]>([
     ["both numberings of streams", Buffer.concat([data(0, "x"), data(1, "x")])],
@@ -126,15 +126,21 @@ describe("what comes instead of capsules", () => {
     expect(pair.acceptor.refusals()["MALFORMED"]).toBe(before + 1);
   });
 
-  it("stream 0 is accepted, which a client that follows the draft opens first", async () => {
+  it.each([
+    [14, 0x3b],
+    [15, 0x3c],
+  ])("a client of draft %i gets its settings, and a response on stream 0", async (_draft, type) => {
     const raw = await openRawPeer(await pair.rawOptions());
+    const { customSettings = {} } = raw.session.remoteSettings;
+    expect(customSettings[0x2b60]).toBe(1);
+    for (const limit of [0x2b61, 0x2b65, 0x2b66]) expect(customSettings[limit]).toBeGreaterThan(0);
     const received: Buffer[] = [];
     raw.stream.on("data", (chunk: Buffer) => received.push(chunk));
     (await pair.lastAccepted()).onStream((stream) => {
       stream.write(Buffer.alloc(stream.headroomBytes + 2, "y").subarray(stream.headroomBytes));
     });
-    raw.stream.write(data(0, "x"));
-    await eventually(() => Buffer.concat(received).includes(data(0, "yy")));
+    raw.stream.write(data(0, "x", type));
+    await eventually(() => Buffer.concat(received).includes(data(0, "yy", type)));
     raw.destroy();
   });
 

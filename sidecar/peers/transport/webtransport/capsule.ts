@@ -2,9 +2,14 @@
  * The capsules of WebTransport over HTTP/2, as the package writes them. Type, length and fields are
  * QUIC variable-length integers (RFC 9000 §16; draft-ietf-webtrans-http2). This codec uses plain
  * numbers, because the package's own allocates BigInts and log strings for each capsule.
+ *
+ * Stream data has two types, and draft 15 swapped their meaning (§6.4). Up to draft 14 and in the
+ * package, 0x190b4d3b continues a stream and 0x190b4d3c ends it. Since draft 15 the lowest bit
+ * really is FIN. Nothing negotiates this, but no client of ours ends its first stream with the
+ * capsule that opens it. So that capsule decides, for both directions.
  */
 
-/** The capsule types that we read or write. Others are skipped. */
+/** The capsule types that we read or write, named as in draft 14. Others are skipped. */
 export const capsuleType = {
   resetStream: 0x190b4d39,
   stopSending: 0x190b4d3a,
@@ -76,9 +81,9 @@ export function dataHeaderBytes(id: number, payloadBytes: number): number {
 export function writeDataHeader(
   target: Uint8Array,
   offset: number,
-  data: { readonly id: number; readonly payloadBytes: number },
+  data: { readonly id: number; readonly payloadBytes: number; readonly type?: number },
 ): number {
-  const afterType = writeVarint(target, offset, capsuleType.streamData);
+  const afterType = writeVarint(target, offset, data.type ?? capsuleType.streamData);
   const length = varintBytes(data.id) + data.payloadBytes;
   return writeVarint(target, writeVarint(target, afterType, length), data.id);
 }
@@ -110,6 +115,8 @@ export class CapsuleReader {
   #state: ReaderState = "header";
   #type = 0;
   #streamId = 0;
+  /** Undefined until the first capsule of a stream. */
+  #dataType: number | undefined;
   #remaining = 0;
   /** The start of a header that spans chunks. */
   readonly #partial = new Uint8Array(maxHeaderBytes);
@@ -121,6 +128,11 @@ export class CapsuleReader {
 
   constructor(handler: CapsuleHandler) {
     this.#handler = handler;
+  }
+
+  /** The type of the capsules that continue a stream, as the peer understands it. */
+  get dataType(): number {
+    return this.#dataType ?? capsuleType.streamData;
   }
 
   stop(): void {
@@ -181,7 +193,7 @@ export class CapsuleReader {
     if (state === "stopped") return;
     this.#state = "header";
     if (state === "data") {
-      if (this.#type === capsuleType.streamDataEnd) this.#handler.streamEnd(this.#streamId);
+      if (this.#type !== this.#dataType) this.#handler.streamEnd(this.#streamId);
     } else if (state === "body") {
       const body = this.#body.subarray(0, this.#bodyBytes);
       this.#bodyBytes = 0;
@@ -205,6 +217,8 @@ export class CapsuleReader {
       if (id < 0) return false;
       this.#remaining = length - (this.#cursor - idBegin);
       if (this.#remaining < 0) return this.#refuse("a stream capsule is shorter than its id");
+      // Only a client that follows a draft has a stream 0.
+      this.#dataType ??= id === 0 ? type : capsuleType.streamData;
       this.#streamId = id;
       this.#state = "data";
       // An empty capsule opens a stream, so the handler must learn its id.

@@ -227,7 +227,7 @@ export class DirectSession implements StreamSession {
     const headerBytes = dataHeaderBytes(id, bytes.length);
     const begin = bytes.byteOffset - headerBytes;
     const capsule = Buffer.from(bytes.buffer, begin, headerBytes + bytes.length);
-    writeDataHeader(capsule, 0, { id, payloadBytes: bytes.length });
+    writeDataHeader(capsule, 0, { id, payloadBytes: bytes.length, type: this.#reader.dataType });
     this.#http2Stream.write(capsule, onWritten);
   }
 
@@ -238,7 +238,7 @@ export class DirectSession implements StreamSession {
     onWritten: PendingWrite["written"],
   ): void {
     const header = Buffer.allocUnsafe(dataHeaderBytes(id, bytes.length));
-    writeDataHeader(header, 0, { id, payloadBytes: bytes.length });
+    writeDataHeader(header, 0, { id, payloadBytes: bytes.length, type: this.#reader.dataType });
     this.#http2Stream.cork();
     this.#http2Stream.write(header);
     this.#http2Stream.write(bytes, onWritten);

@@ -22,7 +22,7 @@ const mebibyte = 1024 * 1024;
 export const streamWindowBytes = 4 * mebibyte;
 
 /** The receive window of a session, for all its streams. */
-export const sessionWindowBytes = 16 * mebibyte;
+const sessionWindowBytes = 16 * mebibyte;
 
 /** The HTTP/2 receive window, for both the stream and the connection. */
 export const http2WindowBytes = mebibyte;
@@ -42,4 +42,22 @@ export const packageOptions = {
   initialBidirectionalSendStreams: 65_536,
   quicConnectTimeout: 2 * openTimeoutMs,
   webTransportConnectTimeout: 2 * openTimeoutMs,
+} as const;
+
+/**
+ * The HTTP/2 settings of a listener (draft-ietf-webtrans-http2 §11.2). They replace those of the
+ * package, which lack 0x2b60 and 0x2b66: a client that follows the draft could then open no session,
+ * or send nothing. No unidirectional streams are allowed.
+ */
+export const listenerSettings = {
+  // WT_ENABLED. In earlier drafts it is WT_MAX_SESSIONS, and 1 is right for that too.
+  0x2b60: 1,
+  // WT_INITIAL_MAX_DATA
+  0x2b61: sessionWindowBytes,
+  // WT_INITIAL_MAX_STREAM_DATA_BIDI_LOCAL. The package takes it for the streams of both sides.
+  0x2b63: streamWindowBytes,
+  // WT_INITIAL_MAX_STREAMS_BIDI
+  0x2b65: packageOptions.initialBidirectionalStreams,
+  // WT_INITIAL_MAX_STREAM_DATA_BIDI_REMOTE
+  0x2b66: streamWindowBytes,
 } as const;

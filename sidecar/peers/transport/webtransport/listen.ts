@@ -14,6 +14,7 @@ import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
 import {
   http2WindowBytes,
+  listenerSettings,
   maxConnectionsPerNode,
   maxOpening,
   openTimeoutMs,
@@ -197,7 +198,7 @@ export class WebTransportListener implements RawListener {
     const inner = this.#inner;
     // We serve only CONNECT over HTTP/2. The package would also accept WebSocket upgrades.
     inner.removeAllListeners("upgrade");
-    inner.updateSettings({ initialWindowSize: http2WindowBytes });
+    inner.updateSettings({ initialWindowSize: http2WindowBytes, customSettings: listenerSettings });
     inner.prependListener("session", (session: Http2Session) => {
       // The package pings every second, even on a destroyed session, which throws in a timer.
       session.ping = () => false;

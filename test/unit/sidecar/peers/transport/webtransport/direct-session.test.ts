@@ -326,6 +326,23 @@ describe("a client that numbers its streams as the draft does", () => {
     expect(rig.sent()).toEqual(Buffer.concat([0, 4].map((id) => data(id, Buffer.from("c")))));
   });
 
+  it.each([
+    [14, 0x3b, 0x3c],
+    [15, 0x3c, 0x3b],
+  ])("is understood and answered with the FIN bit of draft %i", (_draft, more, fin) => {
+    const capsule = (type: number, text: string) =>
+      Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, type, 1 + text.length, 0]), Buffer.from(text)]);
+    const [rig, events] = [new Rig(false), [] as string[]];
+    rig.receive(capsule(more, "a"));
+    const [stream] = rig.streams;
+    stream?.onBytes((bytes) => events.push(Buffer.from(bytes).toString()));
+    stream?.onEnd(() => events.push("end"));
+    stream?.write(roomy(Buffer.from("response")));
+    rig.receive(capsule(more, "b"), capsule(fin, "c"));
+    expect([rig.faults, events]).toEqual([[], ["a", "b", "c", "end"]]);
+    expect(rig.sent()).toEqual(capsule(more, "response"));
+  });
+
   it("cannot open an ended stream again, and the package forgets it", () => {
     const rig = new Rig(false);
     const chunk = data(0, Buffer.from("a"));
