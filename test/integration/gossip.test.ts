@@ -1,34 +1,14 @@
 /** Programs without sidecars on several hosts, which are network namespaces. */
 import { execFileSync, spawn } from "node:child_process";
-import { cpSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { makeHosts } from "../support/network-hosts.ts";
 import { usersFolder } from "../support/packed-package.ts";
 import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
-import { top } from "../tidy/tree.ts";
 
 const folder = usersFolder();
-const ip = (command: string): void => void execFileSync("ip", command.split(" "));
-let hostCount = 0;
-
-/** Hosts on one bridge, at 10.78.0.1, 10.78.0.2 and so on. */
-function makeHosts(length: number): string[] {
-  const [bridge = "", ...hosts] = Array.from({ length: length + 1 }, () => {
-    const name = `sw-gossip-${process.pid}-${(hostCount += 1)}`;
-    ip(`netns add ${name}`);
-    onTestFinished(() => ip(`netns delete ${name}`));
-    return name;
-  });
-  ip(`-n ${bridge} link add hub up type bridge mcast_snooping 0`);
-  for (const [index, host] of hosts.entries()) {
-    ip(`link add net0 netns ${host} type veth peer name port${index} netns ${bridge}`);
-    ip(`-n ${bridge} link set port${index} master hub up`);
-    ip(`-n ${host} address add 10.78.0.${index + 1}/24 dev net0`);
-    for (const link of ["net0", "lo"]) ip(`-n ${host} link set ${link} up`);
-  }
-  return hosts;
-}
 
 /** @returns what the program has printed so far. */
 function start(host: string, ...args: string[]): () => string {
@@ -74,7 +54,6 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       execFileSync(process.execPath, [...certs, "single"], { cwd: folder });
       writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
       writeFileSync(join(folder, "program.js"), program);
-      cpSync(join(top, "test/support/seed-programs"), folder, { recursive: true });
     });
 
     test("a worker gets all items of a producer that it knows only by gossip", async () => {
@@ -107,31 +86,5 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       const alone = start(a, "program.js", "worker", "my-service", "7001", "10.78.0.1:7701");
       await prints(alone, "10.78.0.1:7701");
     }, 60_000);
-
-    test.each([
-      ["as they are", "CML.Config.setNoCAMode();"],
-      ["with one certificate in three processes", ""],
-    ])(
-      "the two examples of CML run %s",
-      async (_, noCaLine) => {
-        const configure = `
-        import { readFileSync } from "node:fs";
-        import { CML } from "spillway";
-        const certificate = readFileSync("./my-service.pem", "utf-8");
-        const privateKey = readFileSync("./my-service.key", "utf-8");
-        CML.Config.setCredentials({ certificate, privateKey });
-        ${noCaLine}
-        CML.Config.setMulticast("224.0.0.1");`;
-        writeFileSync(join(folder, "configure.ts"), configure);
-        const [a = "", b = ""] = makeHosts(2);
-        const producers = [start(a, "producer.ts"), start(b, "producer.ts")];
-        start(a, "provider.ts");
-        for (const producer of producers) {
-          await prints(producer, "success with bar");
-          expect(producer().includes("NO_CA_MODE")).toBe(noCaLine !== "");
-        }
-      },
-      60_000,
-    );
   },
 );

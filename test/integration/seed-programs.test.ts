@@ -1,101 +1,113 @@
-/** The seed README's producer and provider, in two processes, in each of the three modes. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { createSocket } from "node:dgram";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+/**
+ * The two examples of CML's README. producer.txt and provider.txt are word for word as they stand
+ * there, and `edits` lists all that is changed before they run.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { createTestCluster } from "../support/certificates.ts";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { repository } from "../support/running-folder.ts";
+import { makeHosts } from "../support/network-hosts.ts";
+import { usersFolder } from "../support/packed-package.ts";
+import { freePort, repository } from "../support/running-folder.ts";
+import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
 
-/** What the producer prints: the item, and the provider's answer to it. */
-const answer = new RegExp(
-  [
-    String.raw`received results for work item \[\{"\$typeName":"seed.v1.MyMessage",`,
-    String.raw`"foo":"bar","retries":3\},\{.*"kind":"result"`,
-    String.raw`.*"status":"OK","message":"success with bar"`,
-  ].join(""),
-);
+type Edit = readonly [from: string | RegExp, to: string];
 
-let folder: string;
-const children: ChildProcess[] = [];
+const imports = `import { readFileSync } from "node:fs";
+import { Capability, CML, Demand } from "spillway";
+import * as Messages from "./gen/messages_pb.ts";
+`;
+const schemas = "request: Messages.MyMessageSchema, response: Messages.MyResponseSchema";
 
-beforeEach(() => {
-  const parent = join(repository, "tmp");
-  mkdirSync(parent, { recursive: true });
-  folder = mkdtempSync(join(parent, "seed-"));
+const edits: readonly Edit[] = [
+  [/^/, imports],
+  [/new Demand<.*>\(\{/, `$& ${schemas},`],
+  [/new Capability<.*?>\(/, `$&{ ${schemas} }, `],
+  ["224.0.0.1", '"$&"'],
+  // A generated type has `$typeName`, which a plain object lacks.
+  [/: Messages\.\w+ =/, " ="],
+];
+
+const folder = usersFolder(["@types/node"]);
+const cli = "node_modules/spillway/dist/cli/main.js";
+
+beforeAll(() => {
   cpSync(join(repository, "test/support/seed-programs"), folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
+  execFileSync(process.execPath, [cli, "certs", ".", "--service", "my-service"], { cwd: folder });
 });
 
-afterEach(async () => {
-  const ends = children.splice(0).map(async (child) => {
-    const exited = new Promise((resolve) => child.once("exit", resolve));
-    if (child.exitCode === null && child.signalCode === null && child.kill("SIGTERM")) {
-      await exited;
-    }
-  });
-  await Promise.all(ends);
-  rmSync(folder, { recursive: true, force: true });
-});
-
-/** Starts a program. @returns what it prints. */
-function start(args: readonly string[]): () => string {
-  const child = spawn(process.execPath, args, { cwd: folder, stdio: ["ignore", "pipe", "pipe"] });
-  children.push(child);
-  let output = "";
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding("utf8").on("data", (chunk: string) => (output += chunk));
+function writePrograms(...moreEdits: Edit[]): void {
+  for (const name of ["producer", "provider"]) {
+    let text = readFileSync(join(folder, `${name}.txt`), "utf8");
+    for (const [from, to] of [...edits, ...moreEdits]) text = text.replace(from, to);
+    writeFileSync(join(folder, `${name}.ts`), text);
   }
+}
+
+/** @returns what the program has printed so far. */
+function start(program: string, ...args: string[]): () => string {
+  const child = spawn(program, args, { cwd: folder });
+  const exited = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill();
+    await exited;
+  });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (it) => (output += it));
   return () => output;
 }
 
-async function answered(outputs: Readonly<Record<string, () => string>>): Promise<void> {
-  try {
-    await eventually(() => Object.values(outputs).some((output) => answer.test(output())), {
-      what: "the producer's answer",
+/** Waits until the producer has printed its item and the provider's result. */
+async function printsResult(output: () => string): Promise<void> {
+  const printed = /received results.*foo: 'bar'.*retries: 3.*status: 'OK'.*message: 'success'/s;
+  await eventually(() => expect(output()).toMatch(printed) ?? true);
+}
+
+test("their types are right", () => {
+  writePrograms();
+  const tsc = join(repository, "node_modules/@typescript/native/bin/tsc");
+  const options = "--noEmit --strict --skipLibCheck --allowImportingTsExtensions --types node";
+  const args = [tsc, ...options.split(" "), "--module", "nodenext", "producer.ts", "provider.ts"];
+  execFileSync(process.execPath, args, { cwd: folder, stdio: "inherit" });
+});
+
+skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
+  "in three processes on two hosts",
+  () => {
+    /** @returns for each process, whether it has warned that certificates are not checked. */
+    async function run(): Promise<boolean[]> {
+      const [a = "", b = ""] = makeHosts(2);
+      const startOn = (host: string, file: string) =>
+        start("ip", "netns", "exec", host, process.execPath, file);
+      const producers = [startOn(a, "producer.ts"), startOn(b, "producer.ts")];
+      const provider = startOn(a, "provider.ts");
+      for (const producer of producers) await printsResult(producer);
+      return [...producers, provider].map((output) => output().includes("NO_CA_MODE"));
+    }
+
+    test("they run as they are: setNoCAMode wins, and each process warns", async () => {
+      writePrograms();
+      expect(await run()).toEqual([true, true, true]);
     });
-  } catch (error) {
-    const all = Object.entries(outputs).map(([name, output]) => `${name}:\n${output()}`);
-    throw new Error(all.join("\n"), { cause: error });
-  }
-}
 
-/** A UDP port that is free now, so that two runs of the tests do not hear each other. */
-async function freeUdpPort(): Promise<string> {
-  const socket = createSocket("udp4");
-  await new Promise<void>((resolve) => socket.bind(0, "127.0.0.1", resolve));
-  const { port } = socket.address();
-  await new Promise<void>((resolve) => socket.close(resolve));
-  return String(port);
-}
+    test("they run without setNoCAMode, with one service certificate", async () => {
+      writePrograms(["CML.Config.setNoCAMode()", ""]);
+      expect(await run()).toEqual([false, false, false]);
+    });
+  },
+);
 
-const group = "239.255.77.79";
-
-test("through sidecars", async () => {
-  const up = start([join(repository, "dist/cli/main.js"), "up", "."]);
-  await answered({ up });
+test("they run on loopback, with a multicast port of their own", async () => {
+  const options = `{ port: ${await freePort()}, interfaces: ["127.0.0.1"] }`;
+  writePrograms(['"224.0.0.1"', `"239.255.77.79", ${options}`]);
+  start(process.execPath, "provider.ts");
+  await printsResult(start(process.execPath, "producer.ts"));
 });
 
-test("on their own nodes, in the development mode, which warns", async () => {
-  const port = await freeUdpPort();
-  const provider = start(["provider.ts", "development", group, port]);
-  const producer = start(["producer.ts", "development", group, port]);
-  await answered({ provider, producer });
-  expect(provider()).toContain("[NO_CA_MODE]");
-  expect(producer()).toContain("[NO_CA_MODE]");
-});
-
-test("on their own nodes, with credentials", async () => {
-  const cluster = await createTestCluster();
-  writeFileSync(join(folder, "ca.pem"), cluster.authority.certificatePem);
-  for (const name of ["producer", "provider"]) {
-    const leaf = await cluster.leaf(name);
-    writeFileSync(join(folder, `${name}.pem`), leaf.certificatePem);
-    writeFileSync(join(folder, `${name}.key`), leaf.privateKeyPem, { mode: 0o600 });
-  }
-  const port = await freeUdpPort();
-  const producer = start(["producer.ts", "credentials", group, port, "producer"]);
-  const provider = start(["provider.ts", "credentials", group, port, "provider"]);
-  await answered({ provider, producer });
-  expect(producer()).toContain('"provider":"provider"');
+test("they run through sidecars, with one more line", async () => {
+  writePrograms([imports, '$&CML.Config.useSidecar(process.env.SPILLWAY_SOCKET ?? "");']);
+  await printsResult(start(process.execPath, cli, "up", "."));
 });

@@ -1,7 +1,7 @@
 apps:
   - name: producer
     labels: { app: producer }
-    command: [node, producer.ts, sidecar]
+    command: [node, producer.ts]
   - name: provider
     labels: { app: provider }
-    command: [node, provider.ts, sidecar]
+    command: [node, provider.ts]
