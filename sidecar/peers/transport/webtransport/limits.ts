@@ -46,8 +46,8 @@ export const packageOptions = {
 
 /**
  * The HTTP/2 settings of a listener (draft-ietf-webtrans-http2 §11.2). They replace those of the
- * package, which lack 0x2b60 and 0x2b66: a client that follows the draft could then open no session,
- * or send nothing. No unidirectional streams are allowed.
+ * package, which lack 0x2b60 and 0x2b66: a client that follows the draft could then open no
+ * session, or send nothing. No unidirectional streams are allowed.
  */
 export const listenerSettings = {
   // WT_ENABLED. In earlier drafts it is WT_MAX_SESSIONS, and 1 is right for that too.
