@@ -1,9 +1,8 @@
 /** `spillway/relief`: relief nodes with hooks of your own, or with a database of your choice. */
-import "../sidecar/sdk/check-node.ts";
 import type { LogLevel } from "../runtime/index.ts";
 import type { ReliefStore } from "../sidecar/store/relief-store.ts";
 
-export { type StoreCheck, storeContract } from "../sidecar/sdk/store-contract.ts";
+export { type StoreCheck, storeContract } from "../sidecar/store/store-contract.ts";
 export type {
   OpenStore,
   ReliefStore,

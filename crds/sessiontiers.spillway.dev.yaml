@@ -449,6 +449,49 @@ spec:
                     - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('0s') && duration(self) <= duration('1h'))"
                       message: is out of range. Write a duration from 0s to 1h.
                   default: 0s
+                certificates:
+                  type: object
+                  description: "Only for machines without Kubernetes: the certificates that may take each role. Absent: all of the same CA. In a cluster, the operator admits the pods instead."
+                  properties:
+                    fronts:
+                      description: The certificates that may use the sessions.
+                      maxItems: 64
+                      type: array
+                      default:
+                        - "*"
+                      items:
+                        type: string
+                        maxLength: 64
+                        description: A name, or a prefix and `*`.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^([-A-Za-z0-9.]+\*?|\*)$')
+                            message: is malformed. Write the name of a certificate such as web, or a prefix such as relief-*.
+                    relief:
+                      description: The certificates that may store them.
+                      maxItems: 64
+                      type: array
+                      default:
+                        - "*"
+                      items:
+                        type: string
+                        maxLength: 64
+                        description: A name, or a prefix and `*`.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^([-A-Za-z0-9.]+\*?|\*)$')
+                            message: is malformed. Write the name of a certificate such as web, or a prefix such as relief-*.
+                    relays:
+                      description: The certificates that may be relays.
+                      maxItems: 64
+                      type: array
+                      default:
+                        - "*"
+                      items:
+                        type: string
+                        maxLength: 64
+                        description: A name, or a prefix and `*`.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^([-A-Za-z0-9.]+\*?|\*)$')
+                            message: is malformed. Write the name of a certificate such as web, or a prefix such as relief-*.
             status:
               type: object
               description: The state of the resource. Only the operator writes it.

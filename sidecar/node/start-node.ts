@@ -35,7 +35,7 @@ import { NodeError } from "../../runtime/node-error.ts";
 import { type Hosts, MulticastProbe, type MulticastSetup } from "../peers/multicast-probe.ts";
 import { nodeStatus, unsavedItemsOf } from "./status-of-node.ts";
 import { type FollowComponents, followCredentials } from "./follow-credentials.ts";
-import { RingTiers, type RingTiersComponents } from "../sessions/ring-tiers.ts";
+import { RingTiers } from "../sessions/ring-tiers.ts";
 import { startTiers, type StartTiersComponents } from "../sessions/start-tiers.ts";
 import type { Tiers } from "../sessions/tiers.ts";
 import { startAnnouncements, type StartedAnnouncements } from "./start-announcements.ts";
@@ -198,11 +198,11 @@ async function assembleNode(
   node.configure(resources, config.discovery?.staticPeers ?? []);
   const { gossip, announcing } = await discover(config, components, { ...open, node });
   announcer.connect(announcing?.announcements, gossip);
-  const network = { ...self, stateFolder: config.stateFolder, neighbourhood: node.neighbourhood };
-  const location = { folder: config.sharedMemoryFolder, network };
-  const tiers = await startTiers(location, gossip ? [] : resources.tiers, components);
-  const rings = gossip && startRings(tiers, { ...network, self, gossip }, components);
-  await rings?.configure(resources.tiers);
+  const { tiers, rings } = await startSessions(config, resources, components, {
+    self,
+    node,
+    gossip,
+  });
   const updateCredentials = (credentials: CredentialOptions): Promise<void> =>
     replaceCredentials(credentials, open, announcing);
   const unfollow = followFiles(config, components, { update: updateCredentials, factory });
@@ -213,10 +213,12 @@ async function assembleNode(
     return waitAtMost(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
   };
   return {
-    service: {
-      ...serviceOf(node, rings ?? tiers, components, drainOf({ drain: () => node.stopping() })),
-      rings: () => rings?.rings() ?? [],
-    },
+    service: serviceOf(
+      node,
+      { tiers, rings },
+      components,
+      drainOf({ drain: () => node.stopping() }),
+    ),
     peerAddress,
     incarnation: self.incarnation,
     tiers,
@@ -259,18 +261,25 @@ async function assembleNode(
   };
 }
 
-function startRings(
-  tiers: Tiers,
-  node: Pick<RingTiersComponents, "self" | "stateFolder" | "neighbourhood" | "gossip">,
-  { logger, health }: StartNodeComponents,
-): RingTiers {
+/** With gossip, `rings` stands before `tiers`, and finds the members of those that need it. */
+async function startSessions(
+  { stateFolder, sharedMemoryFolder: folder }: NodeConfig,
+  resources: NodeResources,
+  components: StartNodeComponents,
+  {
+    self,
+    node,
+    gossip,
+  }: Pick<OpenNode, "self"> & { readonly node: Node; readonly gossip?: GossipHost },
+): Promise<{ readonly tiers: Tiers; readonly rings?: RingTiers }> {
+  const network = { ...self, stateFolder, neighbourhood: node.neighbourhood };
+  const tiers = await startTiers({ folder, network }, gossip ? [] : resources.tiers, components);
+  if (gossip === undefined) return { tiers };
   const real = { clock: realClock, timers: realTimers, random: realRandom };
-  return new RingTiers(tiers, {
-    ...node,
-    ...real,
-    health,
-    logger: logger.forComponent("sidecar:ring"),
-  });
+  const [{ health }, logger] = [components, components.logger.forComponent("sidecar:ring")];
+  const rings = new RingTiers(tiers, { ...network, ...real, self, gossip, health, logger });
+  await rings.configure(resources.tiers);
+  return { tiers, rings };
 }
 
 async function replaceCredentials(
@@ -303,14 +312,15 @@ function followFiles(
 
 function serviceOf(
   node: Node,
-  sessions: RunningNode["service"]["sessions"],
+  { tiers, rings }: Awaited<ReturnType<typeof startSessions>>,
   { health }: StartNodeComponents,
   drain: () => Promise<void>,
 ): RunningNode["service"] {
   return {
     configured: true,
     work: createWorkService(node),
-    sessions,
+    sessions: rings ?? tiers,
+    rings: () => rings?.rings() ?? [],
     peers: () => node.neighbourhood.views(),
     readiness: () => health.readiness(),
     drain,

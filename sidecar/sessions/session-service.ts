@@ -118,7 +118,7 @@ export type TierListener = (event: TierEvent) => void;
  * Called at a session's primary, at most once for a write, after it has been stored. A write that
  * takes effect although its primary has failed gives no call. Errors are as for `TierListener`.
  */
-export type PrimaryListener = (tier: string, kind: EventKind, handle: string) => void;
+export type PrimaryListener = (tier: string, kind: EventKind, handle: string) => unknown;
 
 /** The dependencies of the session routes. */
 export interface SessionContext {

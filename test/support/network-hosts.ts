@@ -1,12 +1,12 @@
-/** Hosts on one network, which are network namespaces of this machine. */
+/** Hosts that are network namespaces. Their traffic cannot leave this machine. */
 import { execFileSync } from "node:child_process";
 import { onTestFinished } from "vitest";
 
 const ip = (command: string): void => void execFileSync("ip", command.split(" "));
 let hostCount = 0;
 
-/** @returns the names of namespaces on one bridge, at 10.0.0.1, 10.0.0.2 and so on. */
-export function makeHosts(length: number, subnet = "10.0.0"): string[] {
+/** Hosts on one bridge, at the addresses 1, 2 and so on of a subnet. */
+export function makeHosts(length: number, subnet = "10.78.0"): string[] {
   const [bridge = "", ...hosts] = Array.from({ length: length + 1 }, () => {
     const name = `sw-host-${process.pid}-${(hostCount += 1)}`;
     ip(`netns add ${name}`);

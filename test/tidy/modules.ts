@@ -108,7 +108,6 @@ const sidecarModules: readonly Module[] = [
       "resources",
       "sidecar/contract",
       "sidecar/peers/negotiation",
-      "sidecar/store/relief-store.ts",
       "sidecar/http",
       "sidecar/work",
       "sidecar/ring",
@@ -247,6 +246,9 @@ export const modules: readonly Module[] = [
       "sidecar/process",
       // To find queues on disks that no sidecar reads.
       "sidecar/store/write-ahead-log.ts",
+      // What `spillway/relief` exports.
+      "sidecar/store/relief-store.ts",
+      "sidecar/store/store-contract.ts",
     ],
     ["@bufbuild/buf", "@bufbuild/protobuf", "commander", "ws", "yaml", "zod"],
   ),

@@ -18,8 +18,7 @@ test("the program of docs/ring.md prints what the page says, and ends by itself"
   let text = program?.text ?? "";
   for (const port of ["7711", "7712", "7713"])
     text = text.replaceAll(port, String(await freePort()));
-  writeFileSync(join(cwd, "counter.ts"), text);
-  writeFileSync(join(cwd, "package.json"), '{ "type": "module" }');
+  writeFileSync(join(cwd, "counter.mjs"), text);
   const script = (commands?.text ?? "")
     .replaceAll(/^node/gm, process.execPath)
     .replace("npx spillway", `${process.execPath} node_modules/spillway/dist/cli/main.js`);

@@ -28,7 +28,7 @@ class Hosts {
   readonly background = new Map<string, Started>();
   readonly #root = temporaryFolder();
   readonly #memory = dirname(shmTable());
-  readonly #namespaces = makeHosts(names.length);
+  readonly #namespaces = makeHosts(names.length, "10.0.0");
 
   constructor() {
     const bin = join(installed, "node_modules/.bin");

@@ -55,10 +55,19 @@ test("a program of the older form works, in two processes' parts", async () => {
   expect(String(await other.get("key"))).toBe("value");
 });
 
-test("a relay is refused by its name until there are relays", () => {
-  const relay = { auth_path: "auths", address: "localhost", port: 7_878 };
-  const make = SessionCacheManager as unknown as new (lru: object, relay: object) => unknown;
-  expect(() => new make({ manage_section: true }, relay)).toThrow("`relay`");
+const tls = { server_key: "web.key", server_cert: "web.pem" };
+const relay = { auth_path: "auths", address: "localhost", port: 7_878, tls };
+
+test.each([
+  [{ ...relay, tls: undefined }, "`tls.server_key`"],
+  [{ ...relay, port: "auths" }, "`port`"],
+  [{ ...relay, auth_path: "../auths" }, "`auth_path`"],
+  [[relay, { ...relay, auth_path: "others" }], "`auth_path`"],
+  [[], "`relay`"],
+  [null, "`auth_path`"],
+])("the relay %j is refused, with the name of the field", (wrong, name) => {
+  const make = SessionCacheManager as unknown as new (lru: object, relay: unknown) => unknown;
+  expect(() => new make({ manage_section: true }, wrong)).toThrow(name);
 });
 
 test.each([

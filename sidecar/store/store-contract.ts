@@ -1,7 +1,7 @@
 /** The contract suite of a `ReliefStore`. It needs no test framework. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import type { ReliefStore, StoreWrite } from "../store/relief-store.ts";
+import type { ReliefStore, StoreWrite } from "./relief-store.ts";
 
 /** One test of a store. */
 export interface StoreCheck {
