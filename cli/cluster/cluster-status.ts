@@ -272,16 +272,20 @@ function capabilityOf(
 }
 
 function tierOf(
-  { resource }: ReadStored<StoredSessionTier>,
+  read: ReadStored<StoredSessionTier>,
   live: readonly TierStatus[],
 ): ClusterStatus["tiers"][number] {
+  const { resource } = read;
   const { name } = resource.metadata;
   const { conditions = [], fronts = 0, entries = 0, capacity = 0 } = resource.status ?? {};
   const { hits: front = 0, misses = 0, evictions = 0 } = resource.status ?? {};
   const summed = live.find((tier) => tier.name === name);
-  if (summed !== undefined) return { ...summed, live: true, conditions };
+  const desired = read.ok ? read.resource.spec.relay?.replicas : undefined;
+  const ready = resource.status?.readyRelays ?? 0;
+  const relays = desired === undefined ? {} : { relays: { ready, desired } };
+  if (summed !== undefined) return { ...summed, ...relays, live: true, conditions };
   const reads = { hits: { front }, misses, evictions };
-  return { name, fronts, entries, capacity, ...reads, live: false, conditions };
+  return { name, fronts, entries, capacity, ...reads, ...relays, live: false, conditions };
 }
 
 function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[] {

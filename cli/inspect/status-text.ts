@@ -37,12 +37,13 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
     `${running} of ${slots} slots in use`,
     formatConnections(joined),
   ]);
-  const tiers = work.tiers.map(({ name, shared, entries, capacity, hits, misses, evictions }) => [
+  const tiers = work.tiers.map(({ name, shared, entries, capacity, relays, ...reads }) => [
     name,
     `${entries} of ${capacity} ${shared === true ? "copies" : "sessions"}`,
-    `${hits.front} hit`,
-    `${misses} missed`,
-    `${evictions} evicted`,
+    `${reads.hits.front} hit`,
+    `${reads.misses} missed`,
+    `${reads.evictions} evicted`,
+    ...(relays === undefined ? [] : [`${relays.ready} of ${relays.desired} relays ready`]),
   ]);
   return [
     ...section(hosts.title, hosts.rows),

@@ -15,6 +15,8 @@ export interface TierStatus {
   readonly hits: { readonly front: number };
   readonly misses: number;
   readonly evictions: number;
+  /** Set in a cluster if the tier has `relay`. */
+  readonly relays?: { readonly ready: number; readonly desired: number };
 }
 
 /** @param tables One table for each front. */

@@ -399,7 +399,7 @@ export class ControlHub {
       ({ uid, descriptorSet }) => descriptorSet !== undefined || state.acknowledged?.has(uid),
     );
     const tiers = assignment.tiers.flatMap(({ route, ...tier }) =>
-      route === undefined || tier.uid !== assignment.reliefTierUid ? [] : [{ ...tier, route }],
+      route === undefined || tier.uid !== assignment.servedTierUid ? [] : [{ ...tier, route }],
     );
     const serves = [...demands, ...tiers];
     const isServing = endpoint !== undefined && serves.length > 0;

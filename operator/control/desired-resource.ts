@@ -72,10 +72,10 @@ export interface DesiredCapability extends DesiredWork {
   readonly kind: "Capability";
 }
 
-/** A SessionTier as it is sent to its front pods and its relief pods. */
+/** A SessionTier as it is sent to its fronts, relief pods and relay pods. */
 export interface DesiredTier extends DesiredResource {
   readonly kind: "SessionTier";
-  /** Matches front pods with relief pods. Absent if the pods do not share their sessions. */
+  /** Matches fronts with relief pods and relay pods. Absent if they do not share sessions. */
   readonly route?: bigint;
 }
 

@@ -31,8 +31,8 @@ export interface PodAssignment {
   readonly demands: readonly DesiredDemand[];
   readonly capabilities: readonly DesiredCapability[];
   readonly tiers: readonly DesiredTier[];
-  /** The uid of the tier for which this is a relief pod, if any. */
-  readonly reliefTierUid?: string | undefined;
+  /** The uid of the tier for which this is a relief pod or a relay pod, if any. */
+  readonly servedTierUid?: string | undefined;
   /** The uids of unreadable resources that may select the pod. The sidecar retains them. */
   readonly unreadUids?: readonly string[];
 }
@@ -53,17 +53,17 @@ export class BoundedAssignment implements PodAssignment {
   readonly demands: readonly DesiredDemand[];
   readonly capabilities: readonly DesiredCapability[];
   readonly tiers: readonly DesiredTier[];
-  readonly reliefTierUid: string | undefined;
+  readonly servedTierUid: string | undefined;
   readonly unreadUids: readonly string[];
   #resources: ReadonlyMap<string, Desired> | undefined;
 
   constructor(assignment: PodAssignment) {
-    const { pod, demands, capabilities, tiers, reliefTierUid, unreadUids = [] } = assignment;
+    const { pod, demands, capabilities, tiers, servedTierUid, unreadUids = [] } = assignment;
     this.pod = pod;
     this.demands = firstByName(demands);
     this.capabilities = firstByName(capabilities);
     this.tiers = firstByName(tiers);
-    this.reliefTierUid = reliefTierUid;
+    this.servedTierUid = servedTierUid;
     this.unreadUids = unreadUids;
   }
 

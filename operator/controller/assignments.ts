@@ -23,7 +23,7 @@ import {
 } from "../control/index.ts";
 import type { Capability, Demand, SessionTier } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
+import { type CachedPod, servedTierOf } from "./cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
 import { assignedPod } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
@@ -35,7 +35,7 @@ import type { ClusterCache } from "./cluster-cache.ts";
 export interface AssignmentsComponents {
   readonly cluster: Pick<
     ClusterCache,
-    "selecting" | "invalidIn" | "reliefSlotsOf" | "podsSelectedBy" | "ringOf"
+    "selecting" | "invalidIn" | "reliefSlotsOf" | "relayPodsOf" | "podsSelectedBy" | "ringOf"
   >;
   readonly quota: Pick<NamespaceQuota, "charge">;
   readonly sidecars: Pick<Sidecars, "assign" | "release">;
@@ -86,17 +86,17 @@ export class Assignments {
     if (demands === undefined || capabilities === undefined || tiers === undefined) return;
     const unreadUids = [demands, capabilities, tiers].flatMap((it) => it.unreadUids);
     if (unreadUids.length > maxInvalid) return;
-    const [reliefTier] = reliefTierOf(pod) === undefined ? [] : selecting.tiers;
+    const [servedTier] = servedTierOf(pod) === undefined ? [] : selecting.tiers;
     const assignment: PodAssignment = {
       pod: assignedPod(pod),
       demands: demands.desired,
       capabilities: capabilities.desired,
       tiers: this.#withSharing(tiers.desired, selecting.tiers, pod),
-      ...(reliefTier === undefined ? {} : { reliefTierUid: reliefTier.metadata.uid }),
+      ...(servedTier === undefined ? {} : { servedTierUid: servedTier.metadata.uid }),
       unreadUids,
     };
     sidecars.assign(assignment);
-    this.#charge(pod, this.#estimateBytes(assignment, reliefTier));
+    this.#charge(pod, this.#estimateBytes(assignment, servedTier));
   }
 
   /**
@@ -106,16 +106,16 @@ export class Assignments {
   recount(pod: CachedPod): void {
     const { cluster } = this.#components;
     const selecting = cluster.selecting(pod);
-    const [reliefTier] = reliefTierOf(pod) === undefined ? [] : selecting.tiers;
+    const [servedTier] = servedTierOf(pod) === undefined ? [] : selecting.tiers;
     const chargedBytes = this.#chargedBytes.get(pod.metadata.uid ?? "") ?? 0;
-    this.#charge(pod, Math.min(chargedBytes, this.#estimateBytes(selecting, reliefTier)));
+    this.#charge(pod, Math.min(chargedBytes, this.#estimateBytes(selecting, servedTier)));
   }
 
-  /** @param reliefTier the tier of which the pod is a relief pod. */
-  #estimateBytes(lists: PodLists, reliefTier: CachedTier | undefined): number {
-    // A relief pod gets a list of all pods of its tier. Measured: about 80 B for each.
+  /** @param servedTier the tier of which the pod is a relief pod or a relay pod. */
+  #estimateBytes(lists: PodLists, servedTier: CachedTier | undefined): number {
+    // Such a pod gets a list of all pods of its tier. Measured: about 80 B for each.
     const fronts =
-      reliefTier === undefined ? 0 : this.#components.cluster.podsSelectedBy(reliefTier).length;
+      servedTier === undefined ? 0 : this.#components.cluster.podsSelectedBy(servedTier).length;
     return entryBytes * (entriesOf(lists) + 6 * fronts);
   }
 

@@ -86,11 +86,13 @@ export interface CachedSpec<Spec> {
 }
 
 /** The relief settings of a SessionTier. `hashSeed` is as its author wrote it. */
-interface ReliefSummary extends ReliefStorage {
+export interface ReliefSummary extends ReliefStorage {
   readonly hashSeed: string | undefined;
   readonly minReplicas: number;
   readonly maxReplicas: number;
   readonly podOptions: ReliefPodOptions | undefined;
+  /** Undefined if the tier has no `relay`. */
+  readonly relayReplicas: number | undefined;
 }
 
 /** The fields that are needed of many specs at once. */
@@ -237,6 +239,7 @@ export const transformTier = createTransform(
             storage: spec.relief.aging?.storage,
             isExternal: spec.relief.valkey !== undefined,
             podOptions: spec.relief.pods,
+            relayReplicas: spec.relay?.replicas,
           },
         }),
   }),

@@ -17,11 +17,12 @@ import {
   contractMaps,
   type ContractMap,
   pods,
+  relayTierOf,
   slimContractMap,
   slimPod,
 } from "./cluster-objects.ts";
 import { NamespaceQuota, type NamespaceQuotaComponents } from "./quota/namespace-quota.ts";
-import { type CachedReliefSet, reliefSetCache } from "./relief-sets.ts";
+import { type CachedReliefSet, relayDeploymentCache, reliefSetCache } from "./tier-workloads.ts";
 
 export interface CachesComponents extends NamespaceQuotaComponents {
   /** The namespaces to watch. An empty list means all. */
@@ -41,6 +42,8 @@ export class Caches {
   readonly contracts: ScopedCache<ContractMap>;
   /** The StatefulSets of relief pods. */
   readonly reliefSets: ScopedCache<CachedReliefSet>;
+  /** The Deployments of relay pods. */
+  readonly relayDeployments: ScopedCache<ApiObject>;
   readonly quota: NamespaceQuota;
 
   constructor(components: CachesComponents) {
@@ -86,7 +89,12 @@ export class Caches {
       namespaces,
       labelSelector: `${labels.injected}=true`,
       transform: slimPod,
-      indexes: { namespace: inNamespace, uid: ({ metadata }) => [metadata.uid ?? ""] },
+      indexes: {
+        namespace: inNamespace,
+        uid: ({ metadata }) => [metadata.uid ?? ""],
+        relayOf: (it) =>
+          toList(relayTierOf(it)).map((tier) => `${it.metadata.namespace ?? ""}/${tier}`),
+      },
     });
     this.contracts = quota.cache<ContractMap>({
       resource: contractMaps,
@@ -96,11 +104,12 @@ export class Caches {
       transform: slimContractMap,
     });
     this.reliefSets = reliefSetCache(quota, namespaces);
+    this.relayDeployments = relayDeploymentCache(quota, namespaces);
   }
 
   get caches() {
-    const { demands, capabilities, tiers, pods, contracts, reliefSets } = this;
-    return [demands, capabilities, tiers, pods, contracts, reliefSets] as const;
+    const { demands, capabilities, tiers, pods, contracts, reliefSets, relayDeployments } = this;
+    return [demands, capabilities, tiers, pods, contracts, reliefSets, relayDeployments] as const;
   }
 
   /** Any resource or pod of a namespace, for an event about the namespace as a whole. */

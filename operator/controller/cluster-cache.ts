@@ -26,7 +26,7 @@ import {
   scaleTargetOf,
 } from "./cached-resource.ts";
 import { Caches, type CachesComponents } from "./caches.ts";
-import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
+import { type CachedPod, isReady, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "./injected-trust.ts";
 import { RemovedPods } from "./removed-pods.ts";
 import { doesSelect, observedPod } from "./pod-view.ts";
@@ -66,6 +66,15 @@ interface ReliefPodSlots {
   readonly pods: readonly ReliefPodSlot[];
 }
 
+/** The uids of a tier's relay pods, sorted. Each list contains the next. */
+export interface RelayPods {
+  /** All that may have a process, from their creation until they have terminated. */
+  readonly running: readonly string[];
+  /** Those that are not being deleted. */
+  readonly active: readonly string[];
+  readonly ready: readonly string[];
+}
+
 /** The operator's view of the cluster: the informer caches, and the loops' queries on them. */
 export class ClusterCache extends Caches {
   readonly #components: ClusterCacheComponents;
@@ -76,6 +85,8 @@ export class ClusterCache extends Caches {
    * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
    */
   readonly #reliefSlots = new Map<string, ReliefPodSlots>();
+  /** Memoized in the same way. */
+  readonly #relayPods = new Map<string, RelayPods>();
   /** Memoizes recent selections, because all relief pods of a tier need the same one. */
   readonly #selected = new Map<CachedAny, CachedPod[]>();
   /** The last result of `bundlePem`, and the fingerprints of its CAs. */
@@ -160,7 +171,7 @@ export class ClusterCache extends Caches {
 
   /** The fronts of a SessionTier, with their sidecars' reports about its table. */
   frontsOf(tier: CachedTier): SelectedPod<FrontReport>[] {
-    const fronts = this.podsSelectedBy(tier).filter((pod) => reliefTierOf(pod) === undefined);
+    const fronts = this.podsSelectedBy(tier).filter((pod) => servedTierOf(pod) === undefined);
     return fronts.map((cached): SelectedPod<FrontReport> => {
       const { state } = this.#podState(cached);
       if (state === undefined || !hasReported(state)) return this.#unreported(cached);
@@ -203,6 +214,28 @@ export class ClusterCache extends Caches {
       const nodeName = cached.spec?.nodeName;
       return { pod, isReady: isReady(cached), deletion, stored, start, nodeName };
     });
+  }
+
+  /** The relay pods that a tier has. It returns the same object until one changes. */
+  relayPodsOf({ namespace, name }: TierRef): RelayPods {
+    const key = `${namespace}/${name}`;
+    const known = this.#relayPods.get(key);
+    if (known !== undefined) return known;
+    const running = this.pods.byIndex("relayOf", key).filter((it) => !observedPod(it).terminated);
+    const active = running.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+    const uidsOf = (all: readonly CachedPod[]) => all.map((it) => it.metadata.uid ?? "").sort();
+    const found = {
+      running: uidsOf(running),
+      active: uidsOf(active),
+      ready: uidsOf(active.filter(isReady)),
+    };
+    this.#relayPods.set(key, found);
+    return found;
+  }
+
+  #forgetPodsOf(namespace: string, tier: string): void {
+    this.#reliefSlots.delete(`${namespace}/${tier}`);
+    this.#relayPods.delete(`${namespace}/${tier}`);
   }
 
   /** The Demands of a route. */
@@ -269,7 +302,7 @@ export class ClusterCache extends Caches {
     };
   }
 
-  /** The pods that a resource selects, including a tier's relief pods. None if it is invalid. */
+  /** The pods that a resource selects, with a tier's own pods. None if it is invalid. */
   podsSelectedBy(object: CachedAny): CachedPod[] {
     const known = this.#selected.get(object);
     if (known !== undefined) return known;
@@ -306,13 +339,12 @@ export class ClusterCache extends Caches {
       this.#selected.clear();
       const before = change.type === "removed" ? undefined : change.previous;
       for (const pod of [before, change.object]) {
-        const tier = pod && reliefTierOf(pod);
-        if (tier !== undefined)
-          this.#reliefSlots.delete(`${pod?.metadata.namespace ?? ""}/${tier}`);
+        const tier = pod && servedTierOf(pod);
+        if (tier !== undefined) this.#forgetPodsOf(pod?.metadata.namespace ?? "", tier);
       }
     });
     this.tiers.onChange(({ type, object: { metadata } }) => {
-      if (type === "removed") this.#reliefSlots.delete(`${metadata.namespace}/${metadata.name}`);
+      if (type === "removed") this.#forgetPodsOf(metadata.namespace, metadata.name);
     });
     this.pods.onChange(forgetSupplies);
     this.capabilities.onChange(forgetSupplies);

@@ -2,7 +2,7 @@
  * The operator's control loops, from a watch event to a status write.
  *
  * 1. **Observe.** Every replica fills informer caches with our three kinds, injected pods, contract
- *    ConfigMaps and relief StatefulSets (`cluster-cache.ts`). The leader also gets the reports of
+ *    ConfigMaps and workloads of tiers (`cluster-cache.ts`). The leader also gets the reports of
  *    sidecars from the control stream. Only the leader runs the next steps. It starts when all
  *    caches have synced, by enqueuing every object.
  * 2. **Enqueue.** Each kind has a work queue (`kind-controller.ts`), and this file maps each change
@@ -13,7 +13,7 @@
  * 3. **Reconcile.** The kind's loop (`served-loop.ts`, `capability-loop.ts`, `tier-loop.ts`)
  *    resolves the contract, collects the observed state, and calls the pure function in
  *    `operator/reconcile`. That returns actions, a status, events and a requeue time.
- * 4. **Act.** The loop scales targets, quiesces pods and applies relief StatefulSets. If what is
+ * 4. **Act.** The loop scales targets, quiesces pods and applies workloads of tiers. If what is
  *    served of a resource has changed, its pods go to a fourth work queue, which sends each pod its
  *    complete assignment (`assignments.ts`).
  * 5. **Write the status.** The loop hands it to `status-writer.ts` and returns without waiting.
@@ -40,6 +40,7 @@ import {
   Controller,
   type EventRecorder,
   keyOf,
+  type ObjectMeta,
   type Reconcile,
   type ResourceType,
   type RuntimeMetrics,
@@ -79,7 +80,7 @@ import { ErrorLog } from "./error-log.ts";
 import type { LoopComponents } from "./resource-loop.ts";
 import { withSlowRetry } from "./rejections.ts";
 import { ScaleClient } from "./scale-client.ts";
-import { ReliefSets } from "./relief-sets.ts";
+import { TierWorkloads } from "./tier-workloads.ts";
 import { servedDemands } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
 import { StatusWriter } from "./status-writer.ts";
@@ -286,7 +287,7 @@ export class OperatorLoops {
     const { client, settings } = this.#components;
     const cluster = this.#cluster;
     const assignments = this.#assignments.tiers;
-    const reliefSets = new ReliefSets({ client, cluster, settings: () => settings.settings });
+    const workloads = new TierWorkloads({ client, cluster, settings: () => settings.settings });
     return this.#kindController<CachedTier, SessionTierStatus>({
       name: "sessiontier",
       resource: sessionTiers,
@@ -299,7 +300,7 @@ export class OperatorLoops {
           assignments,
           statuses,
           client,
-          reliefSets,
+          workloads,
           lossGauges: this.#lossGauges,
         }),
     });
@@ -366,9 +367,11 @@ export class OperatorLoops {
     this.#cluster.contracts.onChange(({ object }) => {
       this.#contractChanged(object);
     });
-    this.#cluster.reliefSets.onChange(({ object: { metadata } }) => {
-      const key = `${metadata.namespace ?? ""}/${metadata.labels?.[labels.relief] ?? ""}`;
-      this.#tiers.enqueue([this.#cluster.tiers.get(key)].flatMap((it) => it ?? []));
+    this.#cluster.reliefSets.onChange(({ object }) => {
+      this.#workloadChanged(object.metadata, labels.relief);
+    });
+    this.#cluster.relayDeployments.onChange(({ object }) => {
+      this.#workloadChanged(object.metadata, labels.relay);
     });
     this.#components.settings.onChange(() => {
       this.#tiers.enqueue(this.#cluster.tiers.list().filter(isShared));
@@ -413,6 +416,12 @@ export class OperatorLoops {
     this.#cluster.rememberRemoved(pod);
     this.#assignments.release(pod);
     this.#enqueueSelecting([pod]);
+  }
+
+  /** @param label has the name of the workload's tier as its value. */
+  #workloadChanged(metadata: ObjectMeta, label: string): void {
+    const key = `${metadata.namespace ?? ""}/${metadata.labels?.[label] ?? ""}`;
+    this.#tiers.enqueue([this.#cluster.tiers.get(key)].flatMap((it) => it ?? []));
   }
 
   #contractChanged(map: ContractMap): void {

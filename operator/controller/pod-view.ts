@@ -4,7 +4,7 @@ import { podDeletionCost, removedFirst } from "../manifests/index.ts";
 import type { ObservedPod } from "../reconcile/index.ts";
 import { selects } from "../../resources/index.ts";
 import type { CachedSpec } from "./cached-resource.ts";
-import { type CachedPod, hasRun, isReady, reliefTierOf } from "./cluster-objects.ts";
+import { type CachedPod, hasRun, isReady, servedTierOf } from "./cluster-objects.ts";
 
 /** A pod as `operator/reconcile` sees it. */
 export function observedPod({ metadata, status }: CachedPod): ObservedPod {
@@ -28,10 +28,13 @@ export interface Selecting {
   readonly cachedSpec?: Pick<CachedSpec<unknown>, "summary">;
 }
 
-/** Whether a resource selects a pod of its namespace. A relief pod is selected only by its tier. */
+/**
+ * Whether a resource selects a pod of its namespace. A relief pod or a relay pod is selected only
+ * by its tier. A relay pod stays selected when `relay` is removed, so that it can drain.
+ */
 export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod): boolean {
   if (cachedSpec?.summary === undefined || pod.hasTooManyLabels === true) return false;
-  const tier = reliefTierOf(pod);
+  const tier = servedTierOf(pod);
   if (tier !== undefined) return cachedSpec.summary.relief !== undefined && metadata.name === tier;
   return selects(cachedSpec.summary.selector, pod.metadata.labels ?? {});
 }
@@ -55,7 +58,7 @@ export function podDiffers(before: CachedPod | undefined, after: CachedPod): boo
       observedPod(pod),
       assignedPod(pod),
       // The readiness of other pods is read only on demand.
-      reliefTierOf(pod) !== undefined && isReady(pod),
+      servedTierOf(pod) !== undefined && isReady(pod),
     ]);
   return relevant(before) !== relevant(after);
 }

@@ -1,6 +1,8 @@
 /** How the loops of Demands and SessionTiers collect their observed state. */
+import { labels } from "../manifests/index.ts";
 import {
   type FrontReport,
+  type ObservedRelays,
   type QueueReport,
   reconcileDemand,
   reconcileTier,
@@ -56,7 +58,9 @@ export function servedTiers(
       const usesValkey = read.ok && read.resource.spec.relief?.valkey !== undefined;
       const cached = isShared ? cluster.tiers.get(keyOfStored(read.resource)) : undefined;
       const stuck = cached && stuckPodsOf(cluster, cached, nowMs);
-      const outcome = reconcileTier(read, { ...observed, ...sharing, stuck, usesValkey }, nowMs);
+      const relays = cached && relaysOf(cluster, cached);
+      const ofTier = { ...sharing, stuck, usesValkey, relays };
+      const outcome = reconcileTier(read, { ...observed, ...ofTier }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
       return outcome;
     },
@@ -73,6 +77,17 @@ export function stuckPodsOf(
   const hasClaims = cachedSpec?.summary?.relief?.storage !== undefined;
   const reliefPods = cluster.reliefPodsOf(metadata);
   return stuckReliefPods({ namespace: metadata.namespace, reliefPods, ring, hasClaims }, nowMs);
+}
+
+function relaysOf(
+  cluster: ClusterCache,
+  { metadata, cachedSpec }: CachedTier,
+): ObservedRelays | undefined {
+  const desired = cachedSpec?.summary?.relief?.relayReplicas;
+  if (desired === undefined) return undefined;
+  const { active, ready } = cluster.relayPodsOf(metadata);
+  const selector = `${labels.relay}=${metadata.name}`;
+  return { desired, active: active.length, ready: ready.length, selector };
 }
 
 /** The current members of the ring, without pods that are joining or have left. */

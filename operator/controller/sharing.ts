@@ -1,15 +1,23 @@
-/** Builds the `Sharing` message, which tells sidecars who takes part in a shared SessionTier. */
+/**
+ * Builds the `Sharing` message, which tells sidecars who takes part in a shared SessionTier.
+ *
+ * Relief pods accept forwarded channels only from the relays in their list, so their list contains
+ * that of the fronts. They and the relays get a relay from the creation of its pod until its
+ * process has ended. Fronts get it only while it is ready and is not being deleted. A front whose
+ * list is empty connects to the relief pods, so sessions work while no relay does.
+ */
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
+import { type CachedPod, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
 import { type Ring, initialRing } from "../reconcile/index.ts";
-import type { ReliefPodSlot, ClusterCache } from "./cluster-cache.ts";
+import type { ReliefPodSlot, ClusterCache, RelayPods } from "./cluster-cache.ts";
 
 interface Memo {
   readonly ring: Ring | undefined;
   readonly reliefPods: readonly ReliefPodSlot[];
+  readonly relayPods: RelayPods;
   /** Undefined for fronts, which are not told about the other fronts. */
   readonly selected: readonly CachedPod[] | undefined;
   readonly sharing: Sharing;
@@ -18,7 +26,7 @@ interface Memo {
 /** Memoizes the last message of each tier, because thousands of pods may use hundreds of tiers. */
 const memos = {
   fronts: new WeakMap<CachedTier, Memo>(),
-  reliefPods: new WeakMap<CachedTier, Memo>(),
+  servers: new WeakMap<CachedTier, Memo>(),
 } as const;
 
 /**
@@ -28,24 +36,28 @@ const memos = {
  */
 export function sharingOf(
   tier: CachedTier,
-  cluster: Pick<ClusterCache, "reliefSlotsOf" | "podsSelectedBy" | "ringOf">,
+  cluster: Pick<ClusterCache, "reliefSlotsOf" | "relayPodsOf" | "podsSelectedBy" | "ringOf">,
   to: CachedPod,
 ): Sharing | undefined {
   const ring = cluster.ringOf(tier.metadata);
   const reliefPods = cluster.reliefSlotsOf(tier.metadata);
-  const isFront = reliefTierOf(to) === undefined;
+  const relayPods = cluster.relayPodsOf(tier.metadata);
+  const isFront = servedTierOf(to) === undefined;
   const participants = reliefPods.slice(0, Math.max(ring?.members ?? 0, ring?.next ?? 0));
-  if (!isFront && !participants.some(({ pod }) => pod === to.metadata.name)) return undefined;
+  const isMember = participants.some(({ pod }) => pod === to.metadata.name);
+  if (reliefTierOf(to) !== undefined && !isMember) return undefined;
   const selected = isFront ? undefined : cluster.podsSelectedBy(tier);
-  const last = isFront ? memos.fronts : memos.reliefPods;
+  const last = isFront ? memos.fronts : memos.servers;
   const known = last.get(tier);
-  if (known?.reliefPods === reliefPods && known.ring === ring && known.selected === selected) {
-    return known.sharing;
-  }
+  const hasSamePods = known?.reliefPods === reliefPods && known.relayPods === relayPods;
+  if (hasSamePods && known.ring === ring && known.selected === selected) return known.sharing;
   const pods = reliefPods.map(({ pod, uid }) => ({ name: pod, nodeId: uid }));
-  const fronts = (selected ?? []).filter((pod) => reliefTierOf(pod) === undefined);
-  const sharing = buildSharing(tier, { ring: ring ?? initialRing, pods, fronts });
-  last.set(tier, { ring, reliefPods, selected, sharing });
+  const fronts = (selected ?? []).filter((pod) => servedTierOf(pod) === undefined);
+  const hasRelay = tier.cachedSpec?.summary?.relief?.relayReplicas !== undefined;
+  const offered = hasRelay ? relayPods.ready : [];
+  const relays = isFront ? offered : relayPods.running;
+  const sharing = buildSharing(tier, { ring: ring ?? initialRing, pods, fronts, relays });
+  last.set(tier, { ring, reliefPods, relayPods, selected, sharing });
   return sharing;
 }
 
@@ -55,14 +67,17 @@ function buildSharing(
     ring: { epoch, members, next },
     pods,
     fronts,
+    relays,
   }: {
     readonly ring: Ring;
     readonly pods: readonly { readonly name: string; readonly nodeId: string }[];
     readonly fronts: readonly CachedPod[];
+    readonly relays: readonly string[];
   },
 ): Sharing {
   return create(SharingSchema, {
     fronts: fronts.map((pod) => pod.metadata.uid ?? ""),
+    relays: [...relays],
     owners: pods.slice(0, members),
     nextOwners: next === members ? [] : pods.slice(0, next),
     epoch: BigInt(epoch),

@@ -3,9 +3,9 @@ import type { FrontReport, StuckPods } from "../reconcile/index.ts";
 import type { ApiClient, ReconcileResult, ReconcileContext } from "../kubernetes/index.ts";
 import type { SessionTier, SessionTierStatus, StoredMetadata } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, pods as podType, reliefTierOf } from "./cluster-objects.ts";
+import { type CachedPod, pods as podType, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
-import type { ReliefSets } from "./relief-sets.ts";
+import type { TierWorkloads } from "./tier-workloads.ts";
 import { requeue, isReconcilePaused, type LoopComponents, recordEvents } from "./resource-loop.ts";
 import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
@@ -13,17 +13,17 @@ import { ServedLoop } from "./served-loop.ts";
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
   /** A guarded client, so that only the leader writes. */
   readonly client: Pick<ApiClient, "delete">;
-  readonly reliefSets: ReliefSets;
+  readonly workloads: TierWorkloads;
   readonly lossGauges: LossGauges;
 }
 
-/** The loop of SessionTiers. It works like that of Demands, and also manages their relief pods. */
+/** The loop of SessionTiers. It works like that of Demands, and also manages their own pods. */
 export class TierLoop {
   readonly #components: TierLoopComponents;
   readonly #served: ServedLoop<"SessionTier", SessionTier, SessionTierStatus, FrontReport>;
 
   /** Digests of the participants that the pods were last sent, by uid of the tier. */
-  readonly #sent = new Map<string, { readonly reliefPods: string; readonly all: string }>();
+  readonly #sent = new Map<string, { readonly ofFronts: string; readonly all: string }>();
   /** The last pod that was deleted by force, by uid of the tier. A finalizer may make it stay. */
   readonly #replaced = new Map<string, string>();
 
@@ -37,7 +37,7 @@ export class TierLoop {
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
-    const { cluster, reliefSets } = this.#components;
+    const { cluster, workloads } = this.#components;
     // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
     const nowMs = cluster.nowMs();
     const result = await this.#served.reconcile(key, context);
@@ -47,7 +47,7 @@ export class TierLoop {
     if (isReconcilePaused(tier.metadata)) return result;
     const { replace, changesAfterMs } = stuckPodsOf(cluster, tier, nowMs);
     if (replace !== undefined) await this.#replace(tier, replace);
-    const setResult = await reliefSets.reconcile(tier);
+    const setResult = await workloads.reconcile(tier);
     const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
     return requeue(...afterMs, changesAfterMs);
   }
@@ -76,13 +76,16 @@ export class TierLoop {
     const { uid, namespace } = tier.metadata;
     const pods = cluster.podsSelectedBy(tier);
     const reliefPods = pods.filter((pod) => reliefTierOf(pod) !== undefined);
-    const ring = JSON.stringify(cluster.ringOf(tier.metadata));
-    const digests = { reliefPods: digestOf(reliefPods) + ring, all: digestOf(pods) + ring };
+    const { ready, running } = cluster.relayPodsOf(tier.metadata);
+    const ofFronts = digestOf(reliefPods, [cluster.ringOf(tier.metadata), ready]);
+    const digests = { ofFronts, all: digestOf(pods, [ofFronts, running]) };
     const before = this.#sent.get(uid);
     if (before?.all === digests.all) return;
     this.#sent.set(uid, digests);
-    // Fronts are not told about other fronts, so only a change of the relief pods concerns them.
-    const changed = before?.reliefPods === digests.reliefPods ? reliefPods : pods;
+    // Fronts are not told about other fronts, or about relays that are not ready.
+    const servers = pods.filter((pod) => servedTierOf(pod) !== undefined);
+    const fronts = pods.filter((pod) => servedTierOf(pod) === undefined);
+    const changed = before?.ofFronts === ofFronts ? servers : [...servers, ...fronts];
     const names = changed.map(({ metadata }) => metadata.name);
     enqueuePods(namespace, names);
   }
@@ -92,11 +95,13 @@ export class TierLoop {
     this.#sent.delete(metadata.uid);
     this.#replaced.delete(metadata.uid);
     this.#components.lossGauges.forget(metadata);
-    this.#components.reliefSets.forget(metadata);
+    this.#components.workloads.forget(metadata);
   }
 }
 
-function digestOf(pods: readonly CachedPod[]): string {
+function digestOf(pods: readonly CachedPod[], others: readonly unknown[]): string {
   const uids = pods.map(({ metadata }) => metadata.uid ?? "").sort();
-  return createHash("sha256").update(uids.join()).digest("base64");
+  return createHash("sha256")
+    .update(JSON.stringify([uids, others]))
+    .digest("base64");
 }

@@ -1,6 +1,6 @@
 /**
- * Sidecar injection, relief pods, and the admission policies for both. The head of `injection.ts`
- * explains the design.
+ * Sidecar injection, relief pods, relay pods, and the admission policies for them. The head of
+ * `injection.ts` explains the design.
  *
  * Invariant: PURE. Each field of the sidecar and each refusal message is defined once. Imported by
  * `operator/controller`, `cli` and main.
@@ -29,8 +29,17 @@ export { refusalsOf } from "./refusals.ts";
 export {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorRelayPolicy,
   operatorReliefPolicy,
 } from "./relief-policies.ts";
-export { reliefObjects, reliefPodNames, reliefSetName, type ReliefStorage } from "./relief-set.ts";
+export {
+  relayDeployment,
+  relayDeploymentName,
+  relayPolicies,
+  reliefObjects,
+  reliefPodNames,
+  reliefSetName,
+  type ReliefStorage,
+} from "./relief-set.ts";
 export { installationFormats, type InjectionSettings, settingFormats } from "./settings.ts";
 export { mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";

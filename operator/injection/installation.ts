@@ -14,6 +14,7 @@ import {
 import {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorRelayPolicy,
   operatorReliefPolicy,
 } from "./relief-policies.ts";
 import { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
@@ -31,6 +32,7 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
     ...operatorSecretPolicy(operator),
     ...operatorScalePolicy(operator),
     ...operatorReliefPolicy(operator),
+    ...operatorRelayPolicy(operator),
     ...operatorBudgetPolicy(operator),
     ...operatorDeletionPolicy(operator),
   ];

@@ -11,10 +11,13 @@ export const podLabels: Readonly<Record<string, Format>> = {
   [labels.injected]: oneOf("true"),
 };
 
-/** Pods that a controller creates may also have the relief label. */
+const tierName = matching(resourceNamePattern, "the name of a SessionTier");
+
+/** Pods that a controller creates may also have the labels of relief pods and relay pods. */
 export const controlledPodLabels: Readonly<Record<string, Format>> = {
   ...podLabels,
-  [labels.relief]: matching(resourceNamePattern, "the name of a SessionTier"),
+  [labels.relief]: tierName,
+  [labels.relay]: tierName,
 };
 
 export const podAnnotations: Readonly<Record<string, Format>> = {

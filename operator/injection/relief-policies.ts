@@ -1,7 +1,7 @@
 /**
- * Policies that restrict the operator's writes to relief pods. The right to create StatefulSets
- * allows running any program under any ServiceAccount. These policies reduce it to running the
- * sidecar, without privileges.
+ * Policies that restrict the operator's writes to relief pods and relay pods. The right to create
+ * StatefulSets or Deployments allows running any program under any ServiceAccount. These policies
+ * reduce it to running the sidecar, without privileges.
  */
 import { apiGroup, systemPriorityPrefix } from "../../resources/index.ts";
 import {
@@ -13,22 +13,39 @@ import {
 } from "../manifests/index.ts";
 import { literal } from "./cel.ts";
 import { at, isObject, type Json, type JsonObject, listAt } from "./json.ts";
-import { reliefObjects } from "./relief-set.ts";
+import { relayDeployment, relayPolicies, reliefObjects } from "./relief-set.ts";
 import { sidecarMounts } from "./sidecar-container.ts";
 
 const operations = ["CREATE", "UPDATE"] as const;
 
-const hasReliefLabel = (object: string): string =>
-  `'${labels.relief}' in ${object}.metadata.?labels.orValue({})`;
+const hasLabel = (object: string, label: string): string =>
+  `'${label}' in ${object}.metadata.?labels.orValue({})`;
 
-/** The object belongs to a SessionTier. An update may not take over a user's object. */
-const ownObject = {
-  expression:
-    `${hasReliefLabel("object")} && (oldObject == null || ${hasReliefLabel("oldObject")}) && ` +
-    `object.metadata.?ownerReferences.orValue([]).exists(o, o.kind == 'SessionTier' && o.apiVersion.startsWith('${apiGroup}/'))`,
-  message: `the operator may write only objects that belong to a SessionTier and have the label ${labels.relief}`,
-  reason: "Forbidden",
-} as const;
+/** The label and the owner by which an object is the operator's. */
+interface Ownership {
+  readonly label: string;
+  readonly group: string;
+  readonly kind: string;
+}
+
+const ofRelief: Ownership = { label: labels.relief, group: apiGroup, kind: "SessionTier" };
+const ofRelay: Ownership = { ...ofRelief, label: labels.relay };
+const ofRelayDeployment: Ownership = { label: labels.relay, group: "apps", kind: "Deployment" };
+
+/** The object is the operator's in one of these ways. An update may not take over a user's. */
+function ownObject(...choices: readonly Ownership[]) {
+  const expressions = choices.map(
+    ({ label, group, kind }) =>
+      `${hasLabel("object", label)} && (oldObject == null || ${hasLabel("oldObject", label)}) && ` +
+      `object.metadata.?ownerReferences.orValue([]).exists(o, o.kind == '${kind}' && o.apiVersion.startsWith('${group}/'))`,
+  );
+  const ways = choices.map(({ label, kind }) => `belong to a ${kind} and have the label ${label}`);
+  return {
+    expression: expressions.join(" || "),
+    message: `the operator may write only objects that ${ways.join(", or that ")}`,
+    reason: "Forbidden",
+  } as const;
+}
 
 /** Placeholders for the settings that the policy reads. Ports must be numbers. */
 const settings = {
@@ -45,24 +62,28 @@ const settings = {
 /** The CEL that replaces each placeholder. */
 const placeholders = new Map([
   ["<tier>-relief", "object.metadata.name"],
-  ["<tier>", `object.metadata.labels['${labels.relief}']`],
+  ["<tier>", "variables.tier"],
   ...Object.entries(settings).map(([name, it]) => [it, `params.data.${name}`] as const),
 ]);
 
+const sampleTier = { namespace: "", name: "<tier>", uid: "" };
+
+const sampleSettings = ["", settings.discoveryAgentPort].map((discoveryAgentPort) => ({
+  ...settings,
+  discoveryAgentPort,
+  memoryRequest: "1Mi",
+}));
+
 /** The spec of every variant of StatefulSet that the operator writes, with placeholders. */
-function samples(): Json[] {
-  const tier = { namespace: "", name: "<tier>", uid: "", memory: "1Mi", pods: 1, ring: "" };
+function reliefSamples(): Json[] {
+  const tier = { ...sampleTier, memory: "1Mi", pods: 1, ring: "" };
   const kinds = [
     { storage: undefined, isExternal: false },
     { storage: "1Mi", isExternal: false },
     { storage: undefined, isExternal: true },
   ];
   return kinds.flatMap((kind) =>
-    ["", settings.discoveryAgentPort].map((discoveryAgentPort) => {
-      const all = { ...settings, discoveryAgentPort, memoryRequest: "1Mi" };
-      const [{ spec }] = reliefObjects({ ...tier, ...kind }, all);
-      return spec;
-    }),
+    sampleSettings.map((it) => reliefObjects({ ...tier, ...kind }, it)[0].spec),
   );
 }
 
@@ -81,6 +102,8 @@ const freeFields = [
   "value",
   "revisionHistoryLimit",
   "updateStrategy",
+  "strategy",
+  "progressDeadlineSeconds",
   "persistentVolumeClaimRetentionPolicy",
   "priorityClassName",
   "nodeSelector",
@@ -180,70 +203,136 @@ const schedulingIsAllowed = [
   podField("tolerations", "v.all(t, 'key' in t && t['key'] != '')"),
 ].join(" && ");
 
-/** The operator may write only the StatefulSets of relief pods, with nothing added to them. */
-export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
-  const resources = ["statefulsets"];
+/** A kind that the operator may write only as its samples have it. */
+interface SampledKind {
+  readonly policy: string;
+  readonly group: string;
+  readonly resource: string;
+  readonly ownership: Ownership;
+  readonly samples: readonly Json[];
+  /** CEL for what the samples cannot express. */
+  readonly alsoRequired: readonly string[];
+  readonly message: string;
+}
+
+function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[] {
+  const { group, resource, ownership, samples, alsoRequired, message } = kind;
   const added = Object.entries(defaults).map(
     ([name, it]) => `'${name}': dyn(${JSON.stringify(it)})`,
   );
+  const matches = matchesSamples("dyn(object.spec)", samples, "variables.old");
   return enforcedPolicy({
-    name: `operator-relief.${apiGroup}`,
+    name: `${kind.policy}.${apiGroup}`,
     settingsNamespace: operator.namespace,
-    resourceRules: [{ apiGroups: ["apps"], apiVersions: ["v1"], operations, resources }],
+    resourceRules: [{ apiGroups: [group], apiVersions: ["v1"], operations, resources: [resource] }],
     matchConditions: [isOperator(operator)],
     variables: [
+      { name: "tier", expression: `object.metadata.?labels[?'${ownership.label}'].orValue('')` },
       { name: "free", expression: JSON.stringify(freeFields) },
       { name: "defaults", expression: `{${added.join(", ")}}` },
       { name: "old", expression: "oldObject == null ? dyn({}) : dyn(oldObject.spec)" },
     ],
     validations: [
-      ownObject,
-      {
-        expression: `${matchesSamples("dyn(object.spec)", samples(), "variables.old")} && ${secretMountIsExpected} && ${schedulingIsAllowed}`,
-        message:
-          "a StatefulSet of the operator may run only the sidecar with the settings of the chart. " +
-          `If a webhook or policy changes StatefulSets, exclude those with the label ${labels.relief}`,
-        reason: "Forbidden",
-      },
+      ownObject(ownership),
+      { expression: [matches, ...alsoRequired].join(" && "), message, reason: "Forbidden" },
     ],
   });
 }
 
-/** The operator may write only the PodDisruptionBudgets of relief pods. */
+function onlyTheSidecar(kind: string, label: string): string {
+  return (
+    `a ${kind} of the operator may run only the sidecar with the settings of the chart. ` +
+    `If a webhook or policy changes ${kind}s, exclude those with the label ${label}`
+  );
+}
+
+/** The operator may write only the StatefulSets of relief pods, with nothing added to them. */
+export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
+  const kind: SampledKind = {
+    policy: "operator-relief",
+    group: "apps",
+    resource: "statefulsets",
+    ownership: ofRelief,
+    samples: reliefSamples(),
+    alsoRequired: [secretMountIsExpected, schedulingIsAllowed],
+    message: onlyTheSidecar("StatefulSet", labels.relief),
+  };
+  return sampledPolicy(kind, operator);
+}
+
+/** The same for the Deployments and NetworkPolicies of relay pods. */
+export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
+  const tier = { ...sampleTier, replicas: 1 };
+  const deployments: SampledKind = {
+    policy: "operator-relay",
+    group: "apps",
+    resource: "deployments",
+    ownership: ofRelay,
+    samples: sampleSettings.map((it) => relayDeployment(tier, it).spec),
+    alsoRequired: [schedulingIsAllowed],
+    message: onlyTheSidecar("Deployment", labels.relay),
+  };
+  const networkPolicies: SampledKind = {
+    policy: "operator-network",
+    group: "networking.k8s.io",
+    resource: "networkpolicies",
+    ownership: ofRelayDeployment,
+    samples: [relayPolicies(tier, "", settings)[1].spec],
+    alsoRequired: [],
+    message: "a NetworkPolicy of the operator may only let sidecars connect to relay pods",
+  };
+  return [deployments, networkPolicies].flatMap((kind) => sampledPolicy(kind, operator));
+}
+
+/** The operator may write only the PodDisruptionBudgets of relief pods and relay pods. */
 export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["poddisruptionbudgets"];
+  const roles = [labels.relief, labels.relay];
   return enforcedPolicy({
     name: `operator-budgets.${apiGroup}`,
     resourceRules: [{ apiGroups: ["policy"], apiVersions: ["v1"], operations, resources }],
     matchConditions: [isOperator(operator)],
     validations: [
-      ownObject,
+      ownObject(ofRelief, ofRelayDeployment),
       {
         // A budget for other pods could block the draining of their nodes.
-        expression: `object.spec.?selector.?matchLabels[?'${labels.relief}'].hasValue()`,
-        message: `a PodDisruptionBudget that the operator creates may select only pods with the label ${labels.relief}`,
+        expression: roles
+          .map((label) => `object.spec.?selector.?matchLabels[?'${label}'].hasValue()`)
+          .join(" || "),
+        message: `a PodDisruptionBudget that the operator creates may select only pods with the label ${roles.join(" or ")}`,
         reason: "Forbidden",
       },
     ],
   });
 }
 
-/** The operator may delete only relief pods that are terminating and have no volume claim. */
+/**
+ * The operator may delete only the Deployments of relay pods, and relief pods that are terminating
+ * and have no volume claim.
+ */
 export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
+  const rule = { apiVersions: ["v1"], operations: ["DELETE"] } as const;
+  const isStuck = [
+    hasLabel("oldObject", labels.relief),
+    "has(oldObject.metadata.deletionTimestamp)",
+    "dyn(oldObject.spec).?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))",
+  ].join(" && ");
   return enforcedPolicy({
     name: `operator-deletions.${apiGroup}`,
     resourceRules: [
-      { apiGroups: [""], apiVersions: ["v1"], operations: ["DELETE"], resources: ["pods"] },
+      { apiGroups: [""], ...rule, resources: ["pods"] },
+      { apiGroups: ["apps"], ...rule, resources: ["deployments"] },
     ],
     matchConditions: [isOperator(operator)],
     validations: [
       {
-        expression: [
-          hasReliefLabel("oldObject"),
-          "has(oldObject.metadata.deletionTimestamp)",
-          "oldObject.spec.?volumes.orValue([]).all(v, !has(v.persistentVolumeClaim))",
-        ].join(" && "),
+        expression: `request.resource.resource != 'pods' || (${isStuck})`,
         message: `the operator may delete only pods that have the label ${labels.relief}, have no claim, and are terminating already`,
+        reason: "Forbidden",
+      },
+      {
+        expression: `request.resource.resource != 'deployments' || ${hasLabel("oldObject", labels.relay)}`,
+        message: `the operator may delete only Deployments that have the label ${labels.relay}`,
         reason: "Forbidden",
       },
     ],

@@ -1,6 +1,7 @@
 /**
- * The relief pods of a SessionTier: a StatefulSet of sidecars without an application. Each stores a
- * replica of the shared sessions that the ring assigns to it.
+ * The pods of a SessionTier that run a sidecar without an application. Relief pods are a
+ * StatefulSet, and each stores a replica of the shared sessions that the ring assigns to it. Relay
+ * pods are a Deployment, store nothing, and forward the channels of fronts to the relief pods.
  */
 import { annotations, labels, type Manifest } from "../manifests/index.ts";
 import {
@@ -66,9 +67,9 @@ function sessionVolumes({ memory, storage, isExternal }: ReliefStorage, tier: st
 }
 
 /** Defaults adapt to the values that the tier sets, so that no request exceeds its limit. */
-function resourcesOf(tier: SharedTier, settings: InjectionSettings): Fields {
-  const { requests = {}, limits = {} } = tier.podOptions?.resources ?? {};
-  const sessions = text(tier.isExternal ? "0" : tier.memory);
+function resourcesOf(role: PodRole, settings: InjectionSettings): Fields {
+  const { requests = {}, limits = {} } = role.options?.resources ?? {};
+  const sessions = text(role.sessionMemory);
   const withSessions = (own: Expression): string =>
     String(evaluateExpression(sum(own, sessions), { pod: {}, settings }));
   const atMost = (amount: string, limit: string | undefined, read: (it: string) => number) =>
@@ -107,7 +108,7 @@ function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
 }
 
 /**
- * Prefers a node without another pod of the tier, and then such a zone. Topology spread constraints
+ * Prefers a node without another pod of the role, and then such a zone. Topology spread constraints
  * cannot say this: the scheduler ignores a node that lacks any of their keys, so a rule for zones
  * switches the rule for nodes off where nodes have no zone. A required rule would leave pods
  * pending in clusters with fewer nodes than pods.
@@ -121,42 +122,60 @@ function antiAffinity(labelSelector: Json): Json {
   return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms } };
 }
 
-function podTemplate(tier: SharedTier, settings: InjectionSettings): Json {
-  const reliefLabels = { [labels.relief]: tier.name };
-  const volumes = [...sessionVolumes(tier, tier.name), ...sidecarVolumes];
+/** How the pods of one role differ from those of the other. */
+interface PodRole {
+  readonly roleLabels: Readonly<Record<string, string>>;
+  readonly options: ReliefPodOptions | undefined;
+  /** The memory for sessions, as a byte quantity. */
+  readonly sessionMemory: string;
+  readonly volumes: readonly Fields[];
+  readonly mounts: readonly Fields[];
+}
+
+function podTemplate(role: PodRole, settings: InjectionSettings): Json {
+  const volumes = [...role.volumes, ...sidecarVolumes];
   const pod: Fields = {
     automountServiceAccountToken: false,
     containers: [
       {
         ...sidecarContainer,
-        volumeMounts: [
-          sidecarMounts.run,
-          ...sidecarMounts.own,
-          tier.isExternal ? sidecarMounts.secrets : sidecarMounts.sessions,
-        ],
-        // A pod is ready once it has all its replicas, so a rollout replaces one pod at a time.
+        volumeMounts: [sidecarMounts.run, ...sidecarMounts.own, ...role.mounts],
+        // A relief pod is ready once it has all its replicas, so a rollout replaces one at a time.
         readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
-        resources: resourcesOf(tier, settings),
+        resources: resourcesOf(role, settings),
       },
     ],
     volumes,
     // A new disk belongs to root.
     securityContext: { fsGroup: sidecarUser, fsGroupChangePolicy: "OnRootMismatch" },
   };
-  // No multicast: the operator tells relief pods all their peers.
+  // No multicast: the operator tells these pods all their peers.
   const spec = evaluateValue(pod, { pod: {}, settings: { ...settings, multicast: "false" } });
   return {
     metadata: {
-      labels: { ...reliefLabels, [labels.injected]: "true", [labels.inject]: "false" },
+      labels: { ...role.roleLabels, [labels.injected]: "true", [labels.inject]: "false" },
       // Includes the session volume: the budget blocks eviction until all other pods are in sync.
       annotations: { [safeToEvict]: emptyDirNames(volumes).join(",") },
     },
     spec: {
       ...(isObject(spec) ? spec : {}),
-      ...schedulingOf(tier.podOptions),
-      affinity: antiAffinity({ matchLabels: reliefLabels }),
+      ...schedulingOf(role.options),
+      affinity: antiAffinity({ matchLabels: role.roleLabels }),
     },
   };
+}
+
+/** An owner reference. Kubernetes deletes an object when its owner is deleted. */
+function ownedBy(type: Pick<Manifest, "apiVersion" | "kind">, { name, uid }: NamedTier) {
+  return { ownerReferences: [{ ...type, name, uid, controller: true, blockOwnerDeletion: false }] };
+}
+
+const tierType = { apiVersion, kind: "SessionTier" } as const;
+
+/** Prevents node drains from evicting two pods at once. It selects the pods with its own labels. */
+function budget(metadata: Manifest["metadata"]): Manifest {
+  const spec = { maxUnavailable: 1, selector: { matchLabels: metadata.labels } };
+  return { apiVersion: "policy/v1", kind: "PodDisruptionBudget", metadata, spec };
 }
 
 /** Where a relief pod stores sessions. Sizes are byte quantities. */
@@ -181,22 +200,25 @@ export interface SharedTier extends NamedTier, ReliefStorage, ReliefPods {
   readonly podOptions?: ReliefPodOptions | undefined;
 }
 
-/** The StatefulSet, and the budget that prevents node drains from evicting two pods at once. */
+/** A manifest whose spec a policy compares. */
+export type ManifestWithSpec = Manifest & { readonly spec: Json };
+
+/** The StatefulSet of the relief pods, and their PodDisruptionBudget. */
 export function reliefObjects(
-  shared: SharedTier,
+  tier: SharedTier,
   settings: InjectionSettings,
-): readonly [set: Manifest & { readonly spec: Json }, budget: Manifest] {
-  const { namespace, name: tier, uid, storage, pods, ring } = shared;
-  const reliefLabels = { [labels.relief]: tier };
-  const selector = { matchLabels: reliefLabels };
-  const owner = { apiVersion, kind: "SessionTier", name: tier, uid, controller: true };
-  const metadata = {
-    namespace,
-    name: reliefSetName(shared),
-    labels: reliefLabels,
-    ownerReferences: [{ ...owner, blockOwnerDeletion: false }],
+): readonly [set: ManifestWithSpec, budget: Manifest] {
+  const { namespace, storage, isExternal, pods, ring } = tier;
+  const roleLabels = { [labels.relief]: tier.name };
+  const name = reliefSetName(tier);
+  const metadata = { namespace, name, labels: roleLabels, ...ownedBy(tierType, tier) };
+  const role: PodRole = {
+    roleLabels,
+    options: tier.podOptions,
+    sessionMemory: isExternal ? "0" : tier.memory,
+    volumes: sessionVolumes(tier, tier.name),
+    mounts: [isExternal ? sidecarMounts.secrets : sidecarMounts.sessions],
   };
-  const template = podTemplate(shared, settings);
   return [
     {
       apiVersion: "apps/v1",
@@ -205,19 +227,14 @@ export function reliefObjects(
       // No Service has this name. The pods find each other through the operator.
       spec: {
         replicas: pods,
-        serviceName: metadata.name,
-        selector,
-        template,
+        serviceName: name,
+        selector: { matchLabels: roleLabels },
+        template: podTemplate(role, settings),
         podManagementPolicy: "Parallel",
         ...(storage === undefined ? {} : volumeClaims(storage)),
       },
     },
-    {
-      apiVersion: "policy/v1",
-      kind: "PodDisruptionBudget",
-      metadata,
-      spec: { maxUnavailable: 1, selector },
-    },
+    budget(metadata),
   ];
 }
 
@@ -228,4 +245,62 @@ function volumeClaims(storage: string) {
     volumeClaimTemplates: [{ metadata: { name: sidecarMounts.sessions.name }, spec }],
     persistentVolumeClaimRetentionPolicy: { whenDeleted: "Delete", whenScaled: "Delete" },
   };
+}
+
+/** A tier with relay pods. */
+export interface RelayedTier extends Pick<SharedTier, "namespace" | "name" | "uid" | "podOptions"> {
+  readonly replicas: number;
+}
+
+export function relayDeploymentName({ name }: Pick<NamedTier, "name">): string {
+  return `${name}-relay`;
+}
+
+const deploymentType = { apiVersion: "apps/v1", kind: "Deployment" } as const;
+
+function relayMetadata(tier: RelayedTier) {
+  const { namespace, name } = tier;
+  return { namespace, name: relayDeploymentName(tier), labels: { [labels.relay]: name } };
+}
+
+/** Relay pods follow `relief.pods`, except for its amounts of memory, which include sessions. */
+export function relayDeployment(tier: RelayedTier, settings: InjectionSettings): ManifestWithSpec {
+  const metadata = { ...relayMetadata(tier), ...ownedBy(tierType, tier) };
+  const { requests, limits } = tier.podOptions?.resources ?? {};
+  const resources = { requests: { cpu: requests?.cpu }, limits: { cpu: limits?.cpu } };
+  const role: PodRole = {
+    roleLabels: metadata.labels,
+    options: { ...tier.podOptions, resources },
+    sessionMemory: "0",
+    volumes: [],
+    mounts: [],
+  };
+  const selector = { matchLabels: metadata.labels };
+  const spec = { replicas: tier.replicas, selector, template: podTemplate(role, settings) };
+  return { ...deploymentType, metadata, spec };
+}
+
+/**
+ * The PodDisruptionBudget and the NetworkPolicy of the relay pods. The Deployment owns them, so
+ * deleting it removes everything. Policies add up, so this one admits no more than the policy that
+ * docs/security-model.md recommends: an open metrics port would weaken a namespace that denies all.
+ */
+export function relayPolicies(
+  tier: RelayedTier,
+  deploymentUid: string,
+  settings: InjectionSettings,
+): readonly [budget: Manifest, networkPolicy: ManifestWithSpec] {
+  const own = relayMetadata(tier);
+  const metadata = { ...own, ...ownedBy(deploymentType, { name: own.name, uid: deploymentUid }) };
+  const from = [{ podSelector: { matchLabels: { [labels.injected]: "true" } } }];
+  const ports = [{ port: Number(settings["peerPort"]), protocol: "TCP" }];
+  const spec = {
+    podSelector: { matchLabels: own.labels },
+    policyTypes: ["Ingress"],
+    ingress: [{ from, ports }],
+  };
+  return [
+    budget(metadata),
+    { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec },
+  ];
 }

@@ -10,6 +10,8 @@ export const labels = {
   injected: "spillway.dev/injected",
   /** On relief pods and their objects. The value is the name of the SessionTier. */
   relief: "spillway.dev/relief",
+  /** On relay pods and their objects. The value is the name of the SessionTier. */
+  relay: "spillway.dev/relay",
   /**
    * `"true"` on a ConfigMap with descriptor sets makes the operator watch it. A ConfigMap without
    * the label is polled every few minutes.

@@ -36,7 +36,14 @@ export const watchedRules: readonly PolicyRule[] = [
   },
   // Only for relief pods, which operatorReliefPolicy enforces.
   { apiGroups: ["apps"], resources: ["statefulsets"], verbs: ["list", "watch", "create", "patch"] },
+  // Only for relay pods, which operatorRelayPolicy and operatorDeletionPolicy enforce.
+  {
+    apiGroups: ["apps"],
+    resources: ["deployments"],
+    verbs: ["list", "watch", "create", "patch", "delete"],
+  },
   { apiGroups: ["policy"], resources: ["poddisruptionbudgets"], verbs: ["create", "patch"] },
+  { apiGroups: ["networking.k8s.io"], resources: ["networkpolicies"], verbs: ["create", "patch"] },
   { apiGroups: ["events.k8s.io"], resources: ["events"], verbs: ["create", "patch"] },
 ];
 

@@ -13,7 +13,7 @@ export {
 export { reconcileDemand } from "./demand.ts";
 export { type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
 export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
-export { reconcileTier } from "./session-tier.ts";
+export { type ObservedRelays, reconcileTier } from "./session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";
 export { type MissingCounts, type MissingPod, MissingSidecars } from "./missing-sidecars.ts";
 export type {

@@ -19,6 +19,17 @@ export interface ObservedTier extends Observed<FrontReport> {
   readonly stuck?: StuckPods | undefined;
   /** The relief pods store the sessions in the user's Valkey. @default false */
   readonly usesValkey?: boolean;
+  /** Absent without `relay`. */
+  readonly relays?: ObservedRelays | undefined;
+}
+
+/** The numbers of a tier's relay pods. Those that are being deleted are not counted. */
+export interface ObservedRelays {
+  readonly desired: number;
+  readonly active: number;
+  readonly ready: number;
+  /** Their label selector, as a string. */
+  readonly selector: string;
 }
 
 /** The number of replicas of each session. */
@@ -37,7 +48,7 @@ export const reconcileTier = createReconciler<
   accept: acceptance,
   countsOf,
   computeConditions: (surveyed, { refusal, read, observed }) => {
-    const { reliefPods, ring, stuck, usesValkey = false } = observed;
+    const { reliefPods, ring, stuck, relays, usesValkey = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
     const missing = missingPods(notReady(reliefPods ?? []), usesValkey);
     // New sessions are refused only if two of their owners are full.
@@ -47,7 +58,12 @@ export const reconcileTier = createReconciler<
       Ready: refusal ?? unapplied ?? missing.ready ?? served,
       Progressing: membershipChange(ring) ?? rollingOut(surveyed),
       Degraded:
-        stuck?.degraded ?? sidecarsMissing(surveyed) ?? full ?? missing.degraded ?? asExpected,
+        stuck?.degraded ??
+        sidecarsMissing(surveyed) ??
+        full ??
+        missing.degraded ??
+        relaysMissing(relays) ??
+        asExpected,
       ...(reliefPods !== undefined && !usesValkey && { Redundant: redundancy(reliefPods) }),
     };
   },
@@ -59,13 +75,18 @@ export const reconcileTier = createReconciler<
 /** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
 function countsOf(
   { active, fresh, applied }: Survey<FrontReport>,
-  { observed: { reliefPods, usesValkey = false } }: { readonly observed: ObservedTier },
+  { observed: { reliefPods, relays, usesValkey = false } }: { readonly observed: ObservedTier },
 ): Counts {
   const tables = fresh.flatMap(({ report }) => report?.part ?? []);
   const pods = {
     selectedPods: active.length,
     fronts: applied.length,
     ...(reliefPods && { reliefPodsInSync: reliefPods.filter(isInSync).length }),
+    ...(relays && {
+      relays: relays.active,
+      readyRelays: relays.ready,
+      relaySelector: relays.selector,
+    }),
   };
   if (tables.length === 0 && active.length > 0) return pods;
   const sum = (of: keyof FrontReport): number =>
@@ -156,6 +177,15 @@ function missingPods(
     ready: { status: "False", reason: usesValkey ? reason : "NoPrimary", message },
     degraded: { status: "True", reason, message },
   };
+}
+
+/** Missing relays never make a tier unready, because fronts can connect to the relief pods. */
+function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | undefined {
+  if (relays === undefined || relays.ready >= relays.desired) return undefined;
+  const { ready, desired, selector } = relays;
+  const effect = ready === 0 ? "The fronts connect to the relief pods directly." : "Sessions work.";
+  const message = `${String(ready)} of ${String(desired)} relay pods are ready. ${effect} If it stays like this, look at the Deployment and the pods with the label ${selector}.`;
+  return { status: "True", reason: "RelaysMissing", message };
 }
 
 /** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */

@@ -150,7 +150,8 @@ async function tendPods(): Promise<void> {
   }
   for (const { metadata } of pods) {
     const { name, uid = "", labels = {} } = metadata;
-    if (sidecars.has(uid) || uid === web.pod.uid || "spillway.dev/relief" in labels) continue;
+    const isOfTier = "spillway.dev/relief" in labels || "spillway.dev/relay" in labels;
+    if (sidecars.has(uid) || uid === web.pod.uid || isOfTier) continue;
     const pod = { namespace, name, uid, serviceAccount: "default" };
     await runPod(cluster.admin.api, pod);
     sidecars.set(uid, await startSidecar(cluster, pod, operator.controlAddress));
@@ -239,7 +240,13 @@ async function applyTier(): Promise<void> {
   const settings = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps/spillway-injection`;
   await eventually(() => cluster.admin.api.merge(settings, { data }));
   const tier = tierManifest((it) => (it.spec.relief = {}));
-  await cluster.admin.kubectl(["apply", "-n", namespace, "-f", "-"], tier);
+  const apply = ["apply", "-n", namespace, "-f", "-"];
+  // Relays are added and removed again.
+  await cluster.admin.kubectl(apply, { ...tier, spec: { ...tier.spec, relay: {} } });
+  const policies = `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`;
+  await eventually(async () => (await cluster.admin.api.list(policies)).length === 1);
+  await cluster.admin.kubectl(apply, tier);
+  await eventually(async () => (await cluster.admin.api.list(policies)).length === 0);
   const sets = `/apis/apps/v1/namespaces/${namespace}/statefulsets`;
   await eventually(() => cluster.admin.api.get(`${sets}/${String(tier.metadata.name)}-relief`));
 }

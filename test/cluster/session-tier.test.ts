@@ -2,11 +2,29 @@
  * A SessionTier from its manifest to the sidecar's table and back to its status, on a real API
  * server. The tests are one story, in this order.
  */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { relayDeployment, relayPolicies } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { injectionSettings } from "../support/injection-settings.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
+import {
+  deniedBy,
+  deploymentDeletionRefusal,
+  networkRefusals,
+  refusingPolicies,
+  relayRefusals,
+} from "../support/policy-refusals.ts";
 import { type SocketAnswer, type SocketCall, socketCall } from "../support/socket-client.ts";
-import { type Cluster, createPod, installOperator, startCluster } from "./index.ts";
+import {
+  type Cluster,
+  createOperatorPod,
+  createPod,
+  installOperator,
+  operatorIdentity,
+  runPod,
+  startCluster,
+  type User,
+} from "./index.ts";
 import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { type SidecarProcess, startSidecar } from "./sidecar-process.ts";
 import { collection, conditionOf } from "./workload.ts";
@@ -21,7 +39,7 @@ let operator: OperatorProcess;
 let sidecar: SidecarProcess;
 
 beforeAll(async () => {
-  cluster = await startCluster();
+  cluster = await startCluster({ controllers: true });
   await installOperator(cluster);
   await cluster.addNamespace(namespace);
   operator = await startOperator(cluster, "spillway-operator-0");
@@ -108,4 +126,85 @@ test("a tier that is deleted is gone from its pods, the others are not", async (
     what: "the end of the tier",
   });
   expect((await call()).status).toBe(200);
+});
+
+describe("a tier with relay", () => {
+  const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;
+  const policies = `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`;
+  const selector = "spillway.dev/relay=shared";
+  const kubectl = (...args: readonly string[]) => cluster.admin.kubectl(["-n", namespace, ...args]);
+  const applyWith = (relay: object | undefined) =>
+    apply("shared", (it) => Object.assign(it.spec, { relief: {}, relay }));
+  const objects = async () =>
+    (await kubectl("get", "deploy,pdb,netpol", "-l", selector, "-o", "name")).match(/\S+/g) ?? [];
+  let asOperator: User;
+
+  beforeAll(async () => {
+    const { trustBundle: _, operatorVersion: __, ...data } = injectionSettings;
+    const maps = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`;
+    await eventually(() => cluster.admin.api.merge(`${maps}/spillway-injection`, { data }));
+    ({ user: asOperator } = await createOperatorPod(cluster, "spillway-operator-1"));
+  });
+
+  async function hasStatus(expected: object): Promise<void> {
+    await eventually(async () => {
+      expect((await cluster.admin.api.get(`${tiers}/shared`)).status).toMatchObject(expected);
+      return true;
+    });
+  }
+
+  test("gets a Deployment, a budget and a network policy, and counts its ready relays", async () => {
+    await applyWith({});
+    await eventually(async () => (await objects()).length === 3, { what: "three objects" });
+    await hasStatus({ relays: 2, readyRelays: 0 });
+    const pods = `/api/v1/namespaces/${namespace}/pods?labelSelector=${selector}`;
+    const { name = "", uid = "" } = (await cluster.admin.api.list(pods))[0]?.metadata ?? {};
+    await runPod(cluster.admin.api, { namespace, name, uid, serviceAccount: "default" });
+    await hasStatus({ relays: 2, readyRelays: 1 });
+  });
+
+  test("is scaled by kubectl scale, and shows autoscalers its pods", async () => {
+    await kubectl("scale", "tier/shared", "--replicas=3");
+    await hasStatus({ relays: 3 });
+    expect(await cluster.admin.api.get(`${tiers}/shared/scale`)).toMatchObject({
+      spec: { replicas: 3 },
+      status: { replicas: 3, selector },
+    });
+    await expect(kubectl("scale", "tier/shared", "--replicas=0")).rejects.toThrow();
+    await expect(kubectl("scale", "tier/carts", "--replicas=2")).rejects.toThrow();
+  });
+
+  const other = { namespace, name: "other", uid: "a", replicas: 1 };
+
+  test.each([
+    ...relayRefusals.map((it) => ({ ...it, kind: "relays" as const })),
+    ...networkRefusals.map((it) => ({ ...it, kind: "network" as const })),
+  ])("does not let the operator write $kind with $name", async ({ kind, change, says }) => {
+    const [path, made] =
+      kind === "relays"
+        ? [deployments, relayDeployment(other, injectionSettings)]
+        : [policies, relayPolicies(other, "b", injectionSettings)[1]];
+    const object = structuredClone(made) as Json;
+    await asOperator.api.create(`${path}?dryRun=All`, object);
+    change(object);
+    await expect(asOperator.api.create(`${path}?dryRun=All`, object)).rejects.toThrow(
+      `${deniedBy(refusingPolicies[kind])}${says}`,
+    );
+  });
+
+  test("does not let the operator take over or delete a user's Deployment", async () => {
+    await kubectl("create", "deployment", "other-relay", "--image=app", "--replicas=0");
+    const path = `${deployments}/other-relay`;
+    const { metadata } = relayDeployment(other, injectionSettings);
+    await expect(asOperator.api.merge(path, { metadata })).rejects.toThrow(refusingPolicies.relays);
+    await expect(asOperator.api.delete(path)).rejects.toThrow(deploymentDeletionRefusal.says);
+  });
+
+  test("loses all three objects when relay is removed, and can get them again", async () => {
+    await applyWith(undefined);
+    await eventually(async () => (await objects()).length === 0, { what: "no objects" });
+    await applyWith({ replicas: 1 });
+    await eventually(async () => (await objects()).length === 3, { what: "three objects" });
+    await hasStatus({ relays: 1 });
+  });
 });

@@ -24,6 +24,8 @@ export const refusingPolicies = {
   secrets: "operator-secrets.spillway.dev",
   scale: "operator-scale.spillway.dev",
   reliefs: "operator-relief.spillway.dev",
+  relays: "operator-relay.spillway.dev",
+  network: "operator-network.spillway.dev",
   budgets: "operator-budgets.spillway.dev",
   deletions: "operator-deletions.spillway.dev",
 } as const;
@@ -180,7 +182,7 @@ export function scaleRefusal(namespace: (typeof unscaledNamespaces)[number]): Po
   };
 }
 
-/** A StatefulSet that the operator would make. */
+/** A StatefulSet, Deployment or NetworkPolicy that the operator would make. */
 export interface RefusedSet extends PolicyRefusal {
   /** @param set as it makes it for a SessionTier. */
   readonly change: (set: Json) => void;
@@ -380,6 +382,44 @@ export const reliefRefusals: readonly RefusedSet[] = [
     says: changed,
   },
 ];
+
+/** The Deployments of relay pods are limited in the same way. Their pods store no sessions. */
+export const relayRefusals: readonly RefusedSet[] = reliefRefusals
+  .filter(({ name }) => !/^a disk|its sessions$/.test(name))
+  .map((it) => ({
+    ...it,
+    says: it.says.replaceAll("StatefulSet", "Deployment").replace("/relief", "/relay"),
+  }));
+
+const onlyRelays = "a NetworkPolicy of the operator may only let sidecars connect to relay pods";
+
+/** With the right to write NetworkPolicies one could isolate any pod, or open it to all. */
+export const networkRefusals: readonly RefusedSet[] = [
+  {
+    name: "one without an owner",
+    change: (it) => delete it.metadata.ownerReferences,
+    says: "the operator may write only objects that belong to a Deployment and have the label spillway.dev/relay",
+  },
+  { name: "one for all pods", change: (it) => (it.spec.podSelector = {}), says: onlyRelays },
+  { name: "any client", change: (it) => delete it.spec.ingress[0].from, says: onlyRelays },
+  {
+    name: "clients of other namespaces",
+    change: (it) => (it.spec.ingress[0].from[0].namespaceSelector = {}),
+    says: onlyRelays,
+  },
+  {
+    name: "another port",
+    change: (it) => (it.spec.ingress[0].ports[0].port = 1),
+    says: onlyRelays,
+  },
+  { name: "a rule for egress", change: (it) => (it.spec.egress = [{}]), says: onlyRelays },
+];
+
+/** With the right to delete Deployments one could remove any application. */
+export const deploymentDeletionRefusal: PolicyRefusal = {
+  name: "the Deployment of an application",
+  says: "the operator may delete only Deployments that have the label spillway.dev/relay",
+};
 
 /** A pod that the operator would delete. */
 export interface RefusedDeletion extends PolicyRefusal {

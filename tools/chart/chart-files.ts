@@ -82,6 +82,7 @@ const aggregatedRules = {
       resources: resourcePlurals,
       verbs: ["create", "delete", "deletecollection", "patch", "update"],
     },
+    { apiGroups: [apiGroup], resources: ["sessiontiers/scale"], verbs: ["get", "patch", "update"] },
   ],
 } as const satisfies Readonly<Record<string, readonly PolicyRule[]>>;
 

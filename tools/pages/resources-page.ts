@@ -21,7 +21,9 @@ import { table } from "./page-table.ts";
 import {
   configMapRefusals,
   deletionRefusals,
+  deploymentDeletionRefusal,
   deputyRefusals,
+  networkRefusals,
   podRefusals,
   type PolicyRefusal,
   refusingPolicies,
@@ -227,9 +229,15 @@ PodDisruptionBudgets only for their pods (\`${refusingPolicies.budgets}\`):
 
 ${policyTable(reliefRefusals)}
 
-It may delete pods only to replace a relief pod on a dead node (\`${refusingPolicies.deletions}\`):
+The same limits apply to the Deployments of relay pods (\`${refusingPolicies.relays}\`). It may write NetworkPolicies only
+for these pods (\`${refusingPolicies.network}\`):
 
-${policyTable(deletionRefusals)}
+${policyTable(networkRefusals)}
+
+It may delete pods only to replace a relief pod on a dead node, and Deployments only to remove relay pods
+(\`${refusingPolicies.deletions}\`):
+
+${policyTable([...deletionRefusals, deploymentDeletionRefusal])}
 
 ## Pods and templates of pods
 

@@ -71,9 +71,26 @@
     - create
     - patch
 - apiGroups:
+    - apps
+  resources:
+    - deployments
+  verbs:
+    - list
+    - watch
+    - create
+    - patch
+    - delete
+- apiGroups:
     - policy
   resources:
     - poddisruptionbudgets
+  verbs:
+    - create
+    - patch
+- apiGroups:
+    - networking.k8s.io
+  resources:
+    - networkpolicies
   verbs:
     - create
     - patch
@@ -192,6 +209,14 @@
     - create
     - delete
     - deletecollection
+    - patch
+    - update
+- apiGroups:
+    - spillway.dev
+  resources:
+    - sessiontiers/scale
+  verbs:
+    - get
     - patch
     - update
 {{- end }}

@@ -206,6 +206,13 @@ test("a tier is told as its sidecars say, else as the operator wrote it", () => 
   ]);
 });
 
+test("a tier with `relay` shows how many of its relays are ready", () => {
+  const manifest = tierManifest((it) => Object.assign(it.spec, { relief: {}, relay: {} }));
+  const tier = storedKinds.SessionTier.read(stored(manifest, { conditions: well, readyRelays: 1 }));
+  const { tiers } = clusterStatus(observed({ tiers: [tier] }));
+  expect(tiers).toMatchObject([{ relays: { ready: 1, desired: 2 } }]);
+});
+
 test("the operator's last numbers where nobody may be asked, and why", () => {
   const queryError = new ClusterError("FORBIDDEN", { text: "ann may not", remedy: "Ask." });
   const items = { ready: 7, dead: 1 };

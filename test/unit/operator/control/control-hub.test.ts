@@ -60,7 +60,7 @@ describe("what a sidecar is told", () => {
     const tier = testTier({ spec: { relief: {} } });
     const web = rig.attached({ tiers: [tier] });
     const other = rig.attached({ tiers: [testTier({ spec: { relief: {} } })] });
-    const keeper = rig.attached({ tiers: [tier], reliefTierUid: tier.uid });
+    const keeper = rig.attached({ tiers: [tier], servedTierUid: tier.uid });
     const peerAddress = { addresses: ["10.0.0.7"], port: 17_077 };
     rig.send(keeper.stream, { case: "report", value: { peerAddress } });
     rig.elapse(1_000);

@@ -5,6 +5,8 @@ import { sharingOf } from "../../../../operator/controller/sharing.ts";
 import { noDescriptors, type PodAssignment } from "../../../../operator/control/index.ts";
 import { cachedCapability, cachedDemand, cachedTier } from "../../../support/cached-resources.ts";
 
+const noRelays = { running: [], active: [], ready: [] };
+
 const pod = { metadata: { namespace: "shop", name: "web-0", uid: "uid-web-0" } };
 const demand = cachedDemand();
 const capability = cachedCapability();
@@ -19,6 +21,7 @@ function rig(tiers: CachedTier[] = []) {
     cluster: {
       selecting: () => ({ demands: [demand], capabilities: [capability], tiers }),
       reliefSlotsOf: () => keepers,
+      relayPodsOf: () => noRelays,
       ringOf: () => undefined,
       podsSelectedBy,
       invalidIn: () => ({ demands: [], capabilities: [], tiers: [] }),
@@ -103,7 +106,12 @@ test("who shares the sessions of a tier is worked out once for all pods that onl
   const toldWith = (all: ReturnType<typeof keepers>) =>
     sharingOf(
       tier,
-      { reliefSlotsOf: () => all, podsSelectedBy: () => [], ringOf: () => undefined },
+      {
+        reliefSlotsOf: () => all,
+        relayPodsOf: () => noRelays,
+        podsSelectedBy: () => [],
+        ringOf: () => undefined,
+      },
       pod,
     );
   const before = keepers("a");

@@ -195,3 +195,90 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     expect(rig.server.requests.filter(({ url }) => url.includes("paused-relief"))).toEqual([]);
   });
 });
+
+describe("the relay pods of a SessionTier", () => {
+  const deployments = "/apis/apps/v1/namespaces/shop/deployments";
+  const relayed = (relay: object | undefined) =>
+    shopTier("carts", (it) => {
+      Object.assign(it.spec, { relief: {}, relay });
+      it.metadata.generation = relay === undefined ? 2 : 1;
+    });
+
+  function putRelay(name: string, state: "starting" | "ready" | "terminating" | "evicted"): string {
+    const { metadata, status } = shopPod(name, { "spillway.dev/relay": "carts" });
+    const conditions = [{ type: "Ready", status: state === "starting" ? "False" : "True" }];
+    const deletion = state === "terminating" && { deletionTimestamp: "2026-01-01T00:00:30Z" };
+    const phase = state === "evicted" ? "Failed" : "Running";
+    const pod = {
+      metadata: { ...metadata, ...deletion },
+      status: { ...status, phase, conditions },
+    };
+    return put(pod);
+  }
+
+  const relaysAt = (pod: string, ...uids: readonly string[]) =>
+    rig.until(() => sharingAt(pod)?.relays.join() === uids.toSorted().join(), `relays at ${pod}`);
+
+  async function lead(): Promise<string> {
+    rig.server.put(tiers, relayed({}));
+    putSet();
+    put(reliefPod("carts-relief-0"));
+    const web = put(shopPod("web-0"));
+    await rig.lead();
+    return web;
+  }
+
+  test("are known to relief pods before fronts use them, and until they have ended", async () => {
+    await lead();
+    const relay = putRelay("carts-relay-a", "starting");
+    await relaysAt("carts-relief-0", relay);
+    await relaysAt("carts-relay-a", relay);
+    await relaysAt("web-0");
+    putRelay("carts-relay-a", "ready");
+    await relaysAt("web-0", relay);
+    putRelay("carts-relay-a", "terminating");
+    await relaysAt("web-0");
+    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+    putRelay("carts-relay-a", "evicted");
+    await relaysAt("carts-relief-0");
+  });
+
+  test("get the fronts and the relief pods, are no fronts, and can be dialled", async () => {
+    const web = await lead();
+    const relay = putRelay("carts-relay-a", "ready");
+    await relaysAt("carts-relay-a", relay);
+    expect(sharingAt("carts-relay-a")).toMatchObject({ fronts: [web], epoch: 7n });
+    const { servedTierUid, tiers: [tier] = [] } = rig.sidecars.assigned.get("carts-relay-a") ?? {};
+    expect(servedTierUid).toBe(tier?.uid);
+    const second = put(shopPod("web-1"));
+    await rig.until(() => sharingAt("carts-relay-a")?.fronts[1] === second, "a second front");
+  });
+
+  test("are taken from the fronts when `relay` is removed, and can still drain", async () => {
+    await lead();
+    const relay = putRelay("carts-relay-a", "ready");
+    await relaysAt("web-0", relay);
+    rig.server.put(tiers, relayed(undefined));
+    await relaysAt("web-0");
+    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+  });
+
+  test("have a Deployment that is restored when it is deleted, until `relay` is removed", async () => {
+    const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
+    rig.server.put(settingsMap, settings);
+    const sent = (method: string) =>
+      rig.server.requests.filter((it) => it.method === method && it.url.startsWith(deployments));
+    await lead();
+    await rig.until(() => sent("PATCH").length > 0, "a Deployment");
+    expect(sent("PATCH")[0]?.body).toMatchObject({ spec: { replicas: 2 } });
+    await rig.time.elapse(5_000);
+    const count = sent("PATCH").length;
+    rig.server.remove(`${deployments}/carts-relay`);
+    await rig.until(() => sent("PATCH").length > count, "another one");
+    expect(sent("DELETE")).toEqual([]);
+    rig.server.put(tiers, relayed(undefined));
+    await rig.until(() => sent("DELETE").length > 0, "its deletion");
+  });
+});

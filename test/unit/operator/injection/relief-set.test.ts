@@ -1,5 +1,12 @@
 import { expect, test } from "vitest";
-import { at, listAt, reliefObjects, stringsAt } from "../../../../operator/injection/index.ts";
+import {
+  at,
+  listAt,
+  relayDeployment,
+  relayPolicies,
+  reliefObjects,
+  stringsAt,
+} from "../../../../operator/injection/index.ts";
 import type { ReliefPodOptions } from "../../../../resources/index.ts";
 import { quantityBytes } from "../../../../resources/settings/index.ts";
 import { injectionSettings } from "../../../support/injection-settings.ts";
@@ -57,4 +64,27 @@ test("a default gives way to what the tier says, so that no request is above its
   expect(resourcesOf({ limits: small })).toEqual({ requests: small, limits: small });
   const large = { cpu: "2", memory: "2Gi" };
   expect(resourcesOf({ requests: large })).toEqual({ requests: large, limits: { memory: "2Gi" } });
+});
+
+test("relay pods run where relief pods may, and reserve no memory for sessions", () => {
+  const resources = { requests: { cpu: "1", memory: "4Gi" }, limits: { cpu: "2", memory: "8Gi" } };
+  const podOptions = { resources, nodeSelector: { pool: "stable" } };
+  const { spec } = relayDeployment({ ...tier, podOptions, replicas: 2 }, injectionSettings);
+  const requests = { cpu: "1", memory: injectionSettings.memoryRequest };
+  expect(at(spec, ["template", "spec"])).toMatchObject({
+    nodeSelector: podOptions.nodeSelector,
+    containers: [{ resources: { requests, limits: { cpu: "2", memory: "352Mi" } } }],
+  });
+});
+
+test("relay pods have their own budget, and do not count for that of the relief pods", () => {
+  const relayed = { ...tier, replicas: 2 };
+  const { spec } = relayDeployment(relayed, injectionSettings);
+  const podLabels = stringsAt(spec, ["template", "metadata", "labels"]);
+  expect(podLabels.has("spillway.dev/relief")).toBe(false);
+  const selector = { matchLabels: { "spillway.dev/relay": podLabels.get("spillway.dev/relay") } };
+  expect(relayPolicies(relayed, "b", injectionSettings)).toMatchObject([
+    { spec: { maxUnavailable: 1, selector } },
+    { spec: { podSelector: selector } },
+  ]);
 });

@@ -4,6 +4,7 @@ import {
   installedPolicies,
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorRelayPolicy,
   operatorReliefPolicy,
 } from "../../../../operator/injection/index.ts";
 import {
@@ -16,9 +17,12 @@ import {
 import {
   configMapRefusals,
   deletionRefusals,
+  deploymentDeletionRefusal,
   deputyRefusals,
+  networkRefusals,
   podRefusals,
   refusingPolicies,
+  relayRefusals,
   reliefRefusals,
   scaleRefusal,
   secretRefusals,
@@ -35,6 +39,8 @@ describe("the policies", () => {
     ["operator's Secrets", operatorSecretPolicy(operator)],
     ["operator's scaling", operatorScalePolicy(operator)],
     ["operator's StatefulSets", operatorReliefPolicy(operator)],
+    ["operator's Deployments", operatorRelayPolicy(operator)],
+    ["operator's NetworkPolicies", operatorRelayPolicy(operator).slice(2)],
     ["operator's budgets", operatorBudgetPolicy(operator)],
     ["operator's deletions", operatorDeletionPolicy(operator)],
   ])("%s: refuses when it fails, and is bound", (_, manifests) => {
@@ -51,6 +57,7 @@ describe("the policies", () => {
     operatorSecretPolicy,
     operatorScalePolicy,
     operatorReliefPolicy,
+    operatorRelayPolicy,
     operatorBudgetPolicy,
     operatorDeletionPolicy,
   ])("%o is the operator's alone", (policy) => {
@@ -67,6 +74,7 @@ describe("the table of refusals", () => {
   const [secrets] = operatorSecretPolicy(operator);
   const [scale] = operatorScalePolicy(operator);
   const [reliefs] = operatorReliefPolicy(operator);
+  const [relays, , network] = operatorRelayPolicy(operator);
   const [budgets] = operatorBudgetPolicy(operator);
   const [deletions] = operatorDeletionPolicy(operator);
 
@@ -78,6 +86,8 @@ describe("the table of refusals", () => {
       secrets: secrets?.metadata.name,
       scale: scale?.metadata.name,
       reliefs: reliefs?.metadata.name,
+      relays: relays?.metadata.name,
+      network: network?.metadata.name,
       budgets: budgets?.metadata.name,
       deletions: deletions?.metadata.name,
     });
@@ -90,7 +100,9 @@ describe("the table of refusals", () => {
     ["ConfigMaps", configMaps, configMapRefusals],
     ["Secrets", secrets, secretRefusals],
     ["StatefulSets", reliefs, reliefRefusals],
-    ["deletions", deletions, deletionRefusals],
+    ["Deployments", relays, relayRefusals],
+    ["NetworkPolicies", network, networkRefusals],
+    ["deletions", deletions, [...deletionRefusals, deploymentDeletionRefusal]],
   ])("has every message of the policy on %s, and no other", (_, policy, refusals) => {
     const { validations } = policy?.["spec"] as { validations: { message: string }[] };
     expect(new Set(refusals.map(({ says }) => says))).toEqual(

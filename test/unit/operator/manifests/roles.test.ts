@@ -36,12 +36,12 @@ describe.each(duties)("the roles of an operator %s", (_, duty) => {
     }
   });
 
-  test("let it delete nothing but pods, and bind nothing", () => {
+  test("let it delete nothing but pods and Deployments, and bind nothing", () => {
     const forbidden = ["delete", "deletecollection", "bind", "escalate", "impersonate"];
     const granted = every.flatMap(({ verbs, resources }) =>
       verbs.filter((it) => forbidden.includes(it)).map((it) => `${it} ${resources.join()}`),
     );
-    expect(new Set(granted)).toEqual(new Set(["delete pods"]));
+    expect(new Set(granted)).toEqual(new Set(["delete pods", "delete deployments"]));
   });
 });
 

@@ -243,3 +243,17 @@ test("a stored spec that breaks today's rules is told, and sidecars keep what th
   expect(verdicts(status)).toMatchObject({ Accepted: "False/SpecInvalid" });
   expect(actions).toEqual([]);
 });
+
+test.each([
+  [2, "False/AsExpected"],
+  [1, "True/RelaysMissing"],
+  [0, "True/RelaysMissing"],
+])("a tier with %i of 2 relays ready serves, and is degraded: %s", (ready, Degraded) => {
+  const reliefPods = ["r-0", "r-1", "r-2"].map((name) => ({ pod: name, isReady: true }));
+  const relays = { desired: 2, active: 3, ready, selector: "a=b" };
+  const pods = [reporting("a", table)];
+  const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
+  const { status } = reconcileTier(storedTier(), { ...observed, reliefPods, relays }, nowMs);
+  expect(status).toMatchObject({ relays: 3, readyRelays: ready, relaySelector: "a=b" });
+  expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded });
+});

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ReliefSets } from "../../../../operator/controller/relief-sets.ts";
+import { TierWorkloads } from "../../../../operator/controller/tier-workloads.ts";
 import { transformTier } from "../../../../operator/controller/cached-resource.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 import { shopTier } from "../../../support/controller-rig.ts";
@@ -9,8 +9,13 @@ import type { Json } from "../../../support/manifests.ts";
 test("little is remembered of a StatefulSet that was written", async () => {
   let writes = 0;
   const apply = async () => ({ metadata: { generation: (writes += 1) } });
-  const cluster = { reliefPodsOf: () => [], nowMs: () => 0, reliefSets: new Map() };
-  const sets = new ReliefSets({
+  const cluster = {
+    reliefPodsOf: () => [],
+    nowMs: () => 0,
+    reliefSets: new Map(),
+    relayDeployments: new Map(),
+  };
+  const sets = new TierWorkloads({
     client: { apply },
     cluster,
     settings: () => injectionSettings,

@@ -1,18 +1,26 @@
 import { hash } from "node:crypto";
-import { reliefObjects, type InjectionSettings, reliefSetName } from "../injection/index.ts";
-import { annotations, fieldManagers, labels } from "../manifests/index.ts";
+import {
+  type InjectionSettings,
+  relayDeployment,
+  relayDeploymentName,
+  relayPolicies,
+  reliefObjects,
+  reliefSetName,
+} from "../injection/index.ts";
+import { annotations, fieldManagers, labels, type Manifest } from "../manifests/index.ts";
 import { nextRing, type ReliefPod, type Ring } from "../reconcile/index.ts";
 import {
   type ApiClient,
   ApiError,
   type ApiObject,
+  type ObjectMeta,
   type ReconcileResult,
   resourceType,
   type ResourceType,
   type ScopedCache,
 } from "../kubernetes/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
-import type { CachedTier } from "./cached-resource.ts";
+import type { CachedTier, ReliefSummary } from "./cached-resource.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
@@ -21,6 +29,22 @@ const statefulSets: ResourceType = resourceType({
   version: "v1",
   plural: "statefulsets",
   kind: "StatefulSet",
+  namespaced: true,
+});
+
+const deployments: ResourceType = resourceType({
+  group: "apps",
+  version: "v1",
+  plural: "deployments",
+  kind: "Deployment",
+  namespaced: true,
+});
+
+const networkPolicies: ResourceType = resourceType({
+  group: "networking.k8s.io",
+  version: "v1",
+  plural: "networkpolicies",
+  kind: "NetworkPolicy",
   namespaced: true,
 });
 
@@ -48,12 +72,28 @@ export function reliefSetCache(
     namespaces,
     labelSelector: labels.relief,
     transform: ({ metadata }: ApiObject): CachedReliefSet => {
-      const reliefLabel = { [labels.relief]: metadata.labels?.[labels.relief] ?? "" };
       const ring = parseRing(metadata.annotations?.[annotations.ring] ?? "");
-      return { metadata: { ...slimMetadata(metadata), labels: reliefLabel }, ring };
+      return { metadata: slimWithLabel(metadata, labels.relief), ring };
     },
   };
   return quota.cache<CachedReliefSet>(options);
+}
+
+/** Creates the informer cache of relay Deployments. */
+export function relayDeploymentCache(
+  quota: NamespaceQuota,
+  namespaces: readonly string[],
+): ScopedCache<ApiObject> {
+  return quota.cache<ApiObject>({
+    resource: deployments,
+    namespaces,
+    labelSelector: labels.relay,
+    transform: ({ metadata }) => ({ metadata: slimWithLabel(metadata, labels.relay) }),
+  });
+}
+
+function slimWithLabel(metadata: ObjectMeta, label: string): ObjectMeta {
+  return { ...slimMetadata(metadata), labels: { [label]: metadata.labels?.[label] ?? "" } };
 }
 
 /** The annotation has the ring's numbers in the order of its fields. */
@@ -70,11 +110,12 @@ function parseRing(text: string): Ring | undefined {
     : { epoch, members, next, pods };
 }
 
-export interface ReliefSetsComponents {
+export interface TierWorkloadsComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
   readonly cluster: {
     readonly reliefSets: ScopedCache<CachedReliefSet>;
+    readonly relayDeployments: ScopedCache<ApiObject>;
     reliefPodsOf(tier: StoredMetadata): ReliefPod[];
     nowMs(): number;
   };
@@ -87,33 +128,47 @@ const settingsRetryMs = 1_000;
 /** The requeue delay after a conflict, so that the cache can catch up with the last write. */
 const cacheRetryMs = 250;
 
-/** What was last applied for a tier. */
+/** What was last applied for the relief pods or the relay pods of a tier. */
 interface Written {
   /** A digest, because the objects have 4 KiB that the namespace's quota does not count. */
   readonly digest: string;
   readonly generation: number | undefined;
 }
 
-/** Applies the StatefulSet and the PodDisruptionBudget of a tier's relief pods when they differ. */
-export class ReliefSets {
-  readonly #components: ReliefSetsComponents;
-  /** By uid of the tier. */
+/** The key of what was written for a tier's relay pods. That of its relief pods is its uid. */
+const relayKey = (uid: string): string => `${uid}/relay`;
+
+const applyOptions = { fieldManager: fieldManagers.relief, force: true } as const;
+
+/** Applies the objects of a tier's relief pods and relay pods when they differ. */
+export class TierWorkloads {
+  readonly #components: TierWorkloadsComponents;
   readonly #written = new Map<string, Written>();
   /** When each tier last grew, by its uid. */
   readonly #grownAtMs = new Map<string, number>();
 
-  constructor(components: ReliefSetsComponents) {
+  constructor(components: TierWorkloadsComponents) {
     this.#components = components;
   }
 
   /** @throws {ApiError} if a write fails. */
   async reconcile({ metadata, cachedSpec }: CachedTier): Promise<ReconcileResult> {
-    const { client, cluster } = this.#components;
-    const settings = this.#components.settings();
-    if ((settings?.["trustBundle"] ?? "") === "") return { requeueAfterMs: settingsRetryMs };
-    const { namespace, name, uid } = metadata;
+    const settings = this.#components.settings() ?? {};
+    if ((settings["trustBundle"] ?? "") === "") return { requeueAfterMs: settingsRetryMs };
     const relief = cachedSpec?.summary?.relief;
     if (relief === undefined) return {};
+    const result = await this.#reconcileRelief(metadata, relief, settings);
+    await this.#reconcileRelays(metadata, relief, settings);
+    return result;
+  }
+
+  async #reconcileRelief(
+    metadata: StoredMetadata,
+    relief: ReliefSummary,
+    settings: InjectionSettings,
+  ): Promise<ReconcileResult> {
+    const { client, cluster } = this.#components;
+    const { namespace, name, uid } = metadata;
     const existing = cluster.reliefSets.get(`${namespace}/${reliefSetName(metadata)}`);
     const reliefPods = cluster.reliefPodsOf(metadata);
     const nowMs = cluster.nowMs();
@@ -123,13 +178,9 @@ export class ReliefSets {
     const { memory, storage, isExternal, podOptions } = relief;
     const sizing = { memory, storage, isExternal, pods: ring.pods, ring: formatRing(ring) };
     const tier = { namespace, name, uid, podOptions, ...sizing };
-    const [set, budget] = reliefObjects(tier, settings ?? {});
-    const digest = hash("sha256", JSON.stringify([set, budget]), "base64");
-    const written = this.#written.get(uid);
-    const isUnchanged =
-      existing !== undefined && existing.metadata.generation === written?.generation;
-    if (written?.digest === digest && isUnchanged) return {};
-    const applyOptions = { fieldManager: fieldManagers.relief, force: true };
+    const [set, budget] = reliefObjects(tier, settings);
+    const digest = digestOf([set, budget]);
+    if (this.#isApplied(uid, digest, existing)) return {};
     await client.apply(budgets, budget, applyOptions);
     // The write is conditional, so that an epoch from a stale cache cannot replace a newer one.
     const { resourceVersion } = existing?.metadata ?? {};
@@ -144,9 +195,49 @@ export class ReliefSets {
     return {};
   }
 
+  async #reconcileRelays(
+    { namespace, name, uid }: StoredMetadata,
+    { relayReplicas: replicas, podOptions }: ReliefSummary,
+    settings: InjectionSettings,
+  ): Promise<void> {
+    const { client, cluster } = this.#components;
+    const locator = { namespace, name: relayDeploymentName({ name }) };
+    const existing = cluster.relayDeployments.get(`${namespace}/${locator.name}`);
+    if (replicas === undefined) {
+      this.#written.delete(relayKey(uid));
+      if (existing !== undefined && existing.metadata.deletionTimestamp === undefined) {
+        await client.delete(deployments, locator, { uid: existing.metadata.uid });
+      }
+      return;
+    }
+    const tier = { namespace, name, uid, podOptions, replicas };
+    const deployment = relayDeployment(tier, settings);
+    const digest = digestOf([deployment]);
+    if (this.#isApplied(relayKey(uid), digest, existing)) return;
+    // Forget the last write first, so that a failure of the policies causes another attempt.
+    this.#written.delete(relayKey(uid));
+    const applied = await client.apply(deployments, deployment, applyOptions);
+    const [budget, networkPolicy] = relayPolicies(tier, applied.metadata.uid ?? "", settings);
+    await client.apply(budgets, budget, applyOptions);
+    await client.apply(networkPolicies, networkPolicy, applyOptions);
+    this.#written.set(relayKey(uid), { digest, generation: applied.metadata.generation });
+  }
+
+  /** Whether the same objects were applied last, and nobody has changed the workload since. */
+  #isApplied(key: string, digest: string, existing: ApiObject | undefined): boolean {
+    const written = this.#written.get(key);
+    if (existing === undefined || written?.digest !== digest) return false;
+    return existing.metadata.generation === written.generation;
+  }
+
   /** Forgets a deleted tier. Kubernetes garbage-collects the objects that it owns. */
   forget({ uid }: StoredMetadata): void {
     this.#written.delete(uid);
+    this.#written.delete(relayKey(uid));
     this.#grownAtMs.delete(uid);
   }
+}
+
+function digestOf(objects: readonly Manifest[]): string {
+  return hash("sha256", JSON.stringify(objects), "base64");
 }
