@@ -1,5 +1,6 @@
 import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { reliefPodNames, reliefSetName } from "../injection/index.ts";
+import { zoneLabel } from "../manifests/index.ts";
 import {
   type FrontReport,
   isOlder,
@@ -212,7 +213,8 @@ export class ClusterCache extends Caches {
       const { uid = "", deletionTimestamp: end } = cached.metadata;
       const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
       const nodeName = cached.spec?.nodeName;
-      return { pod, isReady: isReady(cached), deletion, stored, start, nodeName };
+      const zone = cached.metadata.labels?.[zoneLabel];
+      return { pod, isReady: isReady(cached), deletion, stored, start, nodeName, zone };
     });
   }
 

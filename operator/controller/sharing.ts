@@ -11,7 +11,7 @@ import { create } from "@bufbuild/protobuf";
 import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { CachedTier } from "./cached-resource.ts";
 import { type CachedPod, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
-import { type Ring, initialRing } from "../reconcile/index.ts";
+import { type Ring, initialRing, isChangingZone } from "../reconcile/index.ts";
 import type { ReliefPodSlot, ClusterCache, RelayPods } from "./cluster-cache.ts";
 
 interface Memo {
@@ -64,7 +64,7 @@ export function sharingOf(
 function buildSharing(
   { metadata, cachedSpec }: CachedTier,
   {
-    ring: { epoch, members, next },
+    ring,
     pods,
     fronts,
     relays,
@@ -75,11 +75,15 @@ function buildSharing(
     readonly relays: readonly string[];
   },
 ): Sharing {
+  const { epoch, members, next } = ring;
+  const ownersOf = (count: number, zones: Ring["zones"]) =>
+    pods.slice(0, count).map((pod, at) => ({ ...pod, zone: zones?.[at] ?? "" }));
+  const isChanging = next !== members || isChangingZone(ring);
   return create(SharingSchema, {
     fronts: fronts.map((pod) => pod.metadata.uid ?? ""),
     relays: [...relays],
-    owners: pods.slice(0, members),
-    nextOwners: next === members ? [] : pods.slice(0, next),
+    owners: ownersOf(members, ring.zones),
+    nextOwners: isChanging ? ownersOf(next, ring.nextZones) : [],
     epoch: BigInt(epoch),
     hashSeed: cachedSpec?.summary?.relief?.hashSeed ?? seedOf(metadata.uid),
   });

@@ -96,18 +96,30 @@ function slimWithLabel(metadata: ObjectMeta, label: string): ObjectMeta {
   return { ...slimMetadata(metadata), labels: { [label]: metadata.labels?.[label] ?? "" } };
 }
 
-/** The annotation has the ring's numbers in the order of its fields. */
-function formatRing({ epoch, members, next, pods }: Ring): string {
-  return [epoch, members, next, pods].join(" ");
+/**
+ * The annotation has the ring's fields in their order, such as `8 3 4 4 ,, a,b,c,a`. The two lists
+ * of zones are left out if no member has one.
+ */
+function formatRing({ epoch, members, next, pods, zones = [], nextZones = [] }: Ring): string {
+  const hasZones = [...zones, ...nextZones].some((zone) => zone !== "");
+  const listOf = (all: readonly string[], length: number): string =>
+    Array.from({ length }, (_, at) => all[at] ?? "").join();
+  const lists = hasZones ? [listOf(zones, members), listOf(nextZones, next)] : [];
+  return [epoch, members, next, pods, ...lists].join(" ");
 }
 
+/** A zone is the value of a label, so it has at most 63 of these characters. */
+const ringPattern =
+  /^(\d{1,15}) (\d{1,2}) (\d{1,2}) (\d{1,2})(?: ([-\w.,]{1,960}) ([-\w.,]{1,960}))?$/;
+
 function parseRing(text: string): Ring | undefined {
-  const found = /^(\d{1,15}) (\d{1,2}) (\d{1,2}) (\d{1,2})$/.exec(text)?.map(Number);
-  if (found === undefined) return undefined;
-  const [, epoch = 0, members = 0, next = 0, pods = 0] = found;
+  const found = ringPattern.exec(text);
+  if (found === null) return undefined;
+  const [, epoch = 0, members = 0, next = 0, pods = 0] = found.map(Number);
+  const [zones, nextZones] = [found[5]?.split(","), found[6]?.split(",")];
   return Math.min(members, next) === 0 || pods < Math.max(members, next)
     ? undefined
-    : { epoch, members, next, pods };
+    : { epoch, members, next, pods, zones, nextZones };
 }
 
 export interface TierWorkloadsComponents {

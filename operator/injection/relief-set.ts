@@ -3,7 +3,7 @@
  * StatefulSet, and each stores a replica of the shared sessions that the ring assigns to it. Relay
  * pods are a Deployment, store nothing, and forward the channels of fronts to the relief pods.
  */
-import { annotations, labels, type Manifest } from "../manifests/index.ts";
+import { annotations, labels, type Manifest, zoneLabel } from "../manifests/index.ts";
 import {
   apiVersion,
   millicores,
@@ -114,7 +114,7 @@ function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
  * pending in clusters with fewer nodes than pods.
  */
 function antiAffinity(labelSelector: Json): Json {
-  const weights = { "kubernetes.io/hostname": 100, "topology.kubernetes.io/zone": 50 };
+  const weights = { "kubernetes.io/hostname": 100, [zoneLabel]: 50 };
   const terms = Object.entries(weights).map(([topologyKey, weight]) => ({
     weight,
     podAffinityTerm: { topologyKey, labelSelector },

@@ -13,6 +13,7 @@ export {
   podDeletionCost,
   reconcilePaused,
   removedFirst,
+  zoneLabel,
 } from "./labels.ts";
 export type { Manifest, OperatorIdentity } from "./manifest.ts";
 export {

@@ -36,7 +36,7 @@ export const annotations = {
    * The name of the pod's volume that stores queues with durability `Disk` beyond the pod's life.
    */
   stateVolume: "spillway.dev/state-volume",
-  /** On a relief StatefulSet: the epoch, the current and next ring size, and the number of pods. */
+  /** On a relief StatefulSet: the epoch, the current and next ring size, the pods and the zones. */
   ring: "spillway.dev/ring",
   /** On the Lease: the uid of the ServiceAccount that the holder uses. */
   account: "spillway.dev/service-account-uid",
@@ -50,6 +50,12 @@ export const reconcilePaused = "paused";
  * Source: Kubernetes, "Pod deletion cost".
  */
 export const podDeletionCost = "controller.kubernetes.io/pod-deletion-cost";
+
+/**
+ * A Kubernetes label of nodes. Since 1.35 the API server copies it to a pod when the pod is
+ * scheduled, so the operator needs no right to read nodes. Source: Kubernetes, KEP-4742.
+ */
+export const zoneLabel = "topology.kubernetes.io/zone";
 
 /** The only deletion cost that the operator writes. */
 export const removedFirst = "-1000";

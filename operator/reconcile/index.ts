@@ -11,7 +11,7 @@ export {
   reconcileCapability,
 } from "./capability.ts";
 export { reconcileDemand } from "./demand.ts";
-export { type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
+export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
 export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
 export { type ObservedRelays, reconcileTier } from "./session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";

@@ -4,7 +4,13 @@ import { acceptance } from "./accepted.ts";
 import type { ConditionValue } from "./conditions.ts";
 import { withSessionLoss } from "./losses.ts";
 import type { FrontReport, Observed } from "./observed.ts";
-import type { ReliefPod, Ring } from "./ring.ts";
+import {
+  effectiveMembers,
+  isChangingZone,
+  type ReliefPod,
+  replicationFactor,
+  type Ring,
+} from "./ring.ts";
 import { createReconciler } from "./served.ts";
 import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-conditions.ts";
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
@@ -31,9 +37,6 @@ export interface ObservedRelays {
   /** Their label selector, as a string. */
   readonly selector: string;
 }
-
-/** The number of replicas of each session. */
-const replicationFactor = 3;
 
 type Counts = Omit<SessionTierStatus, "conditions" | "observedGeneration">;
 
@@ -75,7 +78,9 @@ export const reconcileTier = createReconciler<
 /** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
 function countsOf(
   { active, fresh, applied }: Survey<FrontReport>,
-  { observed: { reliefPods, relays, usesValkey = false } }: { readonly observed: ObservedTier },
+  {
+    observed: { reliefPods, ring, relays, usesValkey = false },
+  }: { readonly observed: ObservedTier },
 ): Counts {
   const tables = fresh.flatMap(({ report }) => report?.part ?? []);
   const pods = {
@@ -99,7 +104,7 @@ function countsOf(
     ...pods,
     ...(reliefPods === undefined
       ? { entries: sum("entries"), capacity: sum("capacity") }
-      : storedTotals(usesValkey ? [] : reliefPods)),
+      : storedTotals(usesValkey ? [] : reliefPods, ring)),
     hits: sum("hits"),
     misses: sum("misses"),
     evictions: sum("evictions"),
@@ -107,16 +112,19 @@ function countsOf(
 }
 
 /** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
-function storedTotals(reliefPods: readonly ReliefPod[]): Pick<Counts, "entries" | "capacity"> {
+function storedTotals(
+  reliefPods: readonly ReliefPod[],
+  ring?: Ring,
+): Pick<Counts, "entries" | "capacity"> {
   const known = reliefPods.flatMap((it) => (isInSync(it) ? (it.stored ?? []) : []));
   if (known.length === 0) return {};
-  const shareOf = (of: "entries" | "capacity"): number => {
+  const shareOf = (of: "entries" | "capacity", pods: number): number => {
     const mean = known.reduce((sum, stored) => sum + stored[of], 0) / known.length;
-    return Math.min(maxSum, Math.round((mean * reliefPods.length) / replicationFactor));
+    return Math.min(maxSum, Math.round((mean * pods) / replicationFactor));
   };
   // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
-  const capacity = shareOf("capacity");
-  return { entries: shareOf("entries"), ...(capacity > 0 && { capacity }) };
+  const capacity = shareOf("capacity", effectiveMembers(ring ?? {}, reliefPods.length));
+  return { entries: shareOf("entries", reliefPods.length), ...(capacity > 0 && { capacity }) };
 }
 
 /** The relief pods that report having all their sessions, and how many sessions that makes. */
@@ -134,6 +142,10 @@ function isInSync(reliefPod: ReliefPod): boolean {
 
 /** `Progressing` while the membership of the ring changes. */
 function membershipChange(ring: Ring | undefined): ConditionValue | undefined {
+  if (ring !== undefined && isChangingZone(ring)) {
+    const message = "Sessions are being copied, because a relief pod is in another zone now.";
+    return { status: "True", reason: "SessionsMove", message };
+  }
   if (ring === undefined || ring.members === ring.pods) return undefined;
   const { members, next, pods } = ring;
   const message =

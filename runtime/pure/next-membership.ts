@@ -21,6 +21,9 @@ export interface MembershipView<Name> {
   readonly isInSync: (name: Name) => boolean;
 }
 
+/** The most members that leave in one change. */
+export const maxLeaving = 2;
+
 /** @returns the members of the following epoch, or undefined if there is no step to take now. */
 export function nextMembership<Name>(
   { members, next }: Members<Name>,
@@ -35,7 +38,7 @@ export function nextMembership<Name>(
   // One joins at a time, so that two owners of a partition are never both new. At most two leave,
   // so that each partition has an owner that stays, and that takes over before they go.
   const joining = desired.filter(isNew).slice(0, 1);
-  const leaving = members.filter((name) => !desired.includes(name)).slice(-2);
+  const leaving = members.filter((name) => !desired.includes(name)).slice(-maxLeaving);
   const staying = joining.length > 0 ? members : members.filter((name) => !leaving.includes(name));
   const isPossible = joining.every(isRunning) && staying.every(isInSync);
   if (!isPossible || joining.length + leaving.length === 0) return undefined;

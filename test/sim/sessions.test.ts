@@ -32,6 +32,12 @@ test("a subscribed front gets each event, or `missed` after it", () => {
   }
 });
 
+test("sessions stay linearizable while the zones of members change", () => {
+  const runs = [7_001, 7_002, 7_006, 7_007, 7_030, 7_090].map(runSessionsSimulation);
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+  expect(runs.reduce((sum, { facts }) => sum + facts.epochs, 0)).toBeGreaterThan(6);
+});
+
 test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });

@@ -89,6 +89,12 @@ export class Faults {
     podsApart: (p, q) => this.#separate(p, [q]),
   };
 
+  /** One member gets another zone. The members stay the same. */
+  readonly zoneChanged: Story = (p, q) => {
+    this.#tier.moveToAnyZone(this.#simulation.random.pick([p, q]).process.name);
+    this.#tier.changeMembers(this.#tier.members);
+  };
+
   readonly sequences: readonly Story[] = [
     () => {
       const party = (): Party =>

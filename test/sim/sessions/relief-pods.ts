@@ -1,5 +1,5 @@
 /** The relief pods of a simulated tier, and the operator that changes their members. */
-import { type Epoch, membersOf, ringOf } from "../../../sidecar/ring/engine/index.ts";
+import { type Epoch, type Member, membersOf, ringOf } from "../../../sidecar/ring/engine/index.ts";
 import type { ReliefMessage } from "../../../sidecar/sessions/engine/messages.ts";
 import {
   type PeerMessage,
@@ -35,6 +35,8 @@ export interface Simulation {
   /** Of the keys that the programs use, in ascending order. */
   readonly partitions: readonly number[];
   readonly maxHeldKeys: number;
+  /** Whether replicas are placed by zone. */
+  readonly hasZones?: boolean;
   readonly limits: Limits;
   /** Undefined: the fronts do not subscribe. */
   readonly events?: EventLedger | undefined;
@@ -207,14 +209,17 @@ export class ReliefPods {
   /** As the API server has it. */
   epoch: Epoch;
   onEpoch: (epoch: Epoch) => void = () => undefined;
+  /** The zones that the next change of members publishes. */
+  readonly #zones = new Map<string, string>();
   readonly #oldAddresses: OldAddress[] = [];
   readonly #simulation: Simulation;
 
   constructor(simulation: Simulation, memberCount: number) {
     this.#simulation = simulation;
     const names = [0, 1, 2, 3, 4].map((it) => `relief-${it}`);
-    this.epoch = { number: 1, members: names.slice(0, memberCount).map((nodeId) => ({ nodeId })) };
     this.all = names.map((name) => new ReliefPod(name, this, simulation));
+    if (simulation.hasZones === true) for (const name of names) this.moveToAnyZone(name);
+    this.epoch = { number: 1, members: this.#membersOf(this.all.slice(0, memberCount)) };
     for (const pod of this.members)
       simulation.world.after(250 * simulation.random.next(), () => pod.start());
   }
@@ -284,7 +289,8 @@ export class ReliefPods {
     const { world, random } = this.#simulation;
     const { number, members } = this.epoch;
     if (this.epoch.next !== undefined) return;
-    this.#publish({ number: number + 1, members, next: next.map(memberOf) });
+    const nextMembers = this.#membersOf(next);
+    this.#publish({ number: number + 1, members, next: nextMembers });
     for (const pod of next)
       if (!members.some(({ nodeId }) => nodeId === pod.process.name))
         this.named(pod.process.name).start();
@@ -293,10 +299,21 @@ export class ReliefPods {
         world.after(500 * random.next(), poll);
         return;
       }
-      this.#publish({ number: number + 2, members: next.map(memberOf) });
+      this.#publish({ number: number + 2, members: nextMembers });
       onDone?.();
     };
     poll();
+  }
+
+  moveToAnyZone(name: string): void {
+    this.#zones.set(name, this.#simulation.random.pick(["a", "b", "c"]));
+  }
+
+  #membersOf(pods: readonly ReliefPod[]): Member[] {
+    return pods.map(({ process: { name: nodeId } }) => {
+      const zone = this.#zones.get(nodeId);
+      return zone === undefined ? { nodeId } : { nodeId, zone };
+    });
   }
 
   #publish(epoch: Epoch): void {
@@ -305,10 +322,6 @@ export class ReliefPods {
     for (const pod of this.all) this.configure(pod);
     this.onEpoch(epoch);
   }
-}
-
-function memberOf({ process }: ReliefPod) {
-  return { nodeId: process.name };
 }
 
 /** The relief pods agree on the date. `AgreedClock` has its own tests. */

@@ -6,7 +6,9 @@
  * aimed at a rule. One has clocks that stop or jump, and only its writes are checked. One has a
  * single fault on a calm network. Seeds that differ by 1,000 have the same sequence or single
  * fault. One of the two storms runs with small limits on the calls in flight, with calls that fail
- * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999.
+ * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999. In
+ * those that end in 7,000 to 7,999, five members have zones, which change during storms and in
+ * place of the single fault `membersChanged`.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -118,6 +120,7 @@ class Run {
       server: hasServer ? new SimServer(world, random, network) : undefined,
       partitions: partitions.toSorted((one, other) => one - other),
       maxHeldKeys: this.#single === undefined ? random.pick([1, 5, 5]) : 5,
+      hasZones: hasZones(seed),
       limits: limitsOf(seed),
       events: this.#kind < 500 ? undefined : new EventLedger(world, this.#fail.bind(this)),
       fail: (checker, message) => this.#fail(checker, message),
@@ -126,7 +129,8 @@ class Run {
     };
     this.#keys = keys;
     this.#expiring = keys.filter(({ use }) => use === "expiry").map(({ name }) => name);
-    this.#tier = new ReliefPods(this.#simulation, seed % 20 === 2 ? 1 : random.pick([3, 3, 3, 5]));
+    const memberCount = seed % 20 === 2 ? 1 : random.pick([3, 3, 3, 5]);
+    this.#tier = new ReliefPods(this.#simulation, hasZones(seed) ? 5 : memberCount);
     this.#replicas = new Replicas(this.#tier);
     if (!hasServer) this.#checkReplicas();
     if (this.#hasWrongClocks)
@@ -248,7 +252,8 @@ class Run {
     const ofServer =
       server && new ServerFaults(this.#simulation, { ...cluster, server, keys }, plan);
     this.#serverFaults = ofServer;
-    const singles = { ...faults.single, ...ofServer?.single };
+    const ofZones = hasZones(this.#seed) && { membersChanged: faults.zoneChanged };
+    const singles = { ...faults.single, ...ofServer?.single, ...ofZones };
     const firstMs = times.faultsMs + 500 * random.next();
     if (single !== undefined) {
       // The first primaries hand partitions back after 2 s, which would hide stale entries.
@@ -266,6 +271,7 @@ class Run {
     const stories = [...Object.values(singles), ...sequences];
 
     const menu = [random.pick(stories), random.pick(stories), random.pick(aimed)];
+    if (hasZones(this.#seed)) menu.push(faults.zoneChanged);
     const gapMs = random.pick([800, 3_000, 12_000]);
     for (let atMs = firstMs; atMs < calmFromMs; atMs += gapMs * random.next()) {
       world.at(atMs, () => faults.aim(random.pick(menu)));
@@ -291,6 +297,10 @@ class Run {
       history: [...this.#simulation.world.history(), ...lines],
     };
   }
+}
+
+function hasZones(seed: number): boolean {
+  return Math.floor(seed / 1_000) % 10 === 7;
 }
 
 function hasLimits(seed: number): boolean {

@@ -28,8 +28,8 @@ const sets = "/apis/apps/v1/namespaces/shop/statefulsets";
 
 const shared = () => shopTier("carts", (it) => (it.spec.relief = {}));
 
-function reliefPod(name: string, tier = "carts") {
-  return shopPod(name, { "spillway.dev/relief": tier });
+function reliefPod(name: string, tier = "carts", zone = "") {
+  return shopPod(name, { "spillway.dev/relief": tier, "topology.kubernetes.io/zone": zone });
 }
 
 /** @returns uid of a pod. */
@@ -90,6 +90,18 @@ describe("pods of a SessionTier with relief", () => {
     await rig.until(() => pods.every((pod) => toldOf(pod) === "4 0 8"), "the new one told");
     putSet("10 3 3 4");
     await rig.until(() => sharingAt("carts-relief-3") === undefined, "one that keeps none");
+  });
+
+  test("are told the zones of the epoch, and not those of the pods", async () => {
+    rig.server.put(tiers, shared());
+    putSet("7 4 4 4 a,b,,a a,b,c,a");
+    put(shopPod("web-0"));
+    put(reliefPod("carts-relief-0", "carts", "moved"));
+    await rig.lead();
+    await rig.until(() => sharingAt("web-0") !== undefined, "the web pod told");
+    const { owners = [], nextOwners = [] } = sharingAt("web-0") ?? {};
+    const zones = [owners, nextOwners].map((all) => all.map(({ zone }) => zone).join());
+    expect(zones).toEqual(["a,b,,a", "a,b,c,a"]);
   });
 
   test("are kept apart: what keeps sessions is selected by its own tier alone", async () => {
@@ -171,6 +183,24 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     const pods = rings().flatMap((it) => it?.[0].split(" ").at(-1) ?? []);
     const changes = pods.filter((it, index) => it !== pods[index - 1]);
     expect(changes).toEqual(['3"', '9"']);
+  });
+
+  test("records the zone in which a member's pod is, in a new epoch", async () => {
+    const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
+    rig.server.put(settingsMap, settings);
+    const four = shopTier("carts", (it) => (it.spec.relief = { expansion: { minReplicas: 4 } }));
+    const { uid = "" } = rig.server.put(tiers, four).metadata;
+    putSet("7 4 4 4");
+    const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+    const members = [0, 1, 2, 3].map((at) => {
+      const pod = { ...reliefPod(`carts-relief-${String(at)}`, "carts", "eu-1a"), status };
+      return put(pod);
+    });
+    await rig.lead();
+    const report = create(ReportSchema, { tiers: [{ resource: { uid }, wholeEpoch: 7n }] });
+    for (const pod of members) rig.sidecars.reports(pod, uid, report);
+    const isWritten = () => JSON.stringify(written()).includes('"8 4 4 4 ,,, eu-1a,,,"');
+    await rig.until(isWritten, "the next epoch");
   });
 
   test("is written again when somebody deletes it, and left alone while reconciling is paused", async () => {

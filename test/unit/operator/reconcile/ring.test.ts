@@ -136,3 +136,82 @@ describe("pods that keep sessions", () => {
     }
   });
 });
+
+describe("the zones of relief pods", () => {
+  /** One letter for each zone, and `-` for none. */
+  const listOf = (letters: string) => [...letters].map((it) => it.replace("-", ""));
+
+  function zoned(letters: string, pods = letters.length): Ring {
+    const { length } = letters;
+    return { ...ringOf(length, length, pods), zones: listOf(letters), nextZones: listOf(letters) };
+  }
+
+  const inZones = (ring: Ring, letters: string, share = 0.5): ReliefPod[] =>
+    whole(ring, share).map((it, at) => ({ ...it, zone: listOf(letters)[at] }));
+
+  /** The zones of each further epoch, while the pods are in these zones. */
+  function epochsFrom(from: Ring, letters: string): readonly string[] {
+    const limits = { ...bounds, minReplicas: letters.length, maxReplicas: letters.length };
+    const lettersOf = (zones: Ring["zones"], length: number) =>
+      Array.from({ length }, (_, at) => zones?.[at] || "-").join("");
+    const epochs: string[] = [];
+    for (let ring = from; epochs.length < 20; ) {
+      const next = nextRing(ring, { ...limits, reliefPods: inZones(ring, letters) });
+      if (next === ring) break;
+      const text = `${lettersOf(next.zones, next.members)} ${lettersOf(next.nextZones, next.next)}`;
+      if (next.epoch === ring.epoch + 1) epochs.push(text);
+      ring = next;
+    }
+    return epochs;
+  }
+
+  test("cause no epoch among three members, and are all recorded when a fourth joins", () => {
+    expect(epochsFrom(ringOf(3), "abc")).toEqual([]);
+    expect(epochsFrom(ringOf(3), "abca")).toEqual(["--- abca", "abca abca"]);
+  });
+
+  test("change for one member at a time, through an epoch that has both", () => {
+    const epochs = ["abca bbca", "bbca bbca", "bbca bbc-", "bbc- bbc-"];
+    expect(epochsFrom(zoned("abca"), "bbc-")).toEqual(epochs);
+  });
+
+  test("stay as they are while a member joins or leaves", () => {
+    expect(epochsFrom(zoned("abca"), "cbcab").slice(0, 3)).toEqual([
+      "abca abcab",
+      "abcab abcab",
+      "abcab cbcab",
+    ]);
+    expect(epochsFrom(zoned("abcab"), "cbca")[0]).toBe("abcab abca");
+  });
+
+  test("go back when the pod that was joining stops", () => {
+    const ring = { ...ringOf(3, 4), nextZones: listOf("abca") };
+    const reliefPods = inZones(ring, "abca").with(3, { pod: "gone", isReady: false });
+    const next = nextRing(ring, { ...bounds, reliefPods });
+    expect(next).toEqual({ ...ringOf(3, 3, 4), epoch: 8 });
+  });
+
+  test("neither begin nor finish a change while a member lacks sessions", () => {
+    for (const ring of [zoned("abca"), { ...zoned("abca"), nextZones: listOf("bbca") }]) {
+      const reliefPods = inZones(ring, "bbca").with(1, { pod: "copying", isReady: true });
+      expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
+    }
+  });
+
+  test("make the ring grow when the only pod of a zone is full", () => {
+    const ring = zoned("abcab");
+    const full = { entries: 81, capacity: 100, wholeEpoch: ring.epoch };
+    const reliefPods = inZones(ring, "abcab", 0.41).map((it) =>
+      it.zone === "c" ? { ...it, stored: full } : it,
+    );
+    expect(nextRing(ring, { ...bounds, reliefPods }).pods).toBe(6);
+  });
+
+  test("keep the ring from shrinking if that would overfill the rest of a zone", () => {
+    const nextOf = (letters: string) => {
+      const ring = zoned(letters);
+      return nextRing(ring, { ...bounds, reliefPods: inZones(ring, letters, 0.35) }).next;
+    };
+    expect([nextOf("abcabcabc"), nextOf("abcababcc")]).toEqual([7, 9]);
+  });
+});

@@ -257,3 +257,15 @@ test.each([
   expect(status).toMatchObject({ relays: 3, readyRelays: ready, relaySelector: "a=b" });
   expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded });
 });
+
+test("the smallest zone limits the capacity, and a change of a zone is progress", () => {
+  const stored = { entries: 3, capacity: 30, wholeEpoch: 1 };
+  const zones = ["a", "b", "c", "a", "b"];
+  const reliefPods = zones.map((_, at) => ({ pod: `r-${at}`, isReady: true, stored }));
+  const ring = { epoch: 1, members: 5, next: 5, pods: 5, zones, nextZones: zones.with(0, "c") };
+  const pods = [reporting("a", table)];
+  const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
+  const { status } = reconcileTier(storedTier(), { ...observed, reliefPods, ring }, nowMs);
+  expect(status).toMatchObject({ entries: 5, capacity: 30 });
+  expect(verdicts(status)).toMatchObject({ Progressing: "True/SessionsMove" });
+});

@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyHash, partitionCount } from "../../../../../sidecar/store/records/index.ts";
 import { type Member, Ring } from "../../../../../sidecar/ring/engine/owners.ts";
@@ -56,4 +57,26 @@ test("copies lie in different zones, as far as there are zones", () => {
     expect(new Set(current.map((nodeId) => zones.get(nodeId))).size).toBe(3);
     expect(new Set(few.ownersOf(partition).current).size).toBe(3);
   }
+});
+
+test("a partition gets at most one new owner when one member changes its zone, joins or leaves", () => {
+  const zone = fc.constantFrom("a", "b", "c", "d");
+  const zones = fc.array(zone, { minLength: 4, maxLength: 9, size: "max" });
+  const change = fc.property(zones, fc.nat(), zone, (before, at, moved) => {
+    const withZones = (all: readonly string[]) =>
+      pods(all.length).map((member, index) => ({ ...member, zone: all[index] ?? "" }));
+    for (const after of [
+      before.with(at % before.length, moved),
+      [...before, moved],
+      before.slice(0, -1),
+    ]) {
+      const ring = new Ring({ number: 1, members: withZones(before), next: withZones(after) });
+      const newOwners = partitions.map((partition) => {
+        const { current, next } = ring.ownersOf(partition);
+        return next.filter((nodeId) => !current.includes(nodeId)).length;
+      });
+      expect(Math.max(...newOwners)).toBeLessThanOrEqual(1);
+    }
+  });
+  fc.assert(change);
 });
