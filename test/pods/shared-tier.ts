@@ -64,6 +64,8 @@ export class SharedTier {
   readonly name: string;
   /** Its first three relief pods. */
   readonly reliefs: readonly string[];
+  /** The `spec.relay` of the next `apply`. */
+  relay: { readonly replicas: number } | undefined;
 
   constructor(namespace: string, name: string) {
     this.#namespace = namespace;
@@ -80,6 +82,7 @@ export class SharedTier {
       table: { entryCount: 500, entrySizeBytes: 4_096 },
       ttl: { idle },
       relief: { ...relief, pods },
+      relay: this.relay,
     };
     const kind = { apiVersion: "spillway.dev/v1alpha1", kind: "SessionTier" };
     apply(this.#namespace, [{ ...kind, metadata: { name: this.name }, spec }]);
