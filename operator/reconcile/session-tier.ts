@@ -4,7 +4,13 @@ import { acceptance } from "./accepted.ts";
 import type { ConditionValue } from "./conditions.ts";
 import { withSessionLoss } from "./losses.ts";
 import type { FrontReport, Observed } from "./observed.ts";
-import type { ReliefPod, Ring } from "./ring.ts";
+import {
+  effectiveMembers,
+  isChangingZone,
+  type ReliefPod,
+  replicationFactor,
+  type Ring,
+} from "./ring.ts";
 import { createReconciler } from "./served.ts";
 import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-conditions.ts";
 import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
@@ -19,10 +25,18 @@ export interface ObservedTier extends Observed<FrontReport> {
   readonly stuck?: StuckPods | undefined;
   /** The relief pods store the sessions in the user's Valkey. @default false */
   readonly usesValkey?: boolean;
+  /** Absent without `relay`. */
+  readonly relays?: ObservedRelays | undefined;
 }
 
-/** The number of replicas of each session. */
-const replicationFactor = 3;
+/** The numbers of a tier's relay pods. Those that are being deleted are not counted. */
+export interface ObservedRelays {
+  readonly desired: number;
+  readonly active: number;
+  readonly ready: number;
+  /** Their label selector, as a string. */
+  readonly selector: string;
+}
 
 type Counts = Omit<SessionTierStatus, "conditions" | "observedGeneration">;
 
@@ -37,7 +51,7 @@ export const reconcileTier = createReconciler<
   accept: acceptance,
   countsOf,
   computeConditions: (surveyed, { refusal, read, observed }) => {
-    const { reliefPods, ring, stuck, usesValkey = false } = observed;
+    const { reliefPods, ring, stuck, relays, usesValkey = false } = observed;
     const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
     const missing = missingPods(notReady(reliefPods ?? []), usesValkey);
     // New sessions are refused only if two of their owners are full.
@@ -47,7 +61,12 @@ export const reconcileTier = createReconciler<
       Ready: refusal ?? unapplied ?? missing.ready ?? served,
       Progressing: membershipChange(ring) ?? rollingOut(surveyed),
       Degraded:
-        stuck?.degraded ?? sidecarsMissing(surveyed) ?? full ?? missing.degraded ?? asExpected,
+        stuck?.degraded ??
+        sidecarsMissing(surveyed) ??
+        full ??
+        missing.degraded ??
+        relaysMissing(relays) ??
+        asExpected,
       ...(reliefPods !== undefined && !usesValkey && { Redundant: redundancy(reliefPods) }),
     };
   },
@@ -59,13 +78,20 @@ export const reconcileTier = createReconciler<
 /** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
 function countsOf(
   { active, fresh, applied }: Survey<FrontReport>,
-  { observed: { reliefPods, usesValkey = false } }: { readonly observed: ObservedTier },
+  {
+    observed: { reliefPods, ring, relays, usesValkey = false },
+  }: { readonly observed: ObservedTier },
 ): Counts {
   const tables = fresh.flatMap(({ report }) => report?.part ?? []);
   const pods = {
     selectedPods: active.length,
     fronts: applied.length,
     ...(reliefPods && { reliefPodsInSync: reliefPods.filter(isInSync).length }),
+    ...(relays && {
+      relays: relays.active,
+      readyRelays: relays.ready,
+      relaySelector: relays.selector,
+    }),
   };
   if (tables.length === 0 && active.length > 0) return pods;
   const sum = (of: keyof FrontReport): number =>
@@ -78,7 +104,7 @@ function countsOf(
     ...pods,
     ...(reliefPods === undefined
       ? { entries: sum("entries"), capacity: sum("capacity") }
-      : storedTotals(usesValkey ? [] : reliefPods)),
+      : storedTotals(usesValkey ? [] : reliefPods, ring)),
     hits: sum("hits"),
     misses: sum("misses"),
     evictions: sum("evictions"),
@@ -86,16 +112,19 @@ function countsOf(
 }
 
 /** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
-function storedTotals(reliefPods: readonly ReliefPod[]): Pick<Counts, "entries" | "capacity"> {
+function storedTotals(
+  reliefPods: readonly ReliefPod[],
+  ring?: Ring,
+): Pick<Counts, "entries" | "capacity"> {
   const known = reliefPods.flatMap((it) => (isInSync(it) ? (it.stored ?? []) : []));
   if (known.length === 0) return {};
-  const shareOf = (of: "entries" | "capacity"): number => {
+  const shareOf = (of: "entries" | "capacity", pods: number): number => {
     const mean = known.reduce((sum, stored) => sum + stored[of], 0) / known.length;
-    return Math.min(maxSum, Math.round((mean * reliefPods.length) / replicationFactor));
+    return Math.min(maxSum, Math.round((mean * pods) / replicationFactor));
   };
   // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
-  const capacity = shareOf("capacity");
-  return { entries: shareOf("entries"), ...(capacity > 0 && { capacity }) };
+  const capacity = shareOf("capacity", effectiveMembers(ring ?? {}, reliefPods.length));
+  return { entries: shareOf("entries", reliefPods.length), ...(capacity > 0 && { capacity }) };
 }
 
 /** The relief pods that report having all their sessions, and how many sessions that makes. */
@@ -113,6 +142,10 @@ function isInSync(reliefPod: ReliefPod): boolean {
 
 /** `Progressing` while the membership of the ring changes. */
 function membershipChange(ring: Ring | undefined): ConditionValue | undefined {
+  if (ring !== undefined && isChangingZone(ring)) {
+    const message = "Sessions are being copied, because a relief pod is in another zone now.";
+    return { status: "True", reason: "SessionsMove", message };
+  }
   if (ring === undefined || ring.members === ring.pods) return undefined;
   const { members, next, pods } = ring;
   const message =
@@ -156,6 +189,15 @@ function missingPods(
     ready: { status: "False", reason: usesValkey ? reason : "NoPrimary", message },
     degraded: { status: "True", reason, message },
   };
+}
+
+/** Missing relays never make a tier unready, because fronts can connect to the relief pods. */
+function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | undefined {
+  if (relays === undefined || relays.ready >= relays.desired) return undefined;
+  const { ready, desired, selector } = relays;
+  const effect = ready === 0 ? "The fronts connect to the relief pods directly." : "Sessions work.";
+  const message = `${String(ready)} of ${String(desired)} relay pods are ready. ${effect} If it stays like this, look at the Deployment and the pods with the label ${selector}.`;
+  return { status: "True", reason: "RelaysMissing", message };
 }
 
 /** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */

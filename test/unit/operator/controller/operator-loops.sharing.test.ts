@@ -28,8 +28,8 @@ const sets = "/apis/apps/v1/namespaces/shop/statefulsets";
 
 const shared = () => shopTier("carts", (it) => (it.spec.relief = {}));
 
-function reliefPod(name: string, tier = "carts") {
-  return shopPod(name, { "spillway.dev/relief": tier });
+function reliefPod(name: string, tier = "carts", zone = "") {
+  return shopPod(name, { "spillway.dev/relief": tier, "topology.kubernetes.io/zone": zone });
 }
 
 /** @returns uid of a pod. */
@@ -90,6 +90,18 @@ describe("pods of a SessionTier with relief", () => {
     await rig.until(() => pods.every((pod) => toldOf(pod) === "4 0 8"), "the new one told");
     putSet("10 3 3 4");
     await rig.until(() => sharingAt("carts-relief-3") === undefined, "one that keeps none");
+  });
+
+  test("are told the zones of the epoch, and not those of the pods", async () => {
+    rig.server.put(tiers, shared());
+    putSet("7 4 4 4 a,b,,a a,b,c,a");
+    put(shopPod("web-0"));
+    put(reliefPod("carts-relief-0", "carts", "moved"));
+    await rig.lead();
+    await rig.until(() => sharingAt("web-0") !== undefined, "the web pod told");
+    const { owners = [], nextOwners = [] } = sharingAt("web-0") ?? {};
+    const zones = [owners, nextOwners].map((all) => all.map(({ zone }) => zone).join());
+    expect(zones).toEqual(["a,b,,a", "a,b,c,a"]);
   });
 
   test("are kept apart: what keeps sessions is selected by its own tier alone", async () => {
@@ -173,6 +185,24 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     expect(changes).toEqual(['3"', '9"']);
   });
 
+  test("records the zone in which a member's pod is, in a new epoch", async () => {
+    const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
+    rig.server.put(settingsMap, settings);
+    const four = shopTier("carts", (it) => (it.spec.relief = { expansion: { minReplicas: 4 } }));
+    const { uid = "" } = rig.server.put(tiers, four).metadata;
+    putSet("7 4 4 4");
+    const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+    const members = [0, 1, 2, 3].map((at) => {
+      const pod = { ...reliefPod(`carts-relief-${String(at)}`, "carts", "eu-1a"), status };
+      return put(pod);
+    });
+    await rig.lead();
+    const report = create(ReportSchema, { tiers: [{ resource: { uid }, wholeEpoch: 7n }] });
+    for (const pod of members) rig.sidecars.reports(pod, uid, report);
+    const isWritten = () => JSON.stringify(written()).includes('"8 4 4 4 ,,, eu-1a,,,"');
+    await rig.until(isWritten, "the next epoch");
+  });
+
   test("is written again when somebody deletes it, and left alone while reconciling is paused", async () => {
     rig.server.put(settingsMap, {
       ...{ metadata: { name: "spillway-injection" } },
@@ -193,5 +223,92 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     rig.server.remove(`${sets}/carts-relief`);
     await rig.until(() => written().length > count, "another one");
     expect(rig.server.requests.filter(({ url }) => url.includes("paused-relief"))).toEqual([]);
+  });
+});
+
+describe("the relay pods of a SessionTier", () => {
+  const deployments = "/apis/apps/v1/namespaces/shop/deployments";
+  const relayed = (relay: object | undefined) =>
+    shopTier("carts", (it) => {
+      Object.assign(it.spec, { relief: {}, relay });
+      it.metadata.generation = relay === undefined ? 2 : 1;
+    });
+
+  function putRelay(name: string, state: "starting" | "ready" | "terminating" | "evicted"): string {
+    const { metadata, status } = shopPod(name, { "spillway.dev/relay": "carts" });
+    const conditions = [{ type: "Ready", status: state === "starting" ? "False" : "True" }];
+    const deletion = state === "terminating" && { deletionTimestamp: "2026-01-01T00:00:30Z" };
+    const phase = state === "evicted" ? "Failed" : "Running";
+    const pod = {
+      metadata: { ...metadata, ...deletion },
+      status: { ...status, phase, conditions },
+    };
+    return put(pod);
+  }
+
+  const relaysAt = (pod: string, ...uids: readonly string[]) =>
+    rig.until(() => sharingAt(pod)?.relays.join() === uids.toSorted().join(), `relays at ${pod}`);
+
+  async function lead(): Promise<string> {
+    rig.server.put(tiers, relayed({}));
+    putSet();
+    put(reliefPod("carts-relief-0"));
+    const web = put(shopPod("web-0"));
+    await rig.lead();
+    return web;
+  }
+
+  test("are known to relief pods before fronts use them, and until they have ended", async () => {
+    await lead();
+    const relay = putRelay("carts-relay-a", "starting");
+    await relaysAt("carts-relief-0", relay);
+    await relaysAt("carts-relay-a", relay);
+    await relaysAt("web-0");
+    putRelay("carts-relay-a", "ready");
+    await relaysAt("web-0", relay);
+    putRelay("carts-relay-a", "terminating");
+    await relaysAt("web-0");
+    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+    putRelay("carts-relay-a", "evicted");
+    await relaysAt("carts-relief-0");
+  });
+
+  test("get the fronts and the relief pods, are no fronts, and can be dialled", async () => {
+    const web = await lead();
+    const relay = putRelay("carts-relay-a", "ready");
+    await relaysAt("carts-relay-a", relay);
+    expect(sharingAt("carts-relay-a")).toMatchObject({ fronts: [web], epoch: 7n });
+    const { servedTierUid, tiers: [tier] = [] } = rig.sidecars.assigned.get("carts-relay-a") ?? {};
+    expect(servedTierUid).toBe(tier?.uid);
+    const second = put(shopPod("web-1"));
+    await rig.until(() => sharingAt("carts-relay-a")?.fronts[1] === second, "a second front");
+  });
+
+  test("are taken from the fronts when `relay` is removed, and can still drain", async () => {
+    await lead();
+    const relay = putRelay("carts-relay-a", "ready");
+    await relaysAt("web-0", relay);
+    rig.server.put(tiers, relayed(undefined));
+    await relaysAt("web-0");
+    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+  });
+
+  test("have a Deployment that is restored when it is deleted, until `relay` is removed", async () => {
+    const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
+    rig.server.put(settingsMap, settings);
+    const sent = (method: string) =>
+      rig.server.requests.filter((it) => it.method === method && it.url.startsWith(deployments));
+    await lead();
+    await rig.until(() => sent("PATCH").length > 0, "a Deployment");
+    expect(sent("PATCH")[0]?.body).toMatchObject({ spec: { replicas: 2 } });
+    await rig.time.elapse(5_000);
+    const count = sent("PATCH").length;
+    rig.server.remove(`${deployments}/carts-relay`);
+    await rig.until(() => sent("PATCH").length > count, "another one");
+    expect(sent("DELETE")).toEqual([]);
+    rig.server.put(tiers, relayed(undefined));
+    await rig.until(() => sent("DELETE").length > 0, "its deletion");
   });
 });
