@@ -198,11 +198,8 @@ async function assembleNode(
   node.configure(resources, config.discovery?.staticPeers ?? []);
   const { gossip, announcing } = await discover(config, components, { ...open, node });
   announcer.connect(announcing?.announcements, gossip);
-  const { tiers, rings } = await startSessions(config, resources, components, {
-    self,
-    node,
-    gossip,
-  });
+  const sessions = await startSessions(config, resources, components, { self, node, gossip });
+  const { tiers, rings } = sessions;
   const updateCredentials = (credentials: CredentialOptions): Promise<void> =>
     replaceCredentials(credentials, open, announcing);
   const unfollow = followFiles(config, components, { update: updateCredentials, factory });
@@ -213,12 +210,7 @@ async function assembleNode(
     return waitAtMost(durationToMs(config.drainGrace) ?? defaultDrainGraceMs, part.drain());
   };
   return {
-    service: serviceOf(
-      node,
-      { tiers, rings },
-      components,
-      drainOf({ drain: () => node.stopping() }),
-    ),
+    service: serviceOf(node, sessions, components, drainOf({ drain: () => node.stopping() })),
     peerAddress,
     incarnation: self.incarnation,
     tiers,

@@ -172,6 +172,13 @@ export const opsRoutes = [
     path: "/v1/peers",
     what: "lists other sidecars: addresses, how they were found, round trip, why one is not connected",
   },
+  { method: "GET", path: "/v1/readiness", what: "says whether it is ready, and why not" },
+  {
+    method: "GET",
+    path: "/v1/rings",
+    what: "lists the members, at a relief node of `spillway run`",
+  },
+  { method: "POST", path: "/v1/rings/{tier}/changes", what: "changes those members, and waits" },
   { method: "GET", path: "/v1/version", what: "shows the version of the sidecar" },
   {
     method: "POST",
