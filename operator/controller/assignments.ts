@@ -23,9 +23,9 @@ import {
 } from "../control/index.ts";
 import type { Capability, Demand, SessionTier } from "../../resources/index.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, servedTierOf } from "./cluster-objects.ts";
+import type { CachedPod } from "./cluster-objects.ts";
 import { KindAssignments } from "./kind-assignments.ts";
-import { assignedPod } from "./pod-view.ts";
+import { assignedPod, servedTierOf } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { byUid } from "./reported.ts";

@@ -17,10 +17,10 @@ import {
   contractMaps,
   type ContractMap,
   pods,
-  relayTierOf,
   slimContractMap,
   slimPod,
 } from "./cluster-objects.ts";
+import { relayTierOf } from "./pod-view.ts";
 import { NamespaceQuota, type NamespaceQuotaComponents } from "./quota/namespace-quota.ts";
 import { type CachedReliefSet, relayDeploymentCache, reliefSetCache } from "./tier-workloads.ts";
 

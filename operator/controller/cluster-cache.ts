@@ -27,10 +27,10 @@ import {
   scaleTargetOf,
 } from "./cached-resource.ts";
 import { Caches, type CachesComponents } from "./caches.ts";
-import { type CachedPod, isReady, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
+import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "./injected-trust.ts";
 import { RemovedPods } from "./removed-pods.ts";
-import { doesSelect, observedPod } from "./pod-view.ts";
+import { doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import { byUid, type PodState, reportedOf } from "./reported.ts";
 import type { TargetRef } from "./scale-client.ts";

@@ -92,16 +92,6 @@ export function reliefTierOf({ metadata }: CachedPod): string | undefined {
   return metadata.labels?.[ownLabels.relief];
 }
 
-/** For a relay pod, the name of its SessionTier. Undefined for other pods. */
-export function relayTierOf(pod: CachedPod): string | undefined {
-  return reliefTierOf(pod) === undefined ? pod.metadata.labels?.[ownLabels.relay] : undefined;
-}
-
-/** For a relief pod or a relay pod, the name of the SessionTier that it serves. */
-export function servedTierOf(pod: CachedPod): string | undefined {
-  return reliefTierOf(pod) ?? relayTierOf(pod);
-}
-
 const ready = [{ type: "Ready", status: "True" }] as const;
 
 /** Whether the pod's `Ready` condition is true. */

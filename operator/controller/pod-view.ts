@@ -1,10 +1,10 @@
 /** Converts a cached pod for the reconcile logic and for the control stream. */
 import type { AssignedPod } from "../control/index.ts";
-import { podDeletionCost, removedFirst } from "../manifests/index.ts";
+import { labels, podDeletionCost, removedFirst } from "../manifests/index.ts";
 import type { ObservedPod } from "../reconcile/index.ts";
 import { selects } from "../../resources/index.ts";
 import type { CachedSpec } from "./cached-resource.ts";
-import { type CachedPod, hasRun, isReady, servedTierOf } from "./cluster-objects.ts";
+import { type CachedPod, hasRun, isReady, reliefTierOf } from "./cluster-objects.ts";
 
 /** A pod as `operator/reconcile` sees it. */
 export function observedPod({ metadata, status }: CachedPod): ObservedPod {
@@ -20,6 +20,16 @@ export function observedPod({ metadata, status }: CachedPod): ObservedPod {
     createdAtMs: Date.parse(metadata.creationTimestamp ?? "") || 0,
     removedFirst: metadata.annotations?.[podDeletionCost] === removedFirst,
   };
+}
+
+/** For a relay pod, the name of its SessionTier. Undefined for other pods. */
+export function relayTierOf(pod: CachedPod): string | undefined {
+  return reliefTierOf(pod) === undefined ? pod.metadata.labels?.[labels.relay] : undefined;
+}
+
+/** For a relief pod or a relay pod, the name of the SessionTier that it serves. */
+export function servedTierOf(pod: CachedPod): string | undefined {
+  return reliefTierOf(pod) ?? relayTierOf(pod);
 }
 
 /** The fields of a resource that decide which pods it selects. */

@@ -10,7 +10,8 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { CachedTier } from "./cached-resource.ts";
-import { type CachedPod, reliefTierOf, servedTierOf } from "./cluster-objects.ts";
+import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
+import { servedTierOf } from "./pod-view.ts";
 import { type Ring, initialRing, isChangingZone } from "../reconcile/index.ts";
 import type { ReliefPodSlot, ClusterCache, RelayPods } from "./cluster-cache.ts";
 

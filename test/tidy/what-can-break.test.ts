@@ -19,6 +19,8 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
     "Scaling",
     "SessionsMove",
   ] as const),
+  // Fronts use the other relays, or connect to the relief pods.
+  "RelaysMissing",
   // Where multicast is not heard, peers come from the operator.
   ...(["MulticastHeard", "MulticastSameNode", "MulticastPartial", "MulticastSilent"] as const),
   ...(["MulticastNoInterface", "MulticastOff", "MulticastUnknown"] as const),
