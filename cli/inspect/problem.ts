@@ -39,7 +39,7 @@ export const problemCodes = [
   "SESSIONS_EVICTED",
   /** Relief pods of a SessionTier share a node, although another node could run one of them. */
   "RELIEF_PODS_SHARE_NODE",
-  /** All relief pods of a SessionTier lost their sessions in the last hour. */
+  /** All relief pods of a SessionTier, or two of `spillway run`, lost their sessions lately. */
   "SESSIONS_LOST",
   /** Two sidecars cannot connect, so a queue has fewer providers. */
   "PEER_NOT_CONNECTED",

@@ -1,8 +1,10 @@
 /** Queries the node of a file through its operations socket. */
 import { z } from "zod";
+import { lossShownMs } from "../../resources/index.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
   fetchReport,
+  type Problem,
   problem,
   type ProblemLists,
   type SidecarEndpoint,
@@ -13,11 +15,11 @@ import {
 } from "../inspect/index.ts";
 import { callOps, LocalError } from "../up/index.ts";
 import { readNodeFile } from "./node-file.ts";
-import { fetchRings } from "./ring.ts";
+import { fetchRings, type Ring } from "./ring.ts";
 
 /** The output of `spillway status --json FILE`. Scripts rely on its shape. */
 export interface NodeStatus extends Omit<WorkStatus, "problems">, ProblemLists {
-  readonly node: { readonly name: string; readonly roles: readonly string[] };
+  readonly name: string;
   readonly peers: readonly { readonly id: string; readonly connected: boolean }[];
 }
 
@@ -37,22 +39,15 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Si
 
 /** @throws like `nodeEndpoint`. */
 export async function nodeStatus(file: string, ownCommand: string): Promise<NodeStatus> {
-  const { name, roles } = readNodeFile(file).node;
   const endpoint = await nodeEndpoint(file, ownCommand);
+  const { name } = endpoint;
   const report = await fetchReport(endpoint);
   const ready = await endpoint.request({ method: "GET", path: "/v1/readiness", timeoutMs });
   const reasons = readiness.safeParse(ready.ok && ready.body).data?.reasons ?? [];
-  const lost = (await fetchRings(endpoint)).flatMap(({ tier, members }) =>
-    members
-      .filter(({ state }) => state === "unreachable")
-      .map(
-        (it) =>
-          `The member ${it.name} of the SessionTier ${tier} does not answer. Start it, or replace it with spillway ring`,
-      ),
-  );
+  const rings = await fetchRings(endpoint);
   const { problems, ...work } = workStatus([{ ...endpoint, report }], file);
   return {
-    node: { name, roles },
+    name,
     peers: report.ok ? report.peers.map(({ id, connected }) => ({ id, connected })) : [],
     ...work,
     ...toProblemLists([
@@ -60,15 +55,32 @@ export async function nodeStatus(file: string, ownCommand: string): Promise<Node
         ? []
         : [problem("SIDECAR_SILENT", `${name} does not answer: ${report.reason}`)]),
       ...reasons.map((it) => problem("SIDECAR_NOT_READY", `${name} is not ready: ${it}`)),
-      ...lost.map((it) => problem("SIDECAR_SILENT", it)),
+      ...rings.flatMap(ringProblems),
       ...problems,
     ]),
   };
 }
 
+function ringProblems({ tier, members, lossAgeMs = Infinity }: Ring): Problem[] {
+  const problems = members.flatMap(({ name, state }) => {
+    const member = `The member ${name} of the SessionTier ${tier}`;
+    if (state === "inSync") return [];
+    return state === "unreachable"
+      ? problem(
+          "SIDECAR_SILENT",
+          `${member} does not answer. Start it, if need be with an empty folder`,
+        )
+      : problem("SIDECAR_NOT_READY", `${member} is not in sync. If that lasts, see its own status`);
+  });
+  const loss =
+    `Two members of the SessionTier ${tier} lost their stores in the last hour, as in a power cut. ` +
+    "Sessions may be lost, and ended ones may be back. Revoke again those that matter";
+  return lossAgeMs < lossShownMs ? [...problems, problem("SESSIONS_LOST", loss)] : problems;
+}
+
 /** The sections of the text output. */
-export function nodeSections({ node, peers, ...work }: NodeStatus): StatusSections {
+export function nodeSections({ name, peers, ...work }: NodeStatus): StatusSections {
   const others = peers.map(({ id, connected }) => [id, connected ? "connected" : "known"]);
-  const rows = [[node.name, `this node: ${node.roles.join(", ")}`], ...others];
+  const rows = [[name, "this node"], ...others];
   return { hosts: { title: "nodes", rows }, ...work };
 }

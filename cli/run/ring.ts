@@ -16,6 +16,7 @@ const ring = z.object({
   members: z.array(member),
   spares: z.array(z.string()),
   relays: z.array(z.string()),
+  lossAgeMs: z.number().optional(),
 });
 
 export type Ring = z.output<typeof ring>;

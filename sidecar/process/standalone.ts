@@ -6,13 +6,17 @@ import { randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   openSync,
   readFileSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
+  unlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -75,7 +79,9 @@ export async function startStandalone(
       load: async () => configOf(await reload()),
     };
     const onStopped = (): void => closeSync(lock);
-    return await startFromLoader(configOf(node), { ...options, loader, extras, onStopped });
+    const config = configOf(node);
+    claimFolder(node);
+    return await startFromLoader(config, { ...options, loader, extras, onStopped });
   } catch (error) {
     closeSync(lock);
     throw error;
@@ -91,7 +97,7 @@ function inFolder<T>(folder: string, act: () => T): T {
   try {
     return act();
   } catch (cause) {
-    const message = `the folder ${folder} cannot be used: ${errorMessage(cause)}. Name one that this user may write to`;
+    const message = `the folder ${folder} cannot be used: ${errorMessage(cause)}. Name one that only this user may write to`;
     throw new NodeError("START_FAILED", message, { cause });
   }
 }
@@ -99,19 +105,36 @@ function inFolder<T>(folder: string, act: () => T): T {
 /** @returns the descriptor that holds the lock, or undefined if another has it. */
 function lockFolder(folder: string): number | undefined {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const descriptor = openSync(join(folder, "lock"), "w", 0o600);
+  // Whoever can write here could replace its sockets, or lead it to other files by links.
+  const [link, real] = [lstatSync(folder), statSync(folder)];
+  const isOwn = real.uid === process.getuid?.() && [0, real.uid].includes(link.uid);
+  if (!isOwn || (real.mode & 0o022) !== 0) throw new Error("other users can change it");
+  const descriptor = openSync(join(folder, "lock"), "a", 0o600);
   if (tryLockFile(descriptor)) return descriptor;
   closeSync(descriptor);
   return undefined;
+}
+
+/** A copied file that still names the folder of another node must not make this one use its data. */
+function claimFolder({ name, folder }: StandaloneNode): void {
+  if (name === undefined) return;
+  const file = join(folder, "name");
+  const owner = inFolder(folder, () => (existsSync(file) ? readFileSync(file, "utf8") : ""));
+  if (owner === "") inFolder(folder, () => writeFileSync(file, name, { flush: true }));
+  else if (owner !== name) {
+    const message = `the folder ${folder} belongs to the node ${owner}. Give ${name} a folder of its own`;
+    throw new NodeError("START_FAILED", message);
+  }
 }
 
 /** Its name is random, so that no other user can take it first. A link remembers it. */
 function memoryFolderOf(folder: string): string {
   const link = join(folder, "tables");
   const known = existsSync(link) ? realpathSync(link) : undefined;
-  if (known !== undefined && whyNotPrivate(known) === undefined) return known;
+  if (known?.includes("/spillway-") === true && whyNotPrivate(known) === undefined) return known;
   const made = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "spillway-"));
-  rmSync(link, { force: true });
+  // In early versions of Node 24, `rmSync` leaves a link whose target is gone.
+  if (lstatSync(link, { throwIfNoEntry: false }) !== undefined) unlinkSync(link);
   symlinkSync(made, link);
   return realpathSync(made);
 }

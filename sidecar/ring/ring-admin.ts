@@ -36,6 +36,8 @@ export interface RingStatus {
   /** The relief nodes that run and are not members. */
   readonly spares: readonly string[];
   readonly relays: readonly string[];
+  /** How long ago two members were without their stores at once. Absent if this node saw no such. */
+  readonly lossAgeMs?: number | undefined;
 }
 
 /** `init` takes all members. The others take one name. */
@@ -77,11 +79,12 @@ export class RingAdmin {
   }
 
   get status(): RingStatus {
-    const { tier, epoch, candidates, relays } = this.#host;
+    const { tier, epoch, candidates, lossAgeMs } = this.#host;
+    const relays = this.#host.relays.filter((it) => this.#host.reaches(it));
     const members = this.#members();
     const isSpare = (nodeId: NodeId): boolean => members.every(({ name }) => name !== nodeId);
     const spares = [this.#components.self, ...candidates].filter(isSpare).toSorted();
-    return { tier, epoch: epoch?.number ?? 0, members, spares, relays };
+    return { tier, epoch: epoch?.number ?? 0, members, spares, relays, lossAgeMs };
   }
 
   /**
@@ -166,7 +169,7 @@ function sentenceOf({ reason, names }: ChangeRefusal): string {
       "`peers` lead here, and that spec.certificates.relief allows it",
     OTHER_RING: `${them} belongs to another ring. Stop it, empty its folder, and start it again`,
     NO_MAJORITY: `a change needs a majority of the members, but there is no vote from ${them}. Start them first`,
-    NOT_IN_SYNC: `every member that stays must be in sync, unlike ${them}. Start it and wait, or remove it first`,
+    NOT_IN_SYNC: `every member that stays must be in sync, unlike ${them}. Start them, if need be with their certificates and empty folders, and wait`,
   };
   return sentences[reason];
 }

@@ -6,13 +6,16 @@
  *
  * **Subscriptions.** A node opens a channel to each of its *sources*, which send their whole state
  * then and after each change. The sources of a relief node or a relay are the relief nodes. Those
- * of a front are the relays, or the relief nodes if no relay runs. A relief node feeds these states
+ * of a front are the relays, or the relief nodes while it reaches none. A relief node feeds these states
  * to engine/consensus.ts, and flushes its own to disk before anything depends on it. All other
  * nodes take the newest epoch that a source reports, and keep it while they have no source.
  *
  * **Fronts without a manifest.** The state includes the tier's settings and its allowed
  * certificates. A front that does not have them yet believes only the nodes that it is connected
  * to, which are those of its configuration.
+ *
+ * **Losses.** The ring survives the loss of one store at a time. A member that has lost its store
+ * says so until it is in sync again, and a relief node that sees two of them reports a loss.
  */
 import { join } from "node:path";
 import { create, equals, toBinary } from "@bufbuild/protobuf";
@@ -63,6 +66,8 @@ export interface RingHostComponents {
   readonly stateFolder: string;
   readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   readonly gossip: Pick<GossipHost, "nodesWith" | "problem">;
+  /** Whether this node has an intact store of a tier. */
+  readonly hasStore: (tier: string) => boolean;
   /** The channels of the service `epochs`. */
   readonly served: NamedChannels;
   readonly clock: Clock;
@@ -79,6 +84,9 @@ interface Source {
 
 type Role = "fronts" | "relief" | "relays";
 
+/** A front that has reached no relay for this long connects to the relief nodes. */
+const relayTimeoutMs = 2_000;
+
 /** One node's view of one ring. Call `refresh` several times a second. */
 export class RingHost {
   readonly tier: string;
@@ -94,6 +102,11 @@ export class RingHost {
   /** The state that others may see. A relief node has it on disk. */
   #published: NodeState;
   #diskProblem: string | undefined;
+  #hasLostStore: boolean;
+  #lossAtMs: number | undefined;
+  /** When this front last reached a relay, or knew of none. */
+  #relayedAtMs = -Infinity;
+  #isBypassingRelays = false;
 
   /** @throws {NodeError} `START_FAILED` if its file is damaged. */
   constructor(tier: string, options: RingOptions, components: RingHostComponents) {
@@ -111,6 +124,7 @@ export class RingHost {
       this.#pump = new EnginePump(this.consensus, { ...components, perform });
     }
     this.#published = this.consensus?.state ?? { isVoter: false, syncedEpoch: 0 };
+    this.#hasLostStore = this.#storesIn(this.epoch) && !components.hasStore(tier);
     this.configure(options);
     if (!part.relief && !part.relay) return;
     served.serve(tier, {
@@ -144,8 +158,16 @@ export class RingHost {
     return this.#nodesAs("relief");
   }
 
-  /** The nodes that run as relays, this one included. */
+  /** How long ago two members were without their stores at once, if that has happened. */
+  get lossAgeMs(): number | undefined {
+    return this.#lossAtMs === undefined
+      ? undefined
+      : this.#components.clock.nowMs() - this.#lossAtMs;
+  }
+
+  /** The nodes that run as relays, this one included. None for a front that cannot reach them. */
   get relays(): readonly NodeId[] {
+    if (this.#isBypassingRelays) return [];
     const own = this.#part.relay ? [this.#components.self.nodeId] : [];
     return [...this.#nodesAs("relays"), ...own].toSorted();
   }
@@ -166,11 +188,16 @@ export class RingHost {
     if (this.#diskProblem !== undefined) return this.#diskProblem;
     if (this.consensus !== undefined) return this.#reliefProblem(this.consensus);
     if (this.epoch !== undefined) return undefined;
-    if (this.#states().length > 0) return noRing;
+    if (this.#states().length > 0) return noRing(this.tier);
     return (
       this.#components.gossip.problem ??
       "no relief node of it has answered. Check its name, and that its nodes run"
     );
+  }
+
+  /** Whether a node is this one, or is connected to it. */
+  reaches(nodeId: NodeId): boolean {
+    return nodeId === this.#self || this.#components.neighbourhood.channels.reaches(nodeId);
   }
 
   /** Whether the tier allows a node a role. While that is unknown, it is assumed. */
@@ -191,9 +218,7 @@ export class RingHost {
 
   /** @param syncedEpoch The epoch in which this node's store has all of its records, or 0. */
   refresh(syncedEpoch: number): void {
-    const { relief, relay } = this.#part;
-    const relays = relief || relay ? [] : this.#nodesAs("relays");
-    const wanted = new Set(relays.length > 0 ? relays : this.candidates);
+    const wanted = this.#chooseSources();
     for (const [nodeId, { channel }] of this.#sources) {
       if (wanted.has(nodeId)) continue;
       channel.close();
@@ -202,6 +227,7 @@ export class RingHost {
     }
     for (const nodeId of wanted) if (!this.#sources.has(nodeId)) this.#subscribe(nodeId);
     this.#want(this.#policy === undefined ? new Set() : wanted);
+    if (syncedEpoch > 0) this.#hasLostStore = false;
     this.#pump?.handle({ type: "synced", epoch: syncedEpoch });
     if (this.#diskProblem !== undefined && this.consensus) this.#save(this.consensus.state);
   }
@@ -228,6 +254,32 @@ export class RingHost {
     return allRoles.filter((role) => roles[role]);
   }
 
+  #chooseSources(): ReadonlySet<NodeId> {
+    if (this.#part.relief || this.#part.relay) return new Set(this.candidates);
+    const [relays, nowMs] = [this.#nodesAs("relays"), this.#components.clock.nowMs()];
+    // Without the policy it has dialled none yet.
+    const isPatient = this.#policy === undefined || relays.length === 0;
+    if (isPatient || relays.some((it) => this.reaches(it))) this.#relayedAtMs = nowMs;
+    this.#isBypassingRelays = nowMs - this.#relayedAtMs > relayTimeoutMs;
+    return new Set(isPatient || this.#isBypassingRelays ? [...relays, ...this.candidates] : relays);
+  }
+
+  /** Whether this node should have its records in an epoch. One that joins has none yet. */
+  #storesIn(epoch: RingEpoch | undefined): boolean {
+    return this.#part.relief && epoch?.members.some(({ nodeId }) => nodeId === this.#self) === true;
+  }
+
+  #reviewLosses(): void {
+    const others = this.#states().filter(({ hasLostStore }) => hasLostStore).length;
+    if (others + Number(this.#hasLostStore) < 2) return;
+    if ((this.lossAgeMs ?? Infinity) > 60_000) {
+      const message =
+        "two members have lost their stores. Sessions may be lost, and ended ones may be back";
+      this.#components.logger.error({ tier: this.tier }, message);
+    }
+    this.#lossAtMs = this.#components.clock.nowMs();
+  }
+
   #serviceOf(role: Role): string {
     return `${role}/${this.tier}`;
   }
@@ -247,9 +299,9 @@ export class RingHost {
 
   #reliefProblem(consensus: Consensus): string | undefined {
     const { epoch } = this;
-    if (epoch === undefined) return noRing;
+    if (epoch === undefined) return noRing(this.tier);
     if (!this.isMember) {
-      return `this node is not a member. To add it, run \`spillway ring add FILE ${this.#self}\` at a member`;
+      return `this node is not a member. To add it, run \`spillway ring add --tier ${this.tier} FILE ${this.#self}\` at a member`;
     }
     const missing = [...membersOf(epoch)].filter((it) => consensus.stateOf(it) === undefined);
     if (consensus.isConfirmed) return undefined;
@@ -288,6 +340,7 @@ export class RingHost {
         syncedEpoch,
       };
       this.#pump.handle({ type: "peer", from, state: told });
+      this.#reviewLosses();
       return;
     }
     if (this.#part.certificates === undefined) this.#policy = state?.policy ?? this.#policy;
@@ -319,6 +372,9 @@ export class RingHost {
       const fields = { tier: this.tier, epoch: epoch.number, members, next };
       this.#components.logger.info(fields, "the ring of a SessionTier has a new epoch");
     }
+    // Every first member has voted for the first epoch. So one that has not, has forgotten it.
+    const isNew = this.epoch === undefined && this.#published.promised === undefined;
+    this.#hasLostStore ||= isNew && this.#storesIn(epoch);
     this.#published = state;
     for (const [channel, nodeId] of this.#subscribers) this.#sendTo(channel, nodeId);
   }
@@ -327,16 +383,25 @@ export class RingHost {
     const { zone, syncedEpoch } = this.#published;
     const isAllowed = allRoles.some((role) => this.mayBe(role, nodeId));
     const acceptor = isAllowed ? acceptorMessageOf(this.#published) : undefined;
-    const state = create(RingStateSchema, { acceptor, zone, syncedEpoch, policy: this.#policy });
+    const state = create(RingStateSchema, {
+      acceptor,
+      zone,
+      syncedEpoch,
+      policy: this.#policy,
+      hasLostStore: this.#hasLostStore,
+    });
     this.#components.neighbourhood.channels.send(channel, toBinary(RingStateSchema, state));
   }
 }
 
 const allRoles: readonly Role[] = ["fronts", "relief", "relays"];
 
-const noRing =
-  "it has no ring yet. Run `spillway ring init FILE NAME…` once at a relief node, with the names " +
-  "of three or more. In a program, pass those to `startRing` as `bootstrap`";
+function noRing(tier: string): string {
+  return (
+    `it has no ring yet. Run \`spillway ring init --tier ${tier} FILE NAME…\` once at a relief node, with the ` +
+    "names of three or more. In a program, pass those to `startRing` as `bootstrap`"
+  );
+}
 
 /** A node changes to another ring only if none of its sources has the old one any more. */
 function newestOf(

@@ -22,11 +22,12 @@ import {
   type RingOptions,
   ringService,
 } from "../ring/ring-host.ts";
+import { isIntact } from "../store/flushed-file.ts";
 import type { SessionService, TierSessions, TierView } from "./session-service.ts";
 import type { TierResource } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";
 
-export interface RingTiersComponents extends Omit<RingHostComponents, "served"> {
+export interface RingTiersComponents extends Omit<RingHostComponents, "served" | "hasStore"> {
   readonly gossip: RingHostComponents["gossip"] & Pick<GossipHost, "describe">;
   readonly health: Pick<Health, "set">;
 }
@@ -56,7 +57,8 @@ export class RingTiers implements SessionService {
   constructor(tiers: Tiers, components: RingTiersComponents) {
     this.#tiers = tiers;
     const served = new NamedChannels(components.neighbourhood.channels, ringService);
-    this.#components = { ...components, served };
+    const hasStore = (tier: string): boolean => isIntact(this.#storeOf(tier));
+    this.#components = { ...components, served, hasStore };
     this.#logFromMs = components.clock.nowMs() + quietStartMs;
   }
 
@@ -159,10 +161,13 @@ export class RingTiers implements SessionService {
     const self = this.#components.self.nodeId;
     const settings = part.certificates ? tier.settings : learnedSettings(host, tier.settings);
     const isFront = part.front && host.mayBe("fronts", self);
-    const isStoring = host.isMember && host.consensus?.isConfirmed === true;
+    const isStoring =
+      host.isMember && host.consensus?.isConfirmed === true && host.mayBe("relief", self);
     if (epoch === undefined || settings === undefined) return undefined;
     if (!isFront && !isStoring && !part.relay) return undefined;
-    const running = [...membersOf(epoch)].filter((it) => it !== self || isStoring);
+    const running = [...membersOf(epoch)].filter((it) =>
+      it === self ? isStoring : host.mayBe("relief", it),
+    );
     const sharing = {
       epoch,
       relays,
@@ -173,15 +178,19 @@ export class RingTiers implements SessionService {
     return { name: tier.name, settings, sharing };
   }
 
+  #storeOf(tier: string): string {
+    return join(this.#components.stateFolder, "sessions", `${tier}.mdb`);
+  }
+
   /** A node that was removed must not keep sessions, or come back with outdated ones. */
   #deleteStore(tier: string): void {
-    const { stateFolder, logger } = this.#components;
     try {
-      for (const end of ["mdb", "mdb-lock"]) {
-        rmSync(join(stateFolder, "sessions", `${tier}.${end}`), { force: true });
-      }
+      for (const end of ["", "-lock"]) rmSync(this.#storeOf(tier) + end, { force: true });
     } catch (err) {
-      logger.error({ err, tier }, "cannot delete the sessions of a ring that this node has left");
+      this.#components.logger.error(
+        { err, tier },
+        "cannot delete the sessions of a ring that this node has left",
+      );
     }
   }
 }

@@ -3,7 +3,15 @@
  * process is killed, because the kernel has all writes. If the machine crashes, it may be torn. So
  * a marker file holds the boot id while the file is in use, and `flushed` after a clean close.
  */
-import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 
 const flushed = "flushed";
 
@@ -19,17 +27,23 @@ export function bootId(): string {
  * @returns whether the file was discarded.
  */
 export function discardIfTorn(file: string, boot = bootId()): boolean {
-  const marker = markerPath(file);
-  let state = "";
+  const isTrusted = isMarkedIntact(file, boot);
+  if (!isTrusted) rmSync(file, { force: true });
+  writeFileSync(markerPath(file), boot, { flush: true });
+  return !isTrusted;
+}
+
+/** Whether the file exists, and `discardIfTorn` would keep it. */
+export function isIntact(file: string): boolean {
+  return existsSync(file) && isMarkedIntact(file, bootId());
+}
+
+function isMarkedIntact(file: string, boot: string): boolean {
   try {
-    state = readFileSync(marker, "utf8");
+    return [flushed, boot].includes(readFileSync(markerPath(file), "utf8"));
   } catch {
-    // Without a readable marker, the file cannot be trusted.
+    return false;
   }
-  const isIntact = state === flushed || state === boot;
-  if (!isIntact) rmSync(file, { force: true });
-  writeFileSync(marker, boot, { flush: true });
-  return !isIntact;
 }
 
 /** Syncs a closed file and marks it as flushed, so that it is trusted after a reboot. */

@@ -133,7 +133,8 @@ export class Relief {
   get #problem(): string | undefined {
     const host = this.#running?.host;
     if (host === undefined) return "the file with its sessions cannot be used. The log says why";
-    if (host.isReplaced) return "another pod has replaced this one. Delete this pod";
+    if (host.isReplaced)
+      return "another pod has replaced this one. Delete this pod. Without Kubernetes, stop this node, empty its folder, and start it";
     if (host.layoutProblem !== undefined) return host.layoutProblem;
     if (host.serverProblem !== undefined) return host.serverProblem;
     if (!host.isVoting) return "this pod is still catching up with the others";

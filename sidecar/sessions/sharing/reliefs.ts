@@ -42,6 +42,9 @@ export interface ReliefsComponents {
   readonly openStore?: OpenStore | undefined;
 }
 
+/** The pause before a store that could not be opened is tried again. */
+const retryMs = 5_000;
+
 /** One `Relief` for each tier of which this node is a member. */
 export class Reliefs {
   readonly #components: ReliefsComponents;
@@ -49,6 +52,8 @@ export class Reliefs {
   #reliefs = new Map<string, Relief>();
   /** The names of the tiers whose relief pod could not be started. */
   #failed: readonly string[] = [];
+  #ownTiers: readonly SharedTierResource[] = [];
+  #cancelRetry: (() => void) | undefined;
   #configuring: Promise<void> = Promise.resolve();
 
   constructor(components: ReliefsComponents) {
@@ -71,6 +76,7 @@ export class Reliefs {
       new Set(direct.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
     );
     const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.sharing).has(nodeId));
+    this.#ownTiers = ownTiers;
     this.#configuring = this.#configuring.then(() => this.#reconcile(ownTiers));
     return this.#configuring;
   }
@@ -86,12 +92,15 @@ export class Reliefs {
   }
 
   async close(): Promise<void> {
+    this.#cancelRetry?.();
     await this.#configuring;
+    this.#cancelRetry?.();
     await Promise.all([...this.#reliefs.values()].map((relief) => relief.close()));
   }
 
   async #reconcile(tiers: readonly SharedTierResource[]): Promise<void> {
     const { health, logger } = this.#components;
+    this.#cancelRetry?.();
     const names = new Set(tiers.map(({ name }) => name));
     for (const [name, relief] of this.#reliefs) {
       if (names.has(name)) continue;
@@ -111,7 +120,7 @@ export class Reliefs {
         if (relief === undefined) this.#reliefs.set(name, await this.#open(tier));
         else relief.configure(tier);
       } catch (error) {
-        // Other tiers continue. This one is retried with the next configuration.
+        // Other tiers continue. This one is tried again.
         logger.error({ err: error, tier: name }, "cannot store the sessions of a SessionTier");
         health.set(
           `store ${name}`,
@@ -120,6 +129,10 @@ export class Reliefs {
         this.#failed = [...this.#failed, name];
       }
     }
+    if (this.#failed.length === 0) return;
+    this.#cancelRetry = this.#components.timers.after(retryMs, () => {
+      this.#configuring = this.#configuring.then(() => this.#reconcile(this.#ownTiers));
+    });
   }
 
   async #open(tier: SharedTierResource): Promise<Relief> {

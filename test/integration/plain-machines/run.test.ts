@@ -1,6 +1,13 @@
 /** `spillway run`, `spillway ring`, and programs that use their nodes. */
 import { X509Certificate } from "node:crypto";
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
 import { once } from "node:events";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -47,6 +54,23 @@ describe("a node that cannot start says why, and exits with 2", () => {
     expect(await nodes.cli("run r1.yaml")).toEqual({
       code: 2,
       output: expect.stringMatching(message),
+    });
+  });
+
+  test("with a folder that others can change, or that is another node's", async () => {
+    const nodes = await PlainNodes.create();
+    mkdirSync(nodes.path("r1"));
+    chmodSync(nodes.path("r1"), 0o777);
+    expect(await nodes.cli("run r1.yaml")).toEqual({
+      code: 2,
+      output: expect.stringContaining("other users"),
+    });
+    await nodes.start(["r2"]);
+    await nodes.stop(["r2"]);
+    nodes.writeNode("r1", { folder: "r2" });
+    expect(await nodes.cli("run r1.yaml")).toEqual({
+      code: 2,
+      output: expect.stringContaining("node r2"),
     });
   });
 
@@ -106,6 +130,8 @@ test("sessions survive an empty disk, a stop of all members, and two empty disks
     await nodes.start(stopped ?? []);
     await allInSync();
     expect(await read(open(relayOf(nodes)), "ann")).toBe("signed in");
+    const { problemCodes } = JSON.parse((await nodes.cli("status --json r2.yaml")).output);
+    expect(problemCodes.includes("SESSIONS_LOST")).toBe(wiped?.length === 2);
   }
   expect(await nodes.stop(members, "SIGTERM")).toEqual([0, 0, 0]);
 });
@@ -221,4 +247,53 @@ test("the audit log of docs/custom-relief.md has each arrival and each end once"
       .map((it) => it.split(" ").slice(2).join(" "))
       .toSorted(),
   ).toEqual([`arrive ${ann}`, `arrive ${bob}`, `delete ${ann}`, `revoke ${bob}`].toSorted());
+});
+
+test("programs may name a relief node or a relay, and go on without the relay", async () => {
+  const nodes = await PlainNodes.create([...members, "relay"]);
+  nodes.writeNode("relay", { roles: ["relay"] });
+  await nodes.start(["relay"]);
+  await nodes.startRing();
+  const programs = [open(relayOf(nodes, "r1")), open(relayOf(nodes, "relay"))];
+  for (const sessions of programs) await sessions.set("ann", "signed in");
+  await nodes.stop(["relay"]);
+  for (const sessions of programs)
+    await eventually(() => sessions.set("ann", "again"), { timeoutMs: 15_000 });
+  expect((await nodes.cli("ring r1.yaml")).output).not.toContain("relay");
+});
+
+test("a member that the tier no longer allows has no vote, and a power cut is reported", async () => {
+  const nodes = await PlainNodes.create();
+  await nodes.startRing();
+  const sessions = open(relayOf(nodes));
+  await sessions.set("ann", "signed in");
+  nodes.writeTier({ certificates: { relief: ["r1", "r2"] } });
+  for (const name of ["r1", "r2"]) nodes.node(name).child.kill("SIGHUP");
+  for (const name of ["r1", "r2"]) await prints(nodes.node(name), "configuration applied");
+  await nodes.stop(["r2"]);
+  await expect(sessions.set("bob", "signed in")).rejects.toMatchObject({ code: "SESSIONS_AWAY" });
+
+  await nodes.stop(["r1", "r3"]);
+  nodes.writeTier({});
+  for (const name of members)
+    writeFileSync(nodes.path(`${name}/sessions/logins.mdb.state`), "an earlier boot");
+  await nodes.start(members);
+  await eventually(async () =>
+    (await nodes.cli("status --json r1.yaml")).output.includes("SESSIONS_LOST"),
+  );
+});
+
+test("a store that cannot be opened at first is tried again", async () => {
+  const nodes = await PlainNodes.create();
+  const program = `
+    let calls = 0;
+    class Late extends require("spillway/relief").SessionPressureRelief {
+      openStore() {
+        if ((calls += 1) === 1) throw new Error("the database is not up yet");
+      }
+    }
+    new Late(process.argv[2]).run();`;
+  writeFileSync(nodes.path("late.cjs"), program);
+  await nodes.startRing(["late.cjs"]);
+  await open(relayOf(nodes)).set("ann", "signed in");
 });
