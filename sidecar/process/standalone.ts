@@ -115,7 +115,7 @@ function lockFolder(folder: string): number | undefined {
   return undefined;
 }
 
-/** A copied file that still names the folder of another node must not make this one use its data. */
+/** A copied file may still name the folder of another node, whose data must not be touched. */
 function claimFolder({ name, folder }: StandaloneNode): void {
   if (name === undefined) return;
   const file = join(folder, "name");

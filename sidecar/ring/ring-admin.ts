@@ -36,7 +36,7 @@ export interface RingStatus {
   /** The relief nodes that run and are not members. */
   readonly spares: readonly string[];
   readonly relays: readonly string[];
-  /** How long ago two members were without their stores at once. Absent if this node saw no such. */
+  /** How long ago two members were without their stores at once. Absent if this node saw none. */
   readonly lossAgeMs?: number | undefined;
 }
 

@@ -6,9 +6,9 @@
  *
  * **Subscriptions.** A node opens a channel to each of its *sources*, which send their whole state
  * then and after each change. The sources of a relief node or a relay are the relief nodes. Those
- * of a front are the relays, or the relief nodes while it reaches none. A relief node feeds these states
- * to engine/consensus.ts, and flushes its own to disk before anything depends on it. All other
- * nodes take the newest epoch that a source reports, and keep it while they have no source.
+ * of a front are the relays, or the relief nodes while it reaches none. A relief node feeds these
+ * states to engine/consensus.ts, and flushes its own to disk before anything depends on it. All
+ * other nodes take the newest epoch that a source reports, and keep it while they have no source.
  *
  * **Fronts without a manifest.** The state includes the tier's settings and its allowed
  * certificates. A front that does not have them yet believes only the nodes that it is connected
