@@ -12,7 +12,7 @@ import { isNodeFile } from "./run/node-file.ts";
 import { nodeEndpoint } from "./run/node-status.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 
-/** What a command operates on: a local folder, the file of a node, or a namespace of a cluster. */
+/** The target of a command: a local folder, the file of a node, or a namespace of a cluster. */
 export type Target =
   | { readonly kind: "folder"; readonly folder: string }
   | { readonly kind: "node"; readonly file: string }

@@ -140,14 +140,14 @@ const settingsRetryMs = 1_000;
 /** The requeue delay after a conflict, so that the cache can catch up with the last write. */
 const cacheRetryMs = 250;
 
-/** What was last applied for the relief pods or the relay pods of a tier. */
+/** The objects last applied for the relief pods or the relay pods of a tier. */
 interface Written {
   /** A digest, because the objects have 4 KiB that the namespace's quota does not count. */
   readonly digest: string;
   readonly generation: number | undefined;
 }
 
-/** The key of what was written for a tier's relay pods. That of its relief pods is its uid. */
+/** The `Written` key of a tier's relay pods. Its relief pods use the tier's uid alone. */
 const relayKey = (uid: string): string => `${uid}/relay`;
 
 const applyOptions = { fieldManager: fieldManagers.relief, force: true } as const;

@@ -24,6 +24,7 @@ import { create } from "@bufbuild/protobuf";
 import {
   type NodeConfig,
   NodeConfigSchema,
+  type Resource,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { parseEndpoint } from "../../runtime/endpoint.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
@@ -34,6 +35,7 @@ import { certificateNameOf, isOfService } from "../../runtime/pure/node-id.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";
 import { type ConfigLoader, startFromLoader } from "./file-source.ts";
+import { parseResource } from "./parse-resource.ts";
 import type { NodeExtras, Sidecar, SidecarOptions } from "./sidecar.ts";
 
 /** The fields of a node's file, with absolute paths and valid addresses, and its resources. */
@@ -105,7 +107,7 @@ function inFolder<T>(folder: string, act: () => T): T {
 /** @returns the descriptor that holds the lock, or undefined if another has it. */
 function lockFolder(folder: string): number | undefined {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // Whoever can write here could replace its sockets, or lead it to other files by links.
+  // Another user who can write here could replace the sockets, or plant symbolic links.
   const [link, real] = [lstatSync(folder), statSync(folder)];
   const isOwn = real.uid === process.getuid?.() && [0, real.uid].includes(link.uid);
   if (!isOwn || (real.mode & 0o022) !== 0) throw new Error("other users can change it");
@@ -201,9 +203,13 @@ function certificateProblem(
   if (name !== certified) {
     return `this is the certificate of ${certified}, not of ${name}. Correct the name or the files`;
   }
-  const stores = resources.some(
-    ({ ring, spec }) => ring?.relief === true || spec.includes('"durability":"Disk"'),
-  );
-  if (!stores || !isOfService(nodeId)) return undefined;
+  if (!isOfService(nodeId) || !resources.some(isStoredOnDisk)) return undefined;
   return "this is a service certificate, but a relief node or a queue on disk needs a lasting name. Make one without --service";
+}
+
+function isStoredOnDisk(message: Resource): boolean {
+  if (message.ring?.relief === true) return true;
+  const parsed = parseResource(message);
+  if ("refused" in parsed || parsed.kind !== "Demand") return false;
+  return parsed.resource.settings.queue.durability === "disk";
 }

@@ -1,4 +1,4 @@
-/** What administrators see of a ring, and how they change its members. */
+/** The administration of a ring: its status, and changes of its members. */
 import { randomBytes } from "node:crypto";
 import type { Timers } from "../../runtime/index.ts";
 import type { Clock, NodeId } from "../../runtime/pure/ports.ts";

@@ -4,7 +4,6 @@
  */
 import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
-import { join } from "node:path";
 import {
   readSettings,
   type SessionTierSettings,
@@ -24,6 +23,7 @@ import {
 } from "../ring/ring-host.ts";
 import { isIntact } from "../store/flushed-file.ts";
 import type { SessionService, TierSessions, TierView } from "./session-service.ts";
+import { storePathOf } from "./store-path.ts";
 import type { TierResource } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";
 
@@ -179,7 +179,7 @@ export class RingTiers implements SessionService {
   }
 
   #storeOf(tier: string): string {
-    return join(this.#components.stateFolder, "sessions", `${tier}.mdb`);
+    return storePathOf(this.#components.stateFolder, tier);
   }
 
   /** A node that was removed must not keep sessions, or come back with outdated ones. */

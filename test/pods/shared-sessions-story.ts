@@ -32,7 +32,7 @@ function call(name: string, path: string, options: object) {
 
 let headers = { cookie: "" };
 
-/** What all pods say of who is signed in, as soon as they can say it. */
+/** The signed-in user as each pod reports it. It waits until each can respond. */
 async function users(): Promise<readonly unknown[]> {
   return Promise.all(
     webs.map((web) =>

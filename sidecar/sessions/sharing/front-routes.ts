@@ -17,7 +17,7 @@ import type { ChannelHandler, ChannelId, Channels } from "../../peers/channels.t
 import { MemberChannels, type MemberNodes } from "../../ring/member-channels.ts";
 import { encodeReliefMessages, relayService } from "./channel-codec.ts";
 
-/** What a front needs to choose its routes. */
+/** The dependencies of `FrontRoutes`. */
 export interface RouteComponents {
   /** The id of this node. */
   readonly nodeId: NodeId;

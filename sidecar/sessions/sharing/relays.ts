@@ -46,7 +46,7 @@ export const relayDrainMs = 10_000;
 /** The period of the health check. */
 const checkMs = 250;
 
-/** What a node needs to be a relay. */
+/** The dependencies of `Relays`. */
 export interface RelaysComponents {
   readonly channels: Channels;
   readonly timers: Timers;

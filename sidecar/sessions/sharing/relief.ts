@@ -1,17 +1,18 @@
 /** This node as a relief pod of one tier: its file, its host and its health. */
 import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { dirname } from "node:path";
 import type { Health } from "../../../runtime/index.ts";
 import type { OwnerState } from "../../ring/engine/index.ts";
 import { RecordFile } from "../../store/record-file.ts";
+import { storePathOf } from "../store-path.ts";
 import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
 import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 
-/** The node, and the folder of its store. */
+/** The node, and its state folder. */
 export interface ReliefLocation {
   readonly nodeId: string;
   /** It outlives the process. */
-  readonly folder: string;
+  readonly stateFolder: string;
 }
 
 /** The dependencies of a relief pod. */
@@ -80,10 +81,11 @@ export class Relief {
   }
 
   #start(): void {
-    const { nodeId, folder } = this.#location;
+    const { nodeId, stateFolder } = this.#location;
     const tier = this.#tier;
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const file = new RecordFile<OwnerState>(join(folder, `${tier.name}.mdb`));
+    const path = storePathOf(stateFolder, tier.name);
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    const file = new RecordFile<OwnerState>(path);
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
     const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };

@@ -52,7 +52,6 @@ export class Reliefs {
   #reliefs = new Map<string, Relief>();
   /** The names of the tiers whose relief pod could not be started. */
   #failed: readonly string[] = [];
-  #ownTiers: readonly SharedTierResource[] = [];
   #cancelRetry: (() => void) | undefined;
   #configuring: Promise<void> = Promise.resolve();
 
@@ -76,7 +75,6 @@ export class Reliefs {
       new Set(direct.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
     );
     const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.sharing).has(nodeId));
-    this.#ownTiers = ownTiers;
     this.#configuring = this.#configuring.then(() => this.#reconcile(ownTiers));
     return this.#configuring;
   }
@@ -92,7 +90,6 @@ export class Reliefs {
   }
 
   async close(): Promise<void> {
-    this.#cancelRetry?.();
     await this.#configuring;
     this.#cancelRetry?.();
     await Promise.all([...this.#reliefs.values()].map((relief) => relief.close()));
@@ -131,7 +128,7 @@ export class Reliefs {
     }
     if (this.#failed.length === 0) return;
     this.#cancelRetry = this.#components.timers.after(retryMs, () => {
-      this.#configuring = this.#configuring.then(() => this.#reconcile(this.#ownTiers));
+      this.#configuring = this.#configuring.then(() => this.#reconcile(tiers));
     });
   }
 
@@ -140,7 +137,6 @@ export class Reliefs {
     const { Relief } = await import("./relief.ts");
     const { network, timers, logger, health } = this.#components;
     const { nodeId, stateFolder, neighbourhood, clock, wallClock, random } = network;
-    const folder = join(stateFolder, "sessions");
     const valkey = tier.settings.relief?.valkey;
     // The Valkey client is loaded only for a tier that stores its sessions in Valkey.
     const openValkey =
@@ -152,7 +148,7 @@ export class Reliefs {
       });
     return new Relief(
       tier,
-      { nodeId, folder },
+      { nodeId, stateFolder },
       {
         clock,
         wallClock,

@@ -12,6 +12,7 @@ import { once } from "node:events";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certs-command.ts";
+import { apiVersion } from "../../../resources/index.ts";
 import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { members, PlainNodes, prints, removeNodeFolder } from "../../support/plain-nodes.ts";
@@ -54,6 +55,23 @@ describe("a node that cannot start says why, and exits with 2", () => {
     expect(await nodes.cli("run r1.yaml")).toEqual({
       code: 2,
       output: expect.stringMatching(message),
+    });
+  });
+
+  test("with a service certificate and a queue on disk", async () => {
+    const nodes = await PlainNodes.create();
+    const labels = { app: "producer" };
+    const spec = {
+      contract: { json: "count-words" },
+      selector: { matchLabels: labels },
+      queue: { durability: "Disk" },
+    };
+    const demand = { apiVersion, kind: "Demand", metadata: { name: "words" }, spec };
+    writeFileSync(nodes.path("demand.yaml"), JSON.stringify(demand));
+    nodes.writeNode("r1", { name: "web", roles: ["sidecar"], labels, credentials: webFiles });
+    expect(await nodes.cli("run r1.yaml")).toEqual({
+      code: 2,
+      output: expect.stringMatching(/web\.pem: .*--service/),
     });
   });
 

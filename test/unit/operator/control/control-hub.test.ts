@@ -60,13 +60,13 @@ describe("what a sidecar is told", () => {
     const tier = testTier({ spec: { relief: {} } });
     const web = rig.attached({ tiers: [tier] });
     const other = rig.attached({ tiers: [testTier({ spec: { relief: {} } })] });
-    const keeper = rig.attached({ tiers: [tier], servedTierUid: tier.uid });
+    const reliefPod = rig.attached({ tiers: [tier], servedTierUid: tier.uid });
     const peerAddress = { addresses: ["10.0.0.7"], port: 17_077 };
-    rig.send(keeper.stream, { case: "report", value: { peerAddress } });
+    rig.send(reliefPod.stream, { case: "report", value: { peerAddress } });
     rig.elapse(1_000);
     const [peer, ...more] = only(rig.takeAll(web.stream), "peersDelta").peers;
     expect(more).toEqual([]);
-    expect(peer).toMatchObject({ nodeId: keeper.pod.uid, address: peerAddress, demands: [] });
+    expect(peer).toMatchObject({ nodeId: reliefPod.pod.uid, address: peerAddress, demands: [] });
     expect(rig.takeAll(other.stream)).toEqual([]);
   });
 
