@@ -4,6 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { keyBytes } from "../store/record-bytes.ts";
+import { maxPrefixes } from "../store/records/index.ts";
 import { type HashSeed, TableKey } from "./table/index.ts";
 
 /** The bytes of a key that come from SHA-256. The other 8 are the table's hash. */
@@ -43,6 +44,39 @@ export class SessionKeys {
     return encodeWords(this.#tag.hash);
   }
 
+  /**
+   * The session id of a Redis key. Outside database 0 it depends on the seed, so that nobody can
+   * name it as an id of database 0.
+   */
+  idOf(database: number, key: string): string {
+    return database === 0 ? key : this.#digest(0xfe, database, key).toString("base64");
+  }
+
+  /** @returns 8 bytes, by which a search finds the records whose keys begin with a prefix. */
+  forPrefix(database: number, prefix: string): Buffer {
+    return this.#digest(0xfd, database, prefix).subarray(0, 8);
+  }
+
+  /**
+   * `forPrefix` in Latin-1, of the empty prefix and of a key's first four that end in a colon. The
+   * empty one tells the database.
+   */
+  prefixesOf(database: number, key: string): string[] {
+    const prefixes: string[] = [];
+    let end = 0;
+    do {
+      prefixes.push(toLatin1(this.forPrefix(database, key.slice(0, end))));
+      end = key.indexOf(":", end) + 1;
+    } while (end > 0 && prefixes.length < maxPrefixes);
+    return prefixes;
+  }
+
+  /** @param domain A byte that UTF-8 does not have. */
+  #digest(domain: number, database: number, text: string): Buffer {
+    const parts = [this.#seed, Buffer.of(domain, database), Buffer.from(text)];
+    return hash("sha256", Buffer.concat(parts), "buffer");
+  }
+
   #keyOf(name: Buffer, tableHash: Buffer): Buffer {
     const secret = hash("sha256", Buffer.concat([this.#seed, name]), "buffer");
     return Buffer.concat([secret.subarray(0, secretBytes), tableHash]);
@@ -78,6 +112,7 @@ export function hashOfKey(key: string): HashSeed {
 
 /** One character for each byte. The ring uses such strings as keys. */
 export function toLatin1(bytes: Uint8Array): string {
+  if (Buffer.isBuffer(bytes)) return bytes.toString("latin1");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 

@@ -1,9 +1,9 @@
 /**
  * The binary format of a record, on disk and between nodes: a header of 64 bytes, 8 bytes for each
- * tag and each former tag, and the value. Numbers are little-endian.
+ * tag, former tag and prefix, and the value. Numbers are little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
-import { maxFormerTags, type SessionRecord } from "./records/index.ts";
+import { maxFormerTags, maxPrefixes, type SessionRecord } from "./records/index.ts";
 
 /** The size of every key. Its last 8 bytes are the hash that tables use. */
 export const keyBytes = 24;
@@ -13,7 +13,7 @@ const headerBytes = 64;
 const tagBytes = 8;
 const maxTags = 4;
 /** The maximum size of a record without its value. */
-export const maxBytesBeforeValue = headerBytes + (maxTags + maxFormerTags) * tagBytes;
+export const maxBytesBeforeValue = headerBytes + (maxTags + maxFormerTags + maxPrefixes) * tagBytes;
 
 /** Offsets in the header. */
 const at = {
@@ -21,6 +21,7 @@ const at = {
   flags: 1,
   tags: 2,
   formerTags: 3,
+  prefixes: 4,
   firstVersion: 8,
   version: 16,
   expiresAt: 24,
@@ -31,23 +32,28 @@ const at = {
 } as const;
 /** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
 const maxVersionMs = 7.258e12;
-const flag = { tombstone: 1, revoked: 2 } as const;
+const flag = { tombstone: 1, revoked: 2, hash: 4 } as const;
 const noTags: readonly string[] = [];
 
 /** The number of bytes that `writeRecord` writes. */
 export function recordSize(record: SessionRecord): number {
-  const tagCount = (record.tags?.length ?? 0) + (record.formerTags?.length ?? 0);
-  return headerBytes + tagCount * tagBytes + (record.value?.length ?? 0);
+  const { tags = noTags, formerTags = noTags, prefixes = noTags, value } = record;
+  const hashCount = tags.length + formerTags.length + prefixes.length;
+  return headerBytes + hashCount * tagBytes + (value?.length ?? 0);
 }
 
 function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
-  const { value, tags = noTags, formerTags = noTags, firstVersion, version } = record;
+  const { value, tags = noTags, formerTags = noTags, prefixes = noTags } = record;
+  const { firstVersion, version } = record;
   to[first + at.layout] = layoutVersion;
   to[first + at.flags] =
-    (value === undefined ? flag.tombstone : 0) | (record.isRevoked === true ? flag.revoked : 0);
+    (value === undefined ? flag.tombstone : 0) |
+    (record.isRevoked === true ? flag.revoked : 0) |
+    (record.isHash === true ? flag.hash : 0);
   to[first + at.tags] = tags.length;
   to[first + at.formerTags] = formerTags.length;
   to.writeInt32LE(0, first + 4);
+  to[first + at.prefixes] = prefixes.length;
   to.writeInt32LE(firstVersion.low | 0, first + at.firstVersion);
   to.writeInt32LE(firstVersion.high | 0, first + at.firstVersion + 4);
   to.writeInt32LE(version.low | 0, first + at.version);
@@ -58,7 +64,7 @@ function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
   to.writeDoubleLE(record.term ?? 0, first + at.term);
   to.writeDoubleLE(record.formerExpiryMs ?? 0, first + at.formerExpiry);
   let next = first + headerBytes;
-  for (const tag of formerTags.length === 0 ? tags : [...tags, ...formerTags]) {
+  for (const tag of [...tags, ...formerTags, ...prefixes]) {
     to.write(tag, next, tagBytes, "latin1");
     next += tagBytes;
   }
@@ -98,9 +104,12 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   const tagCount = view[at.tags] ?? 0;
   const formerAt = headerBytes + tagCount * tagBytes;
   const formerCount = view[at.formerTags] ?? 0;
-  const valueAt = formerAt + formerCount * tagBytes;
+  const prefixesAt = formerAt + formerCount * tagBytes;
+  const prefixCount = view[at.prefixes] ?? 0;
+  const valueAt = prefixesAt + prefixCount * tagBytes;
   if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
-  if (tagCount > maxTags || formerCount > maxFormerTags) return undefined;
+  if (tagCount > maxTags || formerCount > maxFormerTags || prefixCount > maxPrefixes)
+    return undefined;
   const flags = view[at.flags] ?? 0;
   const ownTtlMs = view.readDoubleLE(at.ttl);
   const record = {
@@ -112,7 +121,9 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     formerExpiryMs: view.readDoubleLE(at.formerExpiry),
     ownTtlMs: ownTtlMs === 0 ? undefined : ownTtlMs,
     tags: tagsAt(view, headerBytes, formerAt),
-    formerTags: tagsAt(view, formerAt, valueAt),
+    formerTags: tagsAt(view, formerAt, prefixesAt),
+    prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, valueAt),
+    isHash: (flags & flag.hash) === 0 ? undefined : true,
     value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
   };

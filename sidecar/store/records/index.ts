@@ -10,6 +10,7 @@ export {
   type Entry,
   latestExpiryMs,
   maxFormerTags,
+  maxPrefixes,
   newerRecord,
   retainedUntilMs,
   type SessionRecord,

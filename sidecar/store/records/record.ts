@@ -29,6 +29,10 @@ export interface SessionRecord {
   readonly formerTags?: readonly string[] | undefined;
   /** Absent in a tombstone. */
   readonly value?: Uint8Array | undefined;
+  /** Whether the value is a Redis hash, as `encodeHash` writes it. @default false */
+  readonly isHash?: boolean | undefined;
+  /** What `SessionKeys.prefixesOf` gives for its key. Only a tier with `redis` stores them. */
+  readonly prefixes?: readonly string[] | undefined;
   /** Nothing may be written under the key until this tombstone expires. */
   readonly isRevoked?: boolean | undefined;
 }
@@ -40,6 +44,9 @@ export type Entry = readonly [key: string, record: SessionRecord];
  * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.
  */
 export const maxFormerTags = 8;
+
+/** The limit of `prefixes`: the empty one, and four that end in a colon. */
+export const maxPrefixes = 5;
 
 /**
  * A record is retained this long after its expiry, because clocks differ and writes may be in
