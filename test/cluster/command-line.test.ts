@@ -324,7 +324,17 @@ test("check is content with an installation that works", async () => {
     expect.stringMatching(/^ok capabilities\.spillway\.dev schema [0-9a-f]{12}$/),
     expect.stringMatching(/^ok sessiontiers\.spillway\.dev schema [0-9a-f]{12}$/),
     "ok capability-scale.spillway.dev installed, and right for this version",
-    ...["pods", "configmaps", "secrets", "scale", "relief", "budgets", "deletions"].map(
+    ...[
+      "pods",
+      "configmaps",
+      "secrets",
+      "scale",
+      "relief",
+      "relay",
+      "network",
+      "budgets",
+      "deletions",
+    ].map(
       (name) =>
         `ok operator-${name}.spillway.dev installed for ServiceAccount spillway-operator, and right for this version`,
     ),

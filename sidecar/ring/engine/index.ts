@@ -20,7 +20,15 @@ export {
   type OwnerInput,
   type OwnerState,
 } from "./owner.ts";
-export { type Epoch, isMajority, type Member, membersOf, type Owners, ringOf } from "./owners.ts";
+export {
+  byPreference,
+  type Epoch,
+  isMajority,
+  type Member,
+  membersOf,
+  type Owners,
+  ringOf,
+} from "./owners.ts";
 export { digestBytes, type Digests } from "./digests.ts";
 export {
   type AcceptorState,

@@ -42,6 +42,15 @@ export interface Owners {
   readonly next: readonly NodeId[];
 }
 
+/**
+ * The current owners, in the order in which they are preferred as the primary. Those that are
+ * leaving come last, so that they have handed over by the time they go.
+ */
+export function byPreference({ current, next }: Owners): readonly NodeId[] {
+  const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
+  return current.toSorted((one, other) => leaves(one) - leaves(other));
+}
+
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
 /** The replication factor, if there are enough members. */

@@ -22,6 +22,7 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
+  byPreference,
   type Epoch,
   isMajority,
   membersOf,
@@ -429,11 +430,9 @@ export class Election {
   }
 }
 
-/** Owners that are leaving come last, so that they have handed over by the time they go. */
 function roleOf(self: NodeId, epoch: Epoch, partition: number): Role {
   const { current, next } = ringOf(epoch).ownersOf(partition);
-  const leaves = (nodeId: NodeId): number => Number(!next.includes(nodeId));
-  const order = current.toSorted((one, other) => leaves(one) - leaves(other));
+  const order = byPreference({ current, next });
   const isOwner = current.includes(self);
   const earlier = isOwner ? order.slice(0, order.indexOf(self)) : order;
   return { current, next, isOwner, isNextOwner: next.includes(self), earlier };

@@ -17,7 +17,7 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
-import { type Epoch, membersOf, ringOf } from "../../ring/engine/index.ts";
+import { byPreference, type Epoch, membersOf, ringOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
 import { Subscription } from "./events.ts";
 import type { Call, CallResult, FrontMessage, KeyEvent, ReliefMessage } from "./messages.ts";
@@ -312,10 +312,15 @@ export class Router {
       return channel.isLeaving || channel.isRerouting ? undefined : channel;
     };
     const partition = call.type === "search" ? 0 : partitionOf(call.key);
-    const known = usable(this.#primaries.get(partition));
+    const owners = ringOf(this.#epoch).ownersOf(partition);
+    // An owner that is leaving gets a call only after the others have refused it. Its channel may
+    // close at any moment, and the outcome of a write in flight would then be unknown.
+    const last = this.#primaries.get(partition);
+    const stays = owners.next.length === 0 || owners.next.some((it) => it === last);
+    const known = stays ? usable(last) : undefined;
     if (known !== undefined) return known;
     // The relief pods may know a newer epoch, so the other members are asked too.
-    const pods = [...ringOf(this.#epoch).ownersOf(partition).current, ...membersOf(this.#epoch)];
+    const pods = [...byPreference(owners), ...membersOf(this.#epoch)];
     return usable(pods.find((pod) => usable(pod) !== undefined));
   }
 

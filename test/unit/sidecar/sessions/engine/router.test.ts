@@ -44,3 +44,29 @@ test("a late response is not cached if the lease already outlasts its time limit
   expect(isCachedAfter(3_000)).toBe(true);
   expect(isCachedAfter(4_500)).toBe(false);
 });
+
+test("a member that is being removed gets no write that another owner accepts", () => {
+  const members = ["a", "b", "c", "d"].map((nodeId) => ({ nodeId }));
+  const router = new Router({ number: 1, members });
+  /** Accepts every request. @returns the pod that got the first one. */
+  const accept = (effects: readonly RouterEffect[]): string | undefined => {
+    const sent = effects.find((it) => it.type === "send");
+    if (sent === undefined) return undefined;
+    for (const id of requestsOf(effects)) {
+      const message = { type: "response", id, result: session } as const;
+      router.handle({ type: "message", pod: sent.pod, message }, 0);
+    }
+    return sent.pod;
+  };
+  const receivers = () =>
+    Array.from({ length: 100 }, (_, id) => {
+      const key = String.fromCharCode(id * 2).repeat(24);
+      const call = { type: "write", key, session: { value: new Uint8Array(1) } } as const;
+      return accept(router.handle({ type: "call", id, call }, 0));
+    });
+  for (const { nodeId } of members) accept(router.handle({ type: "opened", pod: nodeId }, 0));
+  expect(new Set(receivers())).toEqual(new Set(["a", "b", "c", "d"]));
+
+  router.handle({ type: "epoch", epoch: { number: 2, members, next: members.slice(1) } }, 0);
+  expect(new Set(receivers())).toEqual(new Set(["b", "c", "d"]));
+});
