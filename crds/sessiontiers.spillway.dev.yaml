@@ -43,9 +43,6 @@ spec:
                   pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   description: "Name of the resource: a to z, 0 to 9 and hyphens. It is part of URLs."
             spec:
-              type: object
-              required:
-                - front
               description: Which pods use the sessions, how many there may be, and how long they last.
               x-kubernetes-validations:
                 - rule: has(self.relief) == has(oldSelf.relief)
@@ -56,27 +53,35 @@ spec:
                   fieldPath: .table.hashSeed
                 - rule: "!has(self.relay) || has(self.relief)"
                   message: "has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}."
+                - rule: has(self.redis) == has(oldSelf.redis)
+                  message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
+                  fieldPath: .redis
+                - rule: "!has(self.redis) || has(self.relief)"
+                  message: "has redis without relief, but the relief pods carry out the commands. Add relief: {}, or remove redis."
+                - rule: "!has(self.redis) || !has(self.relief) || !has(self.relief.valkey)"
+                  message: has both redis and relief.valkey, but Redis commands only find sessions that the relief pods store. Write only one of them.
+                - rule: "!has(self.redis) || !has(self.relief) || !has(self.relief.gateway)"
+                  message: has both redis and relief.gateway, but Redis commands only find sessions that the relief pods store. Write only one of them.
+              type: object
+              required:
+                - front
               properties:
                 table:
                   type: object
                   description: The table of sessions in each pod. If you change it, the sessions move to a new table.
-                  default:
-                    entryCount: 10000
-                    entrySizeBytes: 1024
+                  default: {}
                   properties:
                     entryCount:
-                      description: Number of sessions for which each pod has room.
+                      description: "Number of sessions for which each pod has room. Default: 10000, or 1000 with `redis`."
                       type: integer
                       minimum: 1
                       maximum: 67108864
-                      default: 10000
                       format: int32
                     entrySizeBytes:
-                      description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more."
+                      description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more. Default: 1024, or 16384 with `redis`."
                       type: integer
                       minimum: 64
                       maximum: 1048576
-                      default: 1024
                       format: int32
                     hashSeed:
                       type: string
@@ -155,12 +160,12 @@ spec:
                                     - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
                                       message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
                 ttl:
+                  type: object
                   description: How long sessions last, unless the program says otherwise.
                   x-kubernetes-validations:
                     - rule: "!has(self.absolute) || duration(self.idle) <= duration(self.absolute)"
                       message: is above absolute. Lower idle or raise absolute.
                       fieldPath: .idle
-                  type: object
                   default:
                     idle: 30m
                   properties:
@@ -177,7 +182,7 @@ spec:
                     absolute:
                       type: string
                       maxLength: 32
-                      description: A session ends after this time, even if it is in use. From 1s to 8760h.
+                      description: A session ends after this time, even if it is in use. With `redis`, there is no default. From 1s to 8760h.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
@@ -439,6 +444,35 @@ spec:
                       maximum: 64
                       default: 2
                       format: int32
+                redis:
+                  type: object
+                  description: Lets programs use the sessions through the Redis protocol. It needs `relief` without `valkey` or `gateway`. You cannot add, change or remove it later.
+                  x-kubernetes-validations:
+                    - rule: self == oldSelf
+                      message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
+                  properties:
+                    port:
+                      description: Port on 127.0.0.1 of each pod. With 0 there is only the unix socket. Under `spillway up`, each replica gets the next free one.
+                      x-kubernetes-validations:
+                        - rule: self == 0 || self >= 1024
+                          message: is a privileged port. Write a port from 1024 to 65535, or 0 for none.
+                      type: integer
+                      minimum: 0
+                      maximum: 65535
+                      default: 6379
+                      format: int32
+                    tags:
+                      description: Where a session names its user, in JSON, in PHP's serialization or in a hash. The text there is a tag, by which you list sessions and sign out everywhere.
+                      maxItems: 4
+                      type: array
+                      default: []
+                      items:
+                        type: string
+                        maxLength: 128
+                        description: One path.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^(\$(\.[^.[\]"]+|\["[^"]+"\]|\[[0-9]{1,4}\])+|[^$].*)$')
+                            message: is malformed. Write a path such as $.user or $.passport.user, or the name of a hash field.
                 maxStaleness:
                   type: string
                   maxLength: 32

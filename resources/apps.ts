@@ -26,7 +26,7 @@ const env = z
   })
   .meta({
     description:
-      "Environment variables of the program. It also gets PATH, HOME, SPILLWAY_SOCKET and PORT, and no others.",
+      "Environment variables of the program. It also gets PATH, HOME, PORT and those that name its sidecar, and no others.",
     maxProperties: 128,
   });
 

@@ -6,6 +6,7 @@
  */
 import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
+import { redisDefaultKeyword } from "./redis.ts";
 import { apiGroup } from "./resource.ts";
 import type { SchemaDocument } from "./schema-document.ts";
 import { orderKeyword } from "./order.ts";
@@ -177,6 +178,7 @@ const omittedKeywords: ReadonlySet<string> = new Set([
   rangeKeyword,
   exampleKeyword,
   orderKeyword,
+  redisDefaultKeyword,
 ]);
 
 /**

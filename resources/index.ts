@@ -7,6 +7,7 @@
  * structural: it has no unions, every list, map and string has a limit, and every field has a
  * description.
  */
+export { defaultRedisPort, redisVariables } from "./redis.ts";
 export { apiGroup, apiVersion, resourceNamePattern } from "./resource.ts";
 export { maxReplicasPerFolder } from "./apps.ts";
 export type { App, Restart } from "./apps.ts";

@@ -234,6 +234,7 @@ function typeMessage(expected: string, part: SchemaDocument | undefined, value: 
 }
 
 const formats: readonly StringFormat[] = [
+  tagPathFormat,
   durationFormat,
   quantityFormat,
   messageNameFormat,

@@ -3,6 +3,13 @@ import { z } from "zod";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
 import { quantityField, quantityFormat } from "./quantity.ts";
+import {
+  redisDefaultKeyword,
+  redisField,
+  redisRules,
+  type RedisSpec,
+  tableDefaults,
+} from "./redis.ts";
 import { reliefPods } from "./relief-pods.ts";
 import { resource } from "./resource.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
@@ -29,11 +36,22 @@ const table = z
       .int()
       .min(1)
       .max(67_108_864)
-      .default(10_000)
-      .meta({ description: "Number of sessions for which each pod has room." }),
-    entrySizeBytes: z.int().min(64).max(1_048_576).default(1_024).meta({
-      description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more.",
-    }),
+      .optional()
+      .meta({
+        description:
+          "Number of sessions for which each pod has room. Default: 10000, or 1000 with `redis`.",
+        [redisDefaultKeyword]: tableDefaults.entryCount,
+      }),
+    entrySizeBytes: z
+      .int()
+      .min(64)
+      .max(1_048_576)
+      .optional()
+      .meta({
+        description:
+          "Bytes for one session: its id, its value, 8 for each tag, and 32 more. Default: 1024, or 16384 with `redis`.",
+        [redisDefaultKeyword]: tableDefaults.entrySizeBytes,
+      }),
     hashSeed: formattedField(hashSeedFormat, {
       description:
         "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.",
@@ -51,12 +69,11 @@ const ttl = z
   .strictObject({
     idle: durationField("A session ends after this time without use.", ttlBounds).default("30m"),
     absolute: durationField(
-      "A session ends after this time, even if it is in use.",
+      "A session ends after this time, even if it is in use. With `redis`, there is no default.",
       ttlBounds,
     ).optional(),
   })
   .superRefine(ttlOrder.refine)
-  .transform(ttlOrder.fill)
   .meta({
     description: "How long sessions last, unless the program says otherwise.",
     ...ttlOrder.meta,
@@ -281,6 +298,7 @@ export const sessionTierSpec = z
     ttl: ttl.prefault({}),
     relief: relief.optional(),
     relay: relay.optional(),
+    redis: redisField.optional(),
     maxStaleness: durationField(
       "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail.",
       { min: "0s", max: "1h" },
@@ -291,6 +309,15 @@ export const sessionTierSpec = z
     (it) => it.relay === undefined || it.relief !== undefined,
     refusedWith(relayWithoutRelief),
   )
+  .check(...redisRules.map((rule) => z.refine<RedisSpec>(rule.holds, refusedWith(rule))))
+  .transform((it) => {
+    const column = it.redis === undefined ? "otherwise" : "withRedis";
+    const { entryCount = tableDefaults.entryCount[column] } = it.table;
+    const { entrySizeBytes = tableDefaults.entrySizeBytes[column] } = it.table;
+    // Clients of Redis choose their own lifetimes: Django asks for 14 days.
+    const filled = it.redis === undefined ? ttlOrder.fill(it.ttl) : it.ttl;
+    return { ...it, table: { ...it.table, entryCount, entrySizeBytes }, ttl: filled };
+  })
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",
     [exampleKeyword]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
@@ -298,6 +325,8 @@ export const sessionTierSpec = z
       immutablePresence("relief"),
       immutableSeed,
       celRule("!has(self.relay) || has(self.relief)", relayWithoutRelief),
+      immutablePresence("redis"),
+      ...redisRules.map((rule) => celRule(rule.cel, rule)),
     ],
   });
 

@@ -7,6 +7,7 @@ import type { SchemaDocument } from "../resources/schema-document.ts";
 import { durationFormat } from "../resources/duration.ts";
 import { orderKeyword } from "../resources/order.ts";
 import { quantityFormat } from "../resources/quantity.ts";
+import { redisDefaultKeyword } from "../resources/redis.ts";
 import type { Field } from "../resources/settings/field.ts";
 import { quantityBytes } from "../resources/settings/quantity-bytes.ts";
 import { formatKeyword, rangeKeyword } from "../resources/string-format.ts";
@@ -45,7 +46,9 @@ function fieldsOf(record: SchemaDocument, { path, isLeftOut }: Place): Field[] {
     const at = `${path}${name}`;
     if (isLeftOut(at)) return [];
     const isRequired = record.required?.includes(name) === true;
-    const otherwise = order?.high === name ? order.otherwise : part.default;
+    const dependent = part[redisDefaultKeyword] as { readonly otherwise: number } | undefined;
+    const otherwise =
+      order?.high === name ? order.otherwise : (dependent?.otherwise ?? part.default);
     const field = fieldOf(
       { name, part: { ...part, default: otherwise }, isRequired },
       at,
@@ -80,6 +83,14 @@ function fieldOf(
     const fields = fieldsOf(part, { path: `${path}.`, isLeftOut });
     const isOptional = !isRequired && otherwise === undefined;
     return { name, is: "group", fields, ...(isOptional ? { isOptional } : {}) };
+  }
+  if (part.type === "array") {
+    const of = fieldOf(
+      { name, part: part.items as SchemaDocument, isRequired: true },
+      path,
+      isLeftOut,
+    );
+    return { name, is: "list", of, maxLength: part.maxItems ?? 0 };
   }
   if (part.type === "boolean") return { name, is: "flag", otherwise: otherwise === true };
   if (part.enum !== undefined) {
@@ -129,6 +140,8 @@ function typeOf(field: Field, part: SchemaDocument): string {
   switch (field.is) {
     case "group":
       return `{\n${membersOf(field.fields, part)}}`;
+    case "list":
+      return `readonly ${typeOf(field.of, part.items as SchemaDocument)}[]`;
     case "choice":
       return field.of.map((word) => JSON.stringify(word)).join(" | ");
     case "flag":
@@ -144,7 +157,8 @@ function membersOf(fields: readonly Field[], record: SchemaDocument): string {
   const members = fields.map((field) => {
     const part = propertiesOf(record)[field.name] ?? {};
     const isRequired = record.required?.includes(field.name) === true;
-    const isThere = isRequired || ("otherwise" in field && field.otherwise !== undefined);
+    const isThere =
+      isRequired || field.is === "list" || ("otherwise" in field && field.otherwise !== undefined);
     const isWhole = field.is === "group" ? field.isOptional !== true : isThere;
     const key = field.is === "duration" ? `${field.name}Ms` : field.name;
     const comment = `/** ${commentOf(field, part)} */`;

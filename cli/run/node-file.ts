@@ -21,6 +21,7 @@ import {
   parseLocatedDocuments,
   type Problem,
   problemOf,
+  redisProblems,
   selectedWork,
 } from "../up/index.ts";
 
@@ -84,13 +85,15 @@ export async function loadNode(
       role === "sidecar" ? hasWork : specs.some(({ spec }) => spec.relief !== undefined);
     return isUsed ? [] : fieldProblem(document, ["roles", index], unusedRole(role, node));
   });
+  if (isSidecar)
+    problems.push(...redisProblems(manifests, { name: node.name, labels: node.labels ?? {} }));
   if (problems.length > 0) throw invalid(...problems);
   const tiers = specs.flatMap((it) => tierResource(it, node, isSelected(it.spec.front.selector)));
   return {
     ...node,
     resources: [...work.resources, ...tiers],
     descriptorSets: work.descriptorSets,
-    sockets: isSidecar ? ["app", "ops"] : ["ops"],
+    sockets: isSidecar ? ["app", "redis", "ops"] : ["ops"],
   };
 }
 

@@ -7,7 +7,7 @@
 export { configMapYaml } from "./config-map.ts";
 export { folderSections } from "./folder-status.ts";
 export type { FolderStatus } from "./folder-status.ts";
-export { loadManifests } from "./load-folder.ts";
+export { loadManifests, redisProblems } from "./load-folder.ts";
 export { LocalError, formatProblem } from "./local-error.ts";
 export type { LocalErrorCode, Problem } from "./local-error.ts";
 export { fieldProblem, parseLocatedDocuments, problemOf } from "./located-document.ts";

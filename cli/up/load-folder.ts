@@ -80,6 +80,16 @@ export function needsRelief({ tiers }: Pick<LoadedManifests, "tiers">): boolean 
   return tiers.some(({ resource }) => hasRelief(resource));
 }
 
+/** The tiers with `redis` that select a program. A valid folder has at most one. */
+export function redisTiersOf(
+  { tiers }: Pick<LoadedManifests, "tiers">,
+  labels: Readonly<Record<string, string>>,
+): Located<SessionTier>[] {
+  return tiers.filter(
+    ({ resource: { spec } }) => spec.redis !== undefined && selects(spec.front.selector, labels),
+  );
+}
+
 /** Whether any tier stores its sessions where the next run finds them. */
 export function outlivesRun({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
   return tiers.some(({ resource: { spec } }) => spec.relief?.aging ?? spec.relief?.valkey);
@@ -130,6 +140,7 @@ export function checkAgainstApps(
   apps: readonly LocatedApp[],
 ): readonly string[] {
   throwIfAny(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
+  throwIfAny(apps.flatMap(({ app }) => redisProblems(manifests, app)));
   return unselectedWarnings(manifests, apps);
 }
 
@@ -150,6 +161,19 @@ function deliverProblems(it: Resolved<Capability>, apps: readonly LocatedApp[]):
     const remedy = `Write the same port in both.`;
     return [fieldProblem(it.document, ["spec", "deliver", "port"], { problem, remedy })];
   });
+}
+
+/** No Redis command names a tier, so a sidecar can serve only one. */
+export function redisProblems(
+  manifests: LoadedManifests,
+  app: Pick<LocatedApp["app"], "name" | "labels">,
+): Problem[] {
+  const [first, ...others] = redisTiersOf(manifests, app.labels);
+  const problem = `is a second Redis listener for ${app.name}, beside that of ${first?.resource.metadata.name ?? ""}`;
+  const remedy = "Remove it, or select other programs.";
+  return others.map(({ document }) =>
+    fieldProblem(document, ["spec", "redis"], { problem, remedy }),
+  );
 }
 
 function unselectedWarnings(

@@ -30,6 +30,8 @@ export interface ReplicaSettings {
   readonly labels: Readonly<Record<string, string>>;
   /** The program's port, if it has one. */
   readonly port: number | undefined;
+  /** The port of its Redis listener, if it has one. */
+  readonly redisPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
   /** Absolute paths of files and sockets. */
@@ -63,6 +65,7 @@ export interface ReplicaPaths {
   readonly caFile: string;
   readonly clusterKeyFile: string;
   readonly appSocket: string;
+  readonly redisSocket: string;
   readonly opsSocket: string;
   readonly readyFile: string;
   /** The sidecar writes here how many items would be lost if it exited. */
@@ -112,6 +115,7 @@ export function nodeConfigOf(
     listeners: {
       peer: { host: loopback, port: 0 },
       appSocket: paths.appSocket,
+      redisSocket: isRelief ? "" : paths.redisSocket,
       admin: { host: loopback, port: 0 },
       readyFile: paths.readyFile,
       unsavedFile: paths.unsavedFile,
@@ -127,7 +131,10 @@ export function nodeConfigOf(
       ...resources,
       ...tiers.map(({ resource }) => {
         const { name } = resource.metadata;
-        return sidecarResource(resource, { name, sharing: sharingOf(resource, run) });
+        return sidecarResource(atRedisPort(resource, replica.redisPort), {
+          name,
+          sharing: sharingOf(resource, run),
+        });
       }),
     ],
     descriptorSets,
@@ -201,6 +208,14 @@ function atPort(capability: Capability, port: number | undefined): Capability {
   const { deliver } = capability.spec;
   if (deliver === undefined || port === undefined) return capability;
   return { ...capability, spec: { ...capability.spec, deliver: { ...deliver, port } } };
+}
+
+/** Each replica has its own port for the Redis protocol too. */
+function atRedisPort(tier: SessionTier, port = 0): SessionTier {
+  const { redis } = tier.spec;
+  return redis === undefined
+    ? tier
+    : { ...tier, spec: { ...tier.spec, redis: { ...redis, port } } };
 }
 
 /** Whether the queue of a Demand is stored on the disk. */

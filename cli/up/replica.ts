@@ -26,6 +26,8 @@ export interface ReplicaPlan {
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly port: number | undefined;
+  /** The port of its Redis listener, if it has one. */
+  readonly redisPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
   readonly paths: ReplicaPaths;
@@ -160,7 +162,7 @@ export class Replica {
       onStarting: () => {
         clearReadyFile(plan.paths.readyFile);
         // A new sidecar could not bind the sockets that a killed one left behind.
-        for (const socket of [plan.paths.appSocket, plan.paths.opsSocket]) {
+        for (const socket of [plan.paths.appSocket, plan.paths.redisSocket, plan.paths.opsSocket]) {
           rmSync(socket, { force: true });
         }
       },

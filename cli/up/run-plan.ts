@@ -1,7 +1,7 @@
 /** Plans a run before anything starts: the command, environment and paths of each process. */
 import { dirname, delimiter, isAbsolute, join, resolve } from "node:path";
 import { accessSync, constants, statSync } from "node:fs";
-import type { App } from "../../resources/index.ts";
+import { type App, redisVariables } from "../../resources/index.ts";
 import type { LocatedApp } from "./apps-file.ts";
 import type { DiscoveryPort } from "./discovery-port.ts";
 import type { FolderName } from "./folder-name.ts";
@@ -45,19 +45,22 @@ export function programPath({ environment, nodePath }: RunContext): string {
 
 /**
  * @param ports The ports of each program's replicas, by its name.
+ * @param redisPorts The same for their Redis listeners.
  * @throws {LocalError} `COMMAND_NOT_FOUND`, `SOCKET_PATH_TOO_LONG`.
  */
 export function planReplicas(
   apps: readonly LocatedApp[],
   ports: ReadonlyMap<string, readonly number[]>,
   context: RunContext,
+  redisPorts: ReadonlyMap<string, readonly number[]> = new Map(),
 ): readonly ReplicaPlan[] {
   return apps.flatMap((located) => {
     const { app } = located;
     const executable = locateCommand(located, context);
     return Array.from({ length: app.replicas }, (_, replica) => {
       const port = ports.get(app.name)?.[replica];
-      return planReplica({ app, replica, port, executable }, context);
+      const redisPort = redisPorts.get(app.name)?.[replica];
+      return planReplica({ app, replica, port, redisPort, executable }, context);
     });
   });
 }
@@ -105,11 +108,12 @@ function planReplica(
     readonly app: App;
     readonly replica: number;
     readonly port: number | undefined;
+    readonly redisPort: number | undefined;
     readonly executable: string;
   },
   context: RunContext,
 ): ReplicaPlan {
-  const { app, replica, port, executable } = one;
+  const { app, replica, port, redisPort, executable } = one;
   const name = `${app.name}-${replica}`;
   const paths = replicaPaths(context, name);
   const { HOME } = context.environment;
@@ -121,6 +125,7 @@ function planReplica(
     nodeId: `${name}.${context.folder.hash8}`,
     labels: app.labels,
     port,
+    redisPort,
     isRelief: false,
     paths,
     programProcess: {
@@ -128,6 +133,7 @@ function planReplica(
       folder: context.folder.path,
       // Nothing else is inherited: apps.yaml lists a program's environment.
       environment: {
+        ...(redisPort === undefined ? {} : redisVariables(paths.redisSocket, redisPort)),
         ...app.env,
         PATH,
         HOME,

@@ -10,6 +10,7 @@ import {
   loadManifests,
   needsRelief,
   outlivesRun,
+  redisTiersOf,
 } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
@@ -219,9 +220,9 @@ export class RunningFolder {
     const { folder, environment } = this.#context;
     try {
       const manifests = await loadManifests(folder, environment);
-      const relief = this.#changedRelief(manifests);
-      if (relief !== undefined) {
-        const text = `a SessionTier now has ${relief}. Restart spillway up to use it.`;
+      const change = this.#changedRelief(manifests) ?? this.#changedRedis(manifests);
+      if (change !== undefined) {
+        const text = `a SessionTier now has ${change}. Restart spillway up to use it.`;
         this.#reportNotApplied("resources", "info", `${text} The old version still runs.`);
         return;
       }
@@ -258,6 +259,14 @@ export class RunningFolder {
     if (changed !== undefined) return hasRelief(changed.resource) ? "`relief`" : "no `relief`";
     // Relief nodes are started only at the beginning of a run.
     return needsRelief(manifests) && !needsRelief(this.#loaded) ? "`relief`" : undefined;
+  }
+
+  /** Ports and the programs' variables are set at the beginning of a run. */
+  #changedRedis(manifests: LoadedManifests): "another `redis`" | undefined {
+    const [now, atStart] = [manifests, this.#loaded].map((it) =>
+      this.#loaded.apps.map(({ app }) => redisTiersOf(it, app.labels)[0]?.resource.spec.redis),
+    );
+    return isDeepStrictEqual(now, atStart) ? undefined : "another `redis`";
   }
 
   /** Returns the names of the replicas whose configuration has changed. */

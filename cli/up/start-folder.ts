@@ -41,7 +41,7 @@ import { loadFolder, needsRelief, outlivesRun } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
 import { makePrivateFolder } from "./private-folder.ts";
-import { isPortFree, planPorts } from "./port-plan.ts";
+import { isPortFree, planPorts, planRedisPorts } from "./port-plan.ts";
 import { Replica, type ReplicaPlan } from "./replica.ts";
 import { awaitReadiness } from "./sidecar-client.ts";
 import type { CompilerEnvironment } from "./proto-files.ts";
@@ -123,8 +123,9 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     running.watch();
     throwIfStopped(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
+    const redisPorts = await planRedisPorts(loaded, ports, isPortFree);
     const plans = [
-      ...planReplicas(loaded.apps, ports, context),
+      ...planReplicas(loaded.apps, ports, context, redisPorts),
       ...planReliefs(needsRelief(loaded) ? options.reliefs : 0, context),
     ];
     await makeReplicaFolders(context, plans, options.nowEpochMs());

@@ -8,6 +8,7 @@
  *     run.json                 what is running, for the other commands and the next `up`
  *     ca.pem  cluster-key      shared by the sidecars; the CA's key is never written
  *     PROGRAM-REPLICA.sock     application API
+ *     PROGRAM-REPLICA.resp     the Redis protocol
  *     PROGRAM-REPLICA.ops      operations: status, send, drain
  *     PROGRAM-REPLICA/         config.yaml certificate.pem private-key.pem ready.json state/
  *
@@ -125,7 +126,8 @@ export function replicaPaths(
     caFile: join(stateFolder, "ca.pem"),
     clusterKeyFile: join(stateFolder, "cluster-key"),
     appSocket,
-    // Not longer than `appSocket`, whose length was checked.
+    // These are not longer than `appSocket`, whose length was checked.
+    redisSocket: join(stateFolder, `${name}.resp`),
     opsSocket: join(stateFolder, `${name}.ops`),
     readyFile: join(own, "ready.json"),
     unsavedFile: join(own, "unsaved.json"),

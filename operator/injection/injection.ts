@@ -24,6 +24,7 @@
  *
  * `test/cluster/injection.test.ts` compares the three results on a real API server.
  */
+import { defaultRedisPort, redisVariables } from "../../resources/index.ts";
 import { annotations, labels } from "../manifests/index.ts";
 import { annotation, map, setting, sum, text } from "./expression.ts";
 import {
@@ -93,6 +94,12 @@ export function emptyDirNames(all: readonly Fields[]): string[] {
   return all.filter((volume) => "emptyDir" in volume).map((volume) => keyOf(volume, "name"));
 }
 
+/** Admission does not see SessionTiers, so every pod gets the Redis listener's default address. */
+const variables = {
+  SPILLWAY_SOCKET: `${sidecarMounts.run.mountPath}/app.sock`,
+  ...redisVariables(`${sidecarMounts.run.mountPath}/redis.sock`, defaultRedisPort),
+};
+
 export const injection: Template = {
   pod: [
     { map: ["metadata", "labels"], entries: { [labels.injected]: "true" } },
@@ -111,7 +118,7 @@ export const injection: Template = {
     {
       list: ["env"],
       by: "name",
-      members: [{ name: "SPILLWAY_SOCKET", value: `${sidecarMounts.run.mountPath}/app.sock` }],
+      members: Object.entries(variables).map(([name, value]) => ({ name, value })),
     },
   ],
 };

@@ -21,6 +21,8 @@ export type Field = {
       readonly maxLength: number;
       readonly otherwise?: string;
     }
+  /** Empty if it is absent. */
+  | { readonly is: "list"; readonly of: Field; readonly maxLength: number }
   | { readonly is: "group"; readonly fields: readonly Field[]; readonly isOptional?: true }
 );
 

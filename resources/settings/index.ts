@@ -16,3 +16,4 @@ export {
 export { quantityBytes } from "./quantity-bytes.ts";
 export { readSettings, pickSettings } from "./read-settings.ts";
 export type { ReadSettings, SettingsForm } from "./read-settings.ts";
+export { noAbsoluteTimeoutMs, readTierSettings } from "./tier-settings.ts";

@@ -87,6 +87,14 @@ function parseValue(field: Field, input: unknown, path: string, state: ParseStat
       ? undefined
       : parseGroup(field.fields, input ?? {}, `${path}.`, state);
   }
+  if (field.is === "list") {
+    const members: unknown = input ?? [];
+    if (Array.isArray(members) && members.length <= field.maxLength) {
+      return members.map((it, index) => parseValue(field.of, it, `${path}[${index}]`, state));
+    }
+    state.problems.push(`${path} must be a list of at most ${String(field.maxLength)}`);
+    return undefined;
+  }
   if (input === undefined) {
     if (field.isRequired === true) state.problems.push(`${path} is missing`);
     return field.otherwise;
@@ -123,7 +131,7 @@ const unitOf = { number: "", duration: " ms", bytes: " bytes" } as const;
 
 /** Describes what the value must be. Returns undefined if it is valid. */
 function describeExpected(
-  field: Exclude<Field, { is: "group" }>,
+  field: Exclude<Field, { is: "group" | "list" }>,
   value: unknown,
   form: SettingsForm,
 ): string | undefined {

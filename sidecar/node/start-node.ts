@@ -42,7 +42,7 @@ import { startAnnouncements, type StartedAnnouncements } from "./start-announcem
 import { durationToMs } from "../../runtime/pure/duration-message.ts";
 
 export interface StartNodeComponents
-  extends Pick<StartTiersComponents, "onSessionEvent" | "openStore"> {
+  extends Pick<StartTiersComponents, "onSessionEvent" | "openStore" | "redisAddressOf"> {
   readonly logger: RootLogger;
   readonly metrics: Metrics;
   readonly health: Health;

@@ -81,6 +81,7 @@ function checkListeners(config: NodeConfig): ConfigFailure | undefined {
   return (
     checkSocket("listeners.appSocket", listeners?.appSocket) ??
     checkSocket("listeners.opsSocket", listeners?.opsSocket) ??
+    checkSocket("listeners.redisSocket", listeners?.redisSocket) ??
     checkPort("listeners.peer.port", listeners?.peer) ??
     checkPort("listeners.admin.port", listeners?.admin)
   );

@@ -5,6 +5,7 @@
  * completes anyway, so that an unavailable operator does not block the pod.
  */
 import { isIP } from "node:net";
+import { dirname, join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import {
   MulticastFinding,
@@ -101,7 +102,7 @@ export async function startFromOperator(
   const queueFolder = volume === undefined ? undefined : lockQueueFolder(volume);
   const prepared = { ...withSharedMemory(options, logger), queueFolder };
   return Sidecar.start(
-    { logger, memory, readyFile },
+    { logger, memory, readyFile, isInPod: true },
     (sidecar) => new OperatorSource(sidecar, prepared, logger),
   );
 }
@@ -133,6 +134,7 @@ class OperatorSource implements ConfigSource, ControlledNode {
     const { listeners, health, metrics } = this.#sidecar;
     health.set("control", notConfigured);
     clearSocketPath(appSocket);
+    clearSocketPath(redisSocketOf(this.#options));
     await listeners.openApp(appSocket);
     if (appPort !== undefined) {
       await listeners.openAppPort(appPort, openAppToken(appPort.tokenFile));
@@ -288,7 +290,7 @@ class OperatorSource implements ConfigSource, ControlledNode {
         ? { stateFolder, stateBytes: BigInt(stateBytes) }
         : { stateFolder: queueFolder, stateBytes: 0n }),
       sharedMemoryFolder: shmFolder,
-      listeners: { peer: { host, port: peerPort } },
+      listeners: { peer: { host, port: peerPort }, redisSocket: redisSocketOf(this.#options) },
       discovery: {
         advertiseAddresses: podIps.slice(),
         ...(multicast && announcementKey.length > 0 ? { multicast: {} } : {}),
@@ -340,6 +342,10 @@ function withSharedMemory(
     logger.forComponent("sidecar:main").error({ err }, message);
     return others;
   }
+}
+
+function redisSocketOf({ appSocket }: OperatorSourceOptions): string {
+  return join(dirname(appSocket), "redis.sock");
 }
 
 function ownPortsOf({ peerPort, admin, ops, appPort }: OperatorSourceOptions): OwnPorts {

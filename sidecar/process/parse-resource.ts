@@ -10,7 +10,7 @@ import {
   demandSettings,
   type DemandSettings,
   readSettings,
-  sessionTierSettings,
+  readTierSettings,
   type Settings,
 } from "../../resources/settings/index.ts";
 import type { Sharing, TierResource } from "../sessions/tier-state.ts";
@@ -58,7 +58,7 @@ export function parseResource(message: Resource): ParsedResource | Refused {
         resource,
       }));
     case "SessionTier": {
-      const read = readSettings(sessionTierSettings, fields, "manifest");
+      const read = readTierSettings(fields);
       if (!read.ok) return { refused: read.problem };
       const sharing = message.sharing && parseSharing(message.sharing);
       if (sharing !== undefined && "refused" in sharing) return sharing;

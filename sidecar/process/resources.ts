@@ -74,13 +74,14 @@ export class Resources {
   }): ValidatedResources {
     const sets = new Map(descriptorSets.map((set) => [set.hash, set]));
     const valid = new Map<string, ValidResource>();
+    const staying = resources.flatMap((it) => this.#valid.get(keyOf(it)) ?? []);
     const acknowledged: AcknowledgedResource[] = [];
     const refusals: string[] = [];
     for (const source of resources) {
       const key = keyOf(source);
       // A file may contain the same name twice. The first one wins.
       const before = valid.has(key) ? undefined : this.#valid.get(key);
-      const found = this.#validate(source, { sets, before, accepted: valid });
+      const found = this.#validate(source, { sets, before, accepted: valid, staying });
       const current = "refused" in found ? before : found;
       if (current !== undefined) valid.set(key, current);
       const result = "refused" in found ? found.refused : appliedIgnoring(found.ignored);
@@ -103,10 +104,13 @@ export class Resources {
       sets,
       before,
       accepted,
+      staying,
     }: {
       readonly sets: ReadonlyMap<string, DescriptorSet>;
       readonly before: ValidResource | undefined;
       readonly accepted: ReadonlyMap<string, ValidResource>;
+      /** The previous versions of all resources that are still in the list. */
+      readonly staying: readonly ValidResource[];
     },
   ): ValidResource | { readonly refused: ApplyResult } {
     const { kind, name, descriptorSet: hash } = source;
@@ -122,7 +126,9 @@ export class Resources {
     }
     const parsed = parseResource(source);
     if ("refused" in parsed) return refused(parsed.refused);
-    const problem = this.#checkEnvironment(parsed);
+    const problem =
+      this.#checkEnvironment(parsed) ??
+      this.#checkRedis(parsed, [...staying, ...accepted.values()]);
     if (problem !== undefined) return refused(problem);
     const refusal = checkContract({ ...parsed, source, set, names: 0 });
     if (refusal !== undefined) return refusal;
@@ -135,6 +141,21 @@ export class Resources {
       `the contracts of this pod declare ${all} names, but at most ${maxNames} are allowed. ` +
         "Keep only what the two messages need in contract.schema.",
     );
+  }
+
+  /** Only a pod has own ports. Elsewhere, the folder of manifests has been checked as a whole. */
+  #checkRedis(parsed: ParsedResource, others: readonly ParsedResource[]): string | undefined {
+    const redisOf = (it: ParsedResource) =>
+      it.kind === "SessionTier" ? it.resource.settings.redis : undefined;
+    const port = redisOf(parsed)?.port;
+    if (port === undefined || this.#ownPorts.size === 0) return undefined;
+    const use = port === 0 ? undefined : this.#ownPorts.get(port);
+    if (use !== undefined) {
+      return `redis.port is ${String(port)}, but the sidecar itself uses this port for ${use}. Create the SessionTier with another port.`;
+    }
+    const first = others.find((it) => redisOf(it) !== undefined)?.resource.name;
+    if (first === undefined || first === parsed.resource.name) return undefined;
+    return `this pod already serves the SessionTier ${first} over the Redis protocol, and can serve only one. Select other pods.`;
   }
 
   /** Finds settings that are valid in general, but cannot work in this sidecar. */

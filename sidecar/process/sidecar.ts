@@ -25,6 +25,7 @@ import {
   type StartNodeComponents,
 } from "../node/index.ts";
 import type { NodeService } from "../node/ports.ts";
+import type { RedisAddressOf } from "../sessions/tier-state.ts";
 import { Deliveries } from "../work/http/deliveries.ts";
 import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
 import { type HostPort, listenerCloseTimeoutMs, Listeners } from "./listeners.ts";
@@ -47,6 +48,8 @@ export interface SidecarOptions {
   readonly readyFile: string;
   /** Pushes items only to ports that this process's user listens on. @default false */
   readonly ownProgramsOnly?: boolean;
+  /** Whether its loopback is that of a pod, whose containers it trusts. @default false */
+  readonly isInPod?: boolean;
   /** Whether it runs inside a user's program, whose process it must not measure. @default false */
   readonly isEmbedded?: boolean;
   /** Called last when the sidecar stops, but not if it fails to start. */
@@ -150,7 +153,13 @@ export class Sidecar {
   ): Promise<void> {
     const { logger, memory } = this.#options;
     const { metrics, health } = this;
-    const components = { ...extras, logger, metrics, health, memory };
+    const socketPath = config.listeners?.redisSocket ?? "";
+    const isSameUserOnly = this.#options.isInPod !== true;
+    const redisAddressOf: RedisAddressOf = ({ settings: { redis } }) =>
+      redis === undefined || socketPath === ""
+        ? undefined
+        : { socketPath, port: redis.port, isSameUserOnly };
+    const components = { ...extras, logger, metrics, health, memory, redisAddressOf };
     const node = await startNode(config, resources, components);
     this.#node = node;
     const { host, port } = node.peerAddress;

@@ -53,7 +53,7 @@ export interface StandaloneNode extends Pick<NodeConfig, "resources" | "descript
   readonly folder: string;
   readonly admin?: string | undefined;
   /** The sockets that it opens in its folder. */
-  readonly sockets: readonly ("app" | "ops")[];
+  readonly sockets: readonly ("app" | "redis" | "ops")[];
 }
 
 export interface StandaloneOptions extends Omit<SidecarOptions, "readyFile"> {
@@ -147,7 +147,7 @@ function nodeConfigOf(
 ): NodeConfig {
   const { name, credentials, folder, admin, resources, descriptorSets } = node;
   const { certificateFile, privateKeyFile, caFile = certificateFile } = credentials;
-  const socketOf = (it: "app" | "ops") =>
+  const socketOf = (it: StandaloneNode["sockets"][number]) =>
     node.sockets.includes(it) ? standaloneSockets(folder)[it] : "";
   return create(NodeConfigSchema, {
     ...identityOf(node, suffix).name,
@@ -158,6 +158,7 @@ function nodeConfigOf(
       peer: parseEndpoint(node.listen),
       admin: admin === undefined ? undefined : parseEndpoint(admin),
       appSocket: socketOf("app"),
+      redisSocket: socketOf("redis"),
       opsSocket: socketOf("ops"),
     },
     discovery: {

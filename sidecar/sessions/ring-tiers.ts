@@ -4,11 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
-import {
-  readSettings,
-  type SessionTierSettings,
-  sessionTierSettings,
-} from "../../resources/settings/index.ts";
+import { type SessionTierSettings, readTierSettings } from "../../resources/settings/index.ts";
 import type { Health } from "../../runtime/index.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type { GossipHost } from "../peers/gossip-host.ts";
@@ -205,7 +201,7 @@ function learnedSettings(
   { table: { entryCount } }: SessionTierSettings,
 ): SessionTierSettings | undefined {
   try {
-    const read = readSettings(sessionTierSettings, JSON.parse(policy?.spec ?? ""), "manifest");
+    const read = readTierSettings(JSON.parse(policy?.spec ?? ""));
     return read.ok ? { ...read.value, table: { ...read.value.table, entryCount } } : undefined;
   } catch {
     return undefined;

@@ -12,7 +12,7 @@ import type { OpenStore } from "../store/relief-store.ts";
 import type { SharingNetwork } from "./sharing/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
 import type { PrimaryListener } from "./session-service.ts";
-import type { TierResource } from "./tier-state.ts";
+import type { RedisAddressOf, TierResource } from "./tier-state.ts";
 import { Tiers } from "./tiers.ts";
 
 export interface StartTiersComponents {
@@ -23,6 +23,8 @@ export interface StartTiersComponents {
   readonly onSessionEvent?: PrimaryListener | undefined;
   /** Opens the database that stores a tier's sessions in place of this relief node. */
   readonly openStore?: OpenStore | undefined;
+  /** Where a front of a tier with `redis` listens. @default nowhere */
+  readonly redisAddressOf?: RedisAddressOf | undefined;
 }
 
 /** The folder of a node's tables, and its access to other nodes. */
@@ -35,7 +37,7 @@ export interface TiersLocation {
 export async function startTiers(
   { folder, network }: TiersLocation,
   configured: readonly TierResource[],
-  { logger, metrics, health, onSessionEvent, openStore }: StartTiersComponents,
+  { logger, metrics, health, onSessionEvent, openStore, redisAddressOf }: StartTiersComponents,
 ): Promise<Tiers> {
   const tiers = new Tiers({
     folder,
@@ -44,6 +46,7 @@ export async function startTiers(
     health,
     onSessionEvent,
     openStore,
+    redisAddressOf,
     network: { ...network, clock: realClock, wallClock: realWallClock, random: realRandom },
   });
   collectTierMetrics(tiers, metrics);

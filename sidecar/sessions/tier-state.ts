@@ -64,6 +64,18 @@ export interface TierResource {
   readonly ring?: RingOptions | undefined;
 }
 
+/** Where a front serves the Redis protocol. */
+export interface RedisAddress {
+  readonly socketPath: string;
+  /** On 127.0.0.1. With 0 there is only the socket. */
+  readonly port: number;
+  /** Outside a pod, other users of the host must not get in. */
+  readonly isSameUserOnly: boolean;
+}
+
+/** Gives undefined if the tier has no `redis`, or if this node does not serve that protocol. */
+export type RedisAddressOf = (tier: TierResource) => RedisAddress | undefined;
+
 /** A SessionTier whose pods share their sessions. */
 export interface SharedTierResource extends TierResource {
   readonly sharing: Sharing;

@@ -10,6 +10,7 @@ import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
 import { type TierComponents, TierHost } from "./tier-host.ts";
 import {
   isServer,
+  type RedisAddressOf,
   relaysFor,
   type SharedTierResource,
   type TierResource,
@@ -24,6 +25,8 @@ export interface TiersComponents extends TierComponents {
   readonly onSessionEvent?: PrimaryListener | undefined;
   /** Opens the database that stores a tier's sessions in place of this relief node. */
   readonly openStore?: OpenStore | undefined;
+  /** Where a front of a tier with `redis` listens. @default nowhere */
+  readonly redisAddressOf?: RedisAddressOf | undefined;
 }
 
 /** A tier whose programs are in this pod. */

@@ -153,7 +153,11 @@ describe("the policy, the webhook's patch and inject", () => {
         const { spec } = await injecting.tryPod("labelled", plainPod());
         const [, added] = spec.containers;
         if (added === undefined) return false;
-        expect(added.env).toEqual([{ name: "SPILLWAY_SOCKET", value: "/run/spillway/app.sock" }]);
+        expect(added.env).toEqual([
+          { name: "SPILLWAY_SOCKET", value: "/run/spillway/app.sock" },
+          { name: "SPILLWAY_REDIS_SOCKET", value: "/run/spillway/redis.sock" },
+          { name: "SPILLWAY_REDIS_URL", value: "redis://127.0.0.1:6379" },
+        ]);
         const paths = added.volumeMounts.map((it: { mountPath: string }) => it.mountPath);
         expect(paths).toEqual(expect.arrayContaining(["/dev/shm", "/run/spillway"]));
         return true;

@@ -498,6 +498,44 @@ const sessionTiers: readonly BadManifest[] = [
     server:
       "spec: Invalid value: has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}.",
   },
+  ...[
+    {
+      name: "redis without relief pods",
+      relief: undefined,
+      says: "has redis without relief, but the relief pods carry out the commands. Add relief: {}, or remove redis.",
+    },
+    {
+      name: "redis with a Valkey",
+      relief: { valkey: { address: "valkey://valkey.data:6379" } },
+      says: "has both redis and relief.valkey, but Redis commands only find sessions that the relief pods store. Write only one of them.",
+    },
+    {
+      name: "redis with a gateway",
+      relief: { gateway: { url: "http://sign-in.accounts/session" } },
+      says: "has both redis and relief.gateway, but Redis commands only find sessions that the relief pods store. Write only one of them.",
+    },
+  ].map(
+    ({ name, relief, says }): BadManifest => ({
+      name,
+      change: (it) => Object.assign(it.spec, { redis: {} }, relief && { relief }),
+      up: `spec ${says}`,
+      server: `spec: Invalid value: ${says}`,
+    }),
+  ),
+  {
+    name: "a privileged port for redis",
+    change: (it) => Object.assign(it.spec, { relief: {}, redis: { port: 379 } }),
+    up: "spec.redis.port is a privileged port (it is 379). Write a port from 1024 to 65535, or 0 for none.",
+    server:
+      "spec.redis.port: Invalid value: 379: is a privileged port. Write a port from 1024 to 65535, or 0 for none.",
+  },
+  {
+    name: "a tag with a pattern for a path",
+    change: (it) => Object.assign(it.spec, { relief: {}, redis: { tags: ["$..user"] } }),
+    up: 'spec.redis.tags[0] is malformed (it is "$..user"). Write a path such as $.user or $.passport.user, or the name of a hash field.',
+    server:
+      'spec.redis.tags[0]: Invalid value: "$..user": is malformed. Write a path such as $.user or $.passport.user, or the name of a hash field.',
+  },
   {
     name: "a table without entries",
     change: (it) => (it.spec.table = { entryCount: 0 }),

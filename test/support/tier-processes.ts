@@ -29,6 +29,8 @@ export interface TierPlan {
   readonly relays?: number;
   /** Fields of the SessionTier's spec. @default none */
   readonly spec?: Json;
+  /** Fields of the spec that differ between pods. @default none */
+  readonly specOf?: (name: string) => Json;
   /** Further environment variables of a pod, at each of its starts. @default none */
   readonly envOf?: (name: string) => NodeJS.ProcessEnv | undefined;
   /** The volume for a pod's state. @default one in shared memory */
@@ -114,6 +116,11 @@ export class TierProcesses {
   /** The option `sidecar` of a `SessionCacheManager` at a front. */
   sidecarOf(name: string): { readonly socketPath: string; readonly tier: string } {
     return { socketPath: join(this.#pod(name).folder, "app.sock"), tier };
+  }
+
+  /** Where a front serves the Redis protocol, if the spec has `redis`. */
+  redisSocketOf(name: string): string {
+    return join(this.#pod(name).folder, "redis.sock");
   }
 
   pidOf(name: string): number {
@@ -384,6 +391,7 @@ export class TierProcesses {
         peer: { host },
         admin: { host },
         appSocket: join(folder, "app.sock"),
+        redisSocket: this.redisSocketOf(name),
         readyFile: join(folder, "ready.json"),
       },
       discovery: { staticPeers },
@@ -403,6 +411,7 @@ export class TierProcesses {
       relief: {},
       table: { entryCount: this.#entryCounts.get(pod) },
       ...this.#plan.spec,
+      ...this.#plan.specOf?.(pod),
     });
     const kind = "SessionTier";
     return {

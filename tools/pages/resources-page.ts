@@ -53,7 +53,8 @@ function defaultText(record: Json, name: string): string {
   const { low, high, otherwise } = record["x-order"] ?? {};
   if (high === name && otherwise !== undefined)
     return `\`${otherwise}\`, or \`${low}\` if that is more`;
-  const { default: value } = record.properties[name];
+  const { default: value = record.properties[name]["x-redis-default"]?.otherwise } =
+    record.properties[name];
   return value === undefined || typeof value === "object" ? "" : `\`${String(value)}\``;
 }
 

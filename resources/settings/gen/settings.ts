@@ -186,9 +186,9 @@ export const capabilitySettings: Settings<CapabilitySettings> = {
 export interface SessionTierSettings {
   /** The table of sessions in each pod. If you change it, the sessions move to a new table. */
   readonly table: {
-    /** Number of sessions for which each pod has room. 1 to 67,108,864. @default 10,000 */
+    /** Number of sessions for which each pod has room. Default: 10000, or 1000 with `redis`. 1 to 67,108,864. @default 10,000 */
     readonly entryCount: number;
-    /** Bytes for one session: its id, its value, 8 for each tag, and 32 more. 64 to 1,048,576. @default 1,024 */
+    /** Bytes for one session: its id, its value, 8 for each tag, and 32 more. Default: 1024, or 16384 with `redis`. 64 to 1,048,576. @default 1,024 */
     readonly entrySizeBytes: number;
     /** Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later. */
     readonly hashSeed?: string;
@@ -197,7 +197,7 @@ export interface SessionTierSettings {
   readonly ttl: {
     /** A session ends after this time without use. ms, 1,000 to 31,536,000,000. @default 1,800,000 */
     readonly idleMs: number;
-    /** A session ends after this time, even if it is in use. ms, 1,000 to 31,536,000,000. @default 86,400,000, or `idle` if that is more */
+    /** A session ends after this time, even if it is in use. With `redis`, there is no default. ms, 1,000 to 31,536,000,000. @default 86,400,000, or `idle` if that is more */
     readonly absoluteMs: number;
   };
   /** Makes the pods share their sessions. Extra pods store them, and every pod caches them. Without it, each pod has its own. You cannot add or remove `relief` later. */
@@ -216,6 +216,13 @@ export interface SessionTierSettings {
       /** It gets a POST with the session's id as JSON. It must answer 200 with the session, or 404 if there is none. */
       readonly url: string;
     };
+  };
+  /** Lets programs use the sessions through the Redis protocol. It needs `relief` without `valkey` or `gateway`. You cannot add, change or remove it later. */
+  readonly redis?: {
+    /** Port on 127.0.0.1 of each pod. With 0 there is only the unix socket. Under `spillway up`, each replica gets the next free one. 0 to 65,535. @default 6,379 */
+    readonly port: number;
+    /** Where a session names its user, in JSON, in PHP's serialization or in a hash. The text there is a tag, by which you list sessions and sign out everywhere. */
+    readonly tags: readonly string[];
   };
   /** Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail. ms, 0 to 3,600,000. @default 0 */
   readonly maxStalenessMs: number;
@@ -297,6 +304,25 @@ export const sessionTierSettings: Settings<SessionTierSettings> = {
             },
           ],
           isOptional: true,
+        },
+      ],
+      isOptional: true,
+    },
+    {
+      name: "redis",
+      is: "group",
+      fields: [
+        { name: "port", is: "number", isWhole: true, min: 0, max: 65535, otherwise: 6379 },
+        {
+          name: "tags",
+          is: "list",
+          of: {
+            name: "tags",
+            is: "text",
+            pattern: '^(\\$(\\.[^.[\\]"]+|\\["[^"]+"\\]|\\[[0-9]{1,4}\\])+|[^$].*)$',
+            maxLength: 128,
+          },
+          maxLength: 4,
         },
       ],
       isOptional: true,

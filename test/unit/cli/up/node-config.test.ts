@@ -63,6 +63,7 @@ function placeOf(program: string, labels: Record<string, string>, port?: number)
       caFile: "/run/x/ca.pem",
       clusterKeyFile: "/run/x/cluster-key",
       appSocket: `/run/x/${program}-0.sock`,
+      redisSocket: `/run/x/${program}-0.resp`,
       opsSocket: `/run/x/${program}-0.ops`,
       readyFile: `/run/x/${program}-0/ready.json`,
       unsavedFile: "/run/x/web-0/unsaved.json",
