@@ -9,6 +9,7 @@ import { base64Format, dataKeyFormat, messageNameFormat, objectNameFormat } from
 import { durationFormat } from "./duration.ts";
 import { nearestName } from "./nearest-name.ts";
 import { quantityFormat } from "./quantity.ts";
+import { tagPathFormat } from "./redis.ts";
 import { annotationKeyFormat, resourceNamePattern } from "./resource.ts";
 import { labelKeyFormat, labelValueFormat } from "./selector.ts";
 import { hashSeedFormat } from "./session-tier.ts";
