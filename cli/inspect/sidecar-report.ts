@@ -79,6 +79,7 @@ const tier = z.object({
   misses: count,
   evictions: count,
   recentEvictions: count,
+  recentRefusals: z.array(z.string()).optional(),
   notServing: z.string().optional(),
 });
 

@@ -258,7 +258,8 @@ function capabilityProblems(one: ObservedSidecar): Problem[] {
 
 function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
   if (!report.ok) return [];
-  return report.tiers.flatMap(({ name, sharedTable, notServing, recentEvictions }) => {
+  return report.tiers.flatMap((tier) => {
+    const { name, sharedTable, notServing, recentEvictions, recentRefusals = [] } = tier;
     const at = `The SessionTier ${name} of ${of}`;
     const evicted = `sessions removed early in the last 5 minutes: ${recentEvictions}`;
     const remedy = "Lower ttl.idle of the SessionTier, or raise table.entryCount";
@@ -270,6 +271,16 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
       ...(recentEvictions === 0 || sharedTable !== undefined
         ? []
         : [problem("SESSIONS_EVICTED", `${at} is full: ${evicted}. ${remedy}`)]),
+      ...recentRefusals.map((reason) => {
+        const why =
+          reason === "full"
+            ? "its relief pods are full. Raise relief.expansion.memory, or use shorter TTLs"
+            : "values are too large. Raise table.entrySizeBytes, or store less";
+        return problem(
+          "WRITES_REFUSED",
+          `${at} has refused Redis writes in the last 5 minutes: ${why}`,
+        );
+      }),
     ];
   });
 }

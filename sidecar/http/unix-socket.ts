@@ -22,12 +22,7 @@ export async function listenOnSocket(
   mode: 0o600 | 0o660,
   timers: Timers,
 ): Promise<void> {
-  const pathBytes = Buffer.byteLength(socketPath);
-  if (pathBytes > maxSocketPathBytes) {
-    const sizes = `${String(pathBytes)} bytes; at most ${String(maxSocketPathBytes)}`;
-    throw new ApiError("LISTEN_FAILED", `the socket path ${socketPath} has ${sizes}`);
-  }
-  await removeStaleSocket(socketPath);
+  await freeSocketPath(socketPath);
   const maxParked = Math.floor(memoryLimitBytes() / apiLimits.memoryPerParkedConnectionBytes);
   queueConnections(app.server, { permits: apiLimits.connections, maxParked }, timers);
   try {
@@ -41,8 +36,16 @@ export async function listenOnSocket(
   }
 }
 
-/** Removes a stale socket file. @throws {ApiError} if another process is listening on it. */
-async function removeStaleSocket(socketPath: string): Promise<void> {
+/**
+ * Removes a stale socket file.
+ * @throws {ApiError} if the path is too long, or if another process is listening on it.
+ */
+export async function freeSocketPath(socketPath: string): Promise<void> {
+  const pathBytes = Buffer.byteLength(socketPath);
+  if (pathBytes > maxSocketPathBytes) {
+    const sizes = `${String(pathBytes)} bytes; at most ${String(maxSocketPathBytes)}`;
+    throw new ApiError("LISTEN_FAILED", `the socket path ${socketPath} has ${sizes}`);
+  }
   const stat = lstatSync(socketPath, { throwIfNoEntry: false });
   if (stat === undefined) return;
   if (!stat.isSocket()) {

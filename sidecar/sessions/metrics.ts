@@ -55,6 +55,12 @@ export const tierMetrics = declareMetrics("sidecar/sessions", {
     help: "1 while calls for shared sessions fail because too few relief pods respond, else 0.",
     labels: tier,
   },
+  refusedWrites: {
+    kind: "counter",
+    name: "spillway_redis_refused_writes_total",
+    help: "Writes that the Redis listener refused, which frameworks often hide. `reason`: full (the relief pods are), or tooLarge (for entrySizeBytes).",
+    labels: ["tier", "reason"],
+  },
   reliefSessions: {
     kind: "gauge",
     name: "spillway_relief_sessions",
@@ -136,6 +142,7 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
   const gauges = [usable, sessions, capacityGauge, away, ...reliefGauges, ...electionGauges];
   const lastStats = new Map<string, TierState["stats"]>();
   const lastCounts = new Map<string, Counts>();
+  metrics.onCollect(refusedWritesCollector(tiers, handles.refusedWrites));
   metrics.onCollect(() => {
     for (const gauge of gauges) gauge.reset();
     handles.relayChannels.reset();
@@ -175,6 +182,22 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
       lastCounts.set(name, counts);
     }
   });
+}
+
+function refusedWritesCollector(
+  tiers: Tiers,
+  counter: { inc(labels: { tier: string; reason: string }, by: number): void },
+): () => void {
+  const last = new WeakMap<object, Readonly<Record<string, number>>>();
+  return () => {
+    for (const [name, { redis }] of tiers.fronts) {
+      if (redis === undefined) continue;
+      for (const [reason, count] of Object.entries(redis.refusedWrites)) {
+        counter.inc({ tier: name, reason }, count - (last.get(redis)?.[reason] ?? 0));
+      }
+      last.set(redis, { ...redis.refusedWrites });
+    }
+  };
 }
 
 /** The increase of a counter, which restarts at 0 when its table is replaced. */

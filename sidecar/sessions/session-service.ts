@@ -57,6 +57,8 @@ export interface TierView {
   readonly evictions: number;
   /** The evictions of the last 5 minutes. */
   readonly recentEvictions: number;
+  /** Why the Redis listener has refused writes in the last 5 minutes. Absent without `redis`. */
+  readonly recentRefusals?: readonly ("full" | "tooLarge")[];
   /** Why the table cannot be used, as one sentence. Absent if it can. */
   readonly notServing?: string;
 }

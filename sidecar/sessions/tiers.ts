@@ -3,6 +3,7 @@ import { realHostClock } from "../../runtime/clock.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type { OpenStore } from "../store/relief-store.ts";
 import { PodSessions } from "./pod-sessions.ts";
+import { RedisListener } from "./redis/listener.ts";
 import type { PrimaryListener, SessionService, TierSessions, TierView } from "./session-service.ts";
 import { Relays } from "./sharing/relays.ts";
 import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
@@ -35,6 +36,8 @@ interface Front {
   readonly sessions: TierSessions;
   /** Undefined if the tier is not shared. */
   readonly shared: SharedTier | undefined;
+  /** Only if the tier has `redis`. */
+  readonly redis?: RedisListener | undefined;
 }
 
 /** Runs one host for each tier of the configuration. */
@@ -52,7 +55,7 @@ export class Tiers implements SessionService {
   }
 
   /** The tiers whose programs are in this pod, by name. */
-  get fronts(): ReadonlyMap<string, Pick<Front, "host" | "shared">> {
+  get fronts(): ReadonlyMap<string, Pick<Front, "host" | "shared" | "redis">> {
     return this.#fronts;
   }
 
@@ -85,7 +88,8 @@ export class Tiers implements SessionService {
     });
     for (const [name] of removed) this.#fronts.delete(name);
     await Promise.all([
-      ...removed.map(async ([, { host, shared }]) => {
+      ...removed.map(async ([, { host, shared, redis }]) => {
+        redis?.close();
         shared?.close();
         await host.remove();
       }),
@@ -125,18 +129,21 @@ export class Tiers implements SessionService {
 
   /** Closes all tables. They stay for the applications, and for the next start. */
   async close(): Promise<void> {
-    for (const { shared } of this.#fronts.values()) shared?.close();
+    for (const { shared, redis } of this.#fronts.values()) {
+      redis?.close();
+      shared?.close();
+    }
     this.#relays.close();
     const hosts = [...this.#fronts.values()].map(({ host }) => host.close());
     await Promise.all([...hosts, this.#reliefs.close()]);
   }
 
-  #configureFront(tier: TierResource): Promise<void> {
+  async #configureFront(tier: TierResource): Promise<void> {
     const front = this.#fronts.get(tier.name) ?? this.#newFront(tier);
     this.#fronts.set(tier.name, front);
     const { nodeId } = this.#components.network;
     if (isShared(tier)) front.shared?.configure(sharedOptionsOf(tier, nodeId));
-    return front.host.configure(tier);
+    await Promise.all([front.host.configure(tier), front.redis?.opened]);
   }
 
   #newFront(tier: TierResource): Front {
@@ -152,7 +159,10 @@ export class Tiers implements SessionService {
       channels: neighbourhood.channels,
       wantRelays: (relays) => neighbourhood.want(`relays of ${tier.name}`, relays),
     });
-    return { host, sessions: shared, shared };
+    const address = this.#components.redisAddressOf?.(tier);
+    const components = { ...this.#components, clock: machineClock };
+    const redis = address && new RedisListener(tier.name, shared, address, components);
+    return { host, sessions: shared, shared, redis };
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
@@ -184,15 +194,17 @@ function sharedOptionsOf(
     entrySizeBytes,
     maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,
+    hasRedis: settings.redis !== undefined,
   };
 }
 
-function viewOf({ host, shared }: Front): TierView {
+function viewOf({ host, shared, redis }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
   const notServing = shared.lacksRelay
     ? "none of its relays can be reached"
     : "too few of its relief pods respond";
   const unavailable = shared.isUnavailable ? { notServing } : {};
-  return { ...unavailable, ...view, sharedTable: table };
+  const refusals = redis && { recentRefusals: redis.recentRefusals };
+  return { ...unavailable, ...view, ...refusals, sharedTable: table };
 }

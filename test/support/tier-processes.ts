@@ -237,9 +237,14 @@ export class TierProcesses {
     return this.#publish();
   }
 
+  /** All metrics of a pod, as Prometheus reads them. */
+  async metricsOf(name: string): Promise<string> {
+    return (await this.#get(name, "/metrics")).text;
+  }
+
   /** The value of a metric of the tier at a pod, or NaN. */
   async metricOf(name: string, metric: string): Promise<number> {
-    const { text } = await this.#get(name, "/metrics");
+    const text = await this.metricsOf(name);
     return Number(new RegExp(`^${metric}\\{tier="${tier}"\\} (.+)$`, "m").exec(text)?.[1]);
   }
 

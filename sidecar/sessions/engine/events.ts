@@ -37,6 +37,10 @@ export function eventKindOf(call: KeyCall, result: CallResult): EventKind | unde
   if (call.type === "write" && result.type === "session") {
     return result.isNew && call.isInternal !== true ? "arrive" : undefined;
   }
+  if (call.type === "change") {
+    if (result.type === "session") return result.isNew ? "arrive" : undefined;
+    return result.type === "ended" && result.wasAlive ? "delete" : undefined;
+  }
   if (call.type !== "end" || result.type !== "ended" || !result.wasAlive) return undefined;
   return call.revokes ? "revoke" : "delete";
 }

@@ -1,6 +1,7 @@
 /** The messages of a channel between a front and a relief pod. A channel keeps their order. */
 import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import type { RecordToWrite } from "./next-record.ts";
+import { type Change, isRead, type Outcome, payloadBytesOf } from "./operations.ts";
 
 /** A call about one key, which its primary carries out. */
 export type KeyCall = { readonly key: string } & (
@@ -25,6 +26,8 @@ export type KeyCall = { readonly key: string } & (
   | { readonly type: "touch"; readonly ttlMs?: number | undefined }
   /** With `ifTagged`, a session that does not have this tag is left as it is. */
   | { readonly type: "end"; readonly revokes: boolean; readonly ifTagged?: string | undefined }
+  /** The result is `session` if the key exists afterwards, and otherwise `ended`. */
+  | ({ readonly type: "change" } & Change)
 );
 
 /** Lists the keys that may have a tag. Any relief pod carries it out. */
@@ -38,10 +41,35 @@ export interface SearchCall {
 /** A program's request. */
 export type Call = KeyCall | SearchCall;
 
+/** Whether a call may be sent again although it may have been carried out. */
+export function isReadOnly(call: Call): boolean {
+  if (call.type === "change") return call.operations.every(isRead);
+  return call.type === "read" || call.type === "peek" || call.type === "search";
+}
+
+/** Whether a front drops its cache entry before it sends a call. It is then not invalidated. */
+export function dropsOwnEntry(call: KeyCall): boolean {
+  if (call.type === "change")
+    return call.operations.some((it) => !isRead(it) && it.type !== "expire");
+  return call.type === "write" || call.type === "end" || call.type === "reserve";
+}
+
+/** The value that a call writes last. Its response does not repeat it. */
+export function writtenValueOf(call: KeyCall): Uint8Array | undefined {
+  if (call.type === "change") return call.operations.at(-1)?.value;
+  return call.type === "write" ? call.session.value : undefined;
+}
+
+/** The size of the values in a call. */
+export function valueBytesOf(call: Call | undefined): number {
+  if (call?.type === "change") return payloadBytesOf(call.operations);
+  return call?.type === "write" ? call.session.value.length : 0;
+}
+
 /** A live session. Only durations travel, so the clock of a front need not show the right date. */
 export interface SessionResult {
   readonly type: "session";
-  /** Absent in the response to a write, whose sender has it, and to a peek without the value. */
+  /** Absent if it is `writtenValueOf` the call, and in the response to a peek without it. */
   readonly value: Uint8Array | undefined;
   readonly version: Stamp;
   readonly expiresInMs: number;
@@ -52,16 +80,27 @@ export interface SessionResult {
   /** Since the session was created. */
   readonly ageMs: number;
   readonly isNew: boolean;
+  /** As in `SessionRecord`. */
+  readonly isHash?: boolean | undefined;
+  /** For a change: one for each operation. */
+  readonly outcomes?: readonly Outcome[] | undefined;
 }
 
 /** How a call has ended. */
 export type CallResult =
   | SessionResult
-  | { readonly type: "ended"; readonly wasAlive: boolean }
-  /** Nothing was changed. `ended`: there is a tombstone, so no gateway is to be asked. */
+  | {
+      readonly type: "ended";
+      readonly wasAlive: boolean;
+      readonly outcomes?: readonly Outcome[] | undefined;
+    }
+  /**
+   * Nothing was changed. `ended`: there is a tombstone, so no gateway is to be asked. `hash`: only
+   * a change may replace one. `large`: a change exceeds its limits.
+   */
   | {
       readonly type: "refused";
-      readonly reason: "none" | "ended" | "revoked" | "conflict" | "full";
+      readonly reason: "none" | "ended" | "revoked" | "conflict" | "full" | "hash" | "large";
     }
   | { readonly type: "keys"; readonly keys: readonly string[]; readonly next: string | undefined }
   /** This pod cannot serve the call now. It has had no effect, and may be sent again. */

@@ -20,6 +20,8 @@ export interface RecordContext {
   readonly nowMs: number;
   /** The tier's idle and absolute timeouts. */
   readonly lifetime: { readonly ttlMs: number; readonly maxAgeMs: number };
+  /** Present if the tier has a Redis listener. `tags` are the paths of `redis.tags`. */
+  readonly redis?: { readonly tags: readonly string[] } | undefined;
   /** The last version that this primary has assigned, for any key. @default none */
   readonly last?: Stamp | undefined;
 }
@@ -32,6 +34,15 @@ export interface RecordToWrite {
   readonly tags?: readonly string[] | undefined;
   /** `noStamp`: only if there is no session. `anyStamp`: only if there is one. */
   readonly expected?: Stamp | undefined;
+  /** As in `SessionRecord`. It is not inherited. */
+  readonly isHash?: boolean | undefined;
+  /** As in `SessionRecord`. */
+  readonly prefixes?: readonly string[] | undefined;
+  /**
+   * How Redis treats a session's own TTL. `replace`: it is not inherited. `keep`: the expiry stays.
+   * @default it is inherited, and starts again
+   */
+  readonly ttl?: "replace" | "keep" | undefined;
 }
 
 /** The clocks of two primaries differ by less than this. */
@@ -52,7 +63,7 @@ export function isRevoked(record: SessionRecord | undefined, nowMs: number): boo
   return record?.isRevoked === true && record.expiresAtMs > nowMs;
 }
 
-/** The record after a write. */
+/** The record after a write. Every value passes through here, from any protocol. */
 export function afterWrite(write: RecordToWrite, context: RecordContext): NextRecord {
   const { found, nowMs, lifetime } = context;
   if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
@@ -62,18 +73,22 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     return { ok: false, refusal: "conflict" };
   }
   const version = nextVersion(context);
-  const ownTtlMs = write.ttlMs ?? before?.ownTtlMs;
+  const ownTtlMs = write.ttlMs ?? (write.ttl === "replace" ? undefined : before?.ownTtlMs);
+  const keepsExpiry = write.ttl === "keep" && before?.ownTtlMs !== undefined;
+  const endMs = keepsExpiry ? before.expiresAtMs : nowMs + (ownTtlMs ?? lifetime.ttlMs);
   const maxAgeMs = Math.min(write.maxAgeMs ?? lifetime.maxAgeMs, lifetime.maxAgeMs);
   const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined;
   const hardExpiresAtMs = keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs;
   const record = {
     firstVersion: before?.firstVersion ?? version,
     version,
-    expiresAtMs: Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), hardExpiresAtMs),
+    expiresAtMs: Math.min(endMs, hardExpiresAtMs),
     hardExpiresAtMs,
     ownTtlMs,
     tags: write.tags ?? before?.tags,
     value,
+    isHash: write.isHash,
+    prefixes: write.prefixes,
   };
   return { ok: true, record, isNew: before === undefined };
 }
@@ -97,6 +112,19 @@ export function afterTouch(ttlMs: number | undefined, context: RecordContext): N
   return { ok: true, record, isNew: false };
 }
 
+/** The record of a live session with exactly this TTL. Unlike a touch, it skips no small move. */
+export function afterExpire(
+  found: SessionRecord,
+  ownTtlMs: number,
+  context: RecordContext,
+): SessionRecord {
+  const expiresAtMs = Math.min(context.nowMs + ownTtlMs, found.hardExpiresAtMs);
+  if (expiresAtMs === found.expiresAtMs && found.ownTtlMs !== undefined) return found;
+  // Among records of one version the later expiry wins, so any other needs a new version.
+  const version = expiresAtMs > found.expiresAtMs ? found.version : nextVersion(context);
+  return { ...found, version, expiresAtMs, ownTtlMs };
+}
+
 /**
  * The tombstone of a session.
  * @param revokes Whether to refuse writes for as long as the session could have lived.
@@ -106,8 +134,12 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
   const version = nextVersion(context);
   // A visitor can have invented ids revoked, by signing out. Long tombstones would fill the store.
   const existed = found?.value !== undefined;
-  const otherwiseMs = nowMs + (revokes && existed ? lifetime.maxAgeMs : shortTombstoneMs);
-  const untilMs = isAlive(found, nowMs) ? found.hardExpiresAtMs : otherwiseMs;
+  // So would released locks. A tier with `redis` may have no absolute timeout at all.
+  const isShort = context.redis !== undefined;
+  const otherwiseMs =
+    nowMs + (revokes && existed && !isShort ? lifetime.maxAgeMs : shortTombstoneMs);
+  const end = isShort ? "expiresAtMs" : "hardExpiresAtMs";
+  const untilMs = isAlive(found, nowMs) ? found[end] : otherwiseMs;
   // A second sign-out does not shorten the tombstone of the first.
   const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);

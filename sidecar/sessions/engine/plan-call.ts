@@ -9,7 +9,8 @@ import {
   afterTouch,
   afterWrite,
 } from "./next-record.ts";
-import type { CallResult, KeyCall } from "./messages.ts";
+import { type CallResult, type KeyCall, writtenValueOf } from "./messages.ts";
+import { applyChange } from "./operations.ts";
 
 /** The response to a call, and the write that it needs. */
 export interface Plan {
@@ -74,6 +75,9 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
     case "write": {
       const { tags = [] } = call.session;
       if (call.ifReserved === true && !isReserved(found, tags, nowMs)) return { result: conflict };
+      if (isAlive(found, nowMs) && found.isHash === true) {
+        return { result: { type: "refused", reason: "hash" } };
+      }
       const next = afterWrite(call.session, context);
       if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
       const { record, isNew } = next;
@@ -96,7 +100,24 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       const record = tombstoneOf(revokes && (wasAlive || ifTagged === undefined), context);
       return { result: { type: "ended", wasAlive }, record };
     }
+    case "change":
+      return decideChange(call, context);
   }
+}
+
+function decideChange(
+  call: Extract<KeyCall, { type: "change" }>,
+  context: RecordContext,
+): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  const applied = applyChange(call, context);
+  if (applied === undefined) return { result: { type: "refused", reason: "large" } };
+  const { outcomes, record: last } = applied;
+  const record = last === found ? undefined : last;
+  const wasAlive = isAlive(found, nowMs);
+  if (!isAlive(last, nowMs)) return { result: { type: "ended", wasAlive, outcomes }, record };
+  const value = last.value === writtenValueOf(call) ? undefined : last.value;
+  return { result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes }, record };
 }
 
 /** A reservation is a tombstone with tags. No other tombstone has any. */
@@ -128,5 +149,6 @@ function sessionOf(record: SessionRecord, nowMs: number) {
     ownTtlMs: record.ownTtlMs,
     ageMs: Math.max(0, nowMs - stampMs(record.firstVersion)),
     isNew: false,
+    isHash: record.isHash,
   } as const;
 }

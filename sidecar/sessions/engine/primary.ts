@@ -17,12 +17,19 @@ import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts
 import type { Election } from "./election.ts";
 import { eventKindOf } from "./events.ts";
 import type { Leases } from "./leases.ts";
-import type { CallResult, KeyCall, KeyEvent } from "./messages.ts";
+import {
+  type CallResult,
+  dropsOwnEntry,
+  type KeyCall,
+  type KeyEvent,
+  valueBytesOf,
+} from "./messages.ts";
 import { type Plan, planCall } from "./plan-call.ts";
 
 /** The settings that may change while a pod runs. */
 export interface PrimarySettings {
   readonly lifetime: RecordContext["lifetime"];
+  readonly redis?: RecordContext["redis"];
   /** The limit of calls that use the backend at once. @default no limit */
   readonly maxInFlight?: number;
 }
@@ -142,6 +149,7 @@ export class Primary implements BackendClient {
       found: found.record,
       nowMs: epochMsOf(nowMs),
       lifetime: this.#settings.lifetime,
+      redis: this.#settings.redis,
       last: this.#lastVersion,
     };
     const plan = planCall(call, term, context);
@@ -159,12 +167,7 @@ export class Primary implements BackendClient {
       running.isInvalidated = true;
       this.#finishWrite(running, atMs);
     };
-    // A front drops its entry before it sends a write, but not before a touch.
-    leases.invalidate(
-      [key],
-      { except: call.type === "touch" ? undefined : channel, onDone },
-      nowMs,
-    );
+    leases.invalidate([key], { except: dropsOwnEntry(call) ? channel : undefined, onDone }, nowMs);
   }
 
   stored(key: string, result: Stored, nowMs: number): void {
@@ -291,7 +294,7 @@ export class Primary implements BackendClient {
 }
 
 function costOf(call: KeyCall): number {
-  return callMemory.callBytes + (call.type === "write" ? call.session.value.length : 0);
+  return callMemory.callBytes + valueBytesOf(call);
 }
 
 /** A call that has changed nothing that programs can see may be sent again. */

@@ -20,7 +20,16 @@ import type { Stamp } from "../../../runtime/pure/stamp.ts";
 import { byPreference, type Epoch, membersOf, ringOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
 import { Subscription } from "./events.ts";
-import type { Call, CallResult, FrontMessage, KeyEvent, ReliefMessage } from "./messages.ts";
+import {
+  type Call,
+  type CallResult,
+  dropsOwnEntry,
+  type FrontMessage,
+  isReadOnly,
+  type KeyEvent,
+  type ReliefMessage,
+  writtenValueOf,
+} from "./messages.ts";
 import { driftFactor, leaseMs } from "./timing.ts";
 
 /** A session in the cache. Programs use it while it has not expired and its pod's lease lasts. */
@@ -35,6 +44,7 @@ export interface CacheEntry {
   readonly expiresAtMs: number;
   readonly hardExpiresAtMs: number;
   readonly ownTtlMs: number | undefined;
+  readonly isHash?: boolean | undefined;
 }
 
 /**
@@ -299,7 +309,7 @@ export class Router {
   #send(channel: Channel, pending: PendingCall, nowMs: number): void {
     const { call } = pending;
     channel.callCount += 1;
-    if (call.type === "write" || call.type === "end" || call.type === "reserve")
+    if (call.type !== "search" && dropsOwnEntry(call))
       this.#effects.push({ type: "drop", keys: [call.key] });
     const request = this.#request(channel, pending, nowMs);
     if (call.type !== "search") this.#lastRequests.set(call.key, request);
@@ -409,7 +419,7 @@ export class Router {
     }
     if (call.type !== "search") this.#primaries.set(partitionOf(call.key), pod);
     if (result.type === "session" && call.type !== "search" && mayCache === true && isLast) {
-      const value = call.type === "write" ? call.session.value : result.value;
+      const value = result.value ?? writtenValueOf(call);
       const entry = value && {
         call: pending.id,
         key: call.key,
@@ -419,6 +429,7 @@ export class Router {
         expiresAtMs: sentAtMs + result.expiresInMs / driftFactor,
         hardExpiresAtMs: sentAtMs + result.hardExpiresInMs / driftFactor,
         ownTtlMs: result.ownTtlMs,
+        isHash: result.isHash,
       };
       const untilMs = sentAtMs + (maxCacheMs ?? Infinity) / driftFactor;
       if (entry !== undefined) this.#cache(channel, entry, untilMs);
@@ -454,10 +465,6 @@ export class Router {
     if (this.#calls.delete(pending.id))
       this.#effects.push({ type: "done", id: pending.id, result });
   }
-}
-
-function isReadOnly({ type }: Call): boolean {
-  return type === "read" || type === "peek" || type === "search";
 }
 
 function timeoutAtMs({ requests, heardAtMs }: Channel): number {

@@ -51,6 +51,11 @@ const tierSchema = {
       description: "Sessions that were removed early because the table was full.",
     },
     recentEvictions: { ...count, description: "The same, in the last 5 minutes." },
+    recentRefusals: {
+      type: "array",
+      items: { type: "string", enum: ["full", "tooLarge"] },
+      description: "Why the Redis listener has refused writes in the last 5 minutes.",
+    },
     notServing: { ...text, description: "Why the table cannot be used. Absent if it can." },
   },
 } as const;

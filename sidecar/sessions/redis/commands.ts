@@ -1,4 +1,37 @@
-/** The table of the commands that the listener knows. */
-import type { Command } from "./command.ts";
+/** The table of the commands that the listener knows, and the refusals of all others. */
+import { type Command, printable, wordOf } from "./command.ts";
+import { connectionCommands } from "./connection-commands.ts";
+import { keyCommands } from "./key-commands.ts";
+import { lockCommands } from "./lock-commands.ts";
 
-export const commands: ReadonlyMap<string, Command> = new Map(Object.entries<Command>({}));
+/** MULTI, EXEC, DISCARD and QUIT are not here: they belong to the connection. */
+export const commands: ReadonlyMap<string, Command> = new Map(
+  Object.entries<Command>({
+    ...connectionCommands,
+    ...keyCommands,
+    ...lockCommands,
+  }),
+);
+
+/** What to use in place of a command. The first pattern that matches its name counts. */
+const alternatives: readonly (readonly [RegExp, string])[] = [
+  [
+    /^(?:SCAN|KEYS|RANDOMKEY|DBSIZE)$/,
+    "Relief pods store only hashes of keys. Use SPILLWAY.LIST or FT.SEARCH",
+  ],
+  [/^FLUSH(?:DB|ALL)$/, "Use SPILLWAY.REVOKE for the sessions of a tag, or delete the SessionTier"],
+  [/^(?:UN)?WATCH$/, "Use SET with NX, INCR, or MULTI on one key"],
+  [/^PERSIST$/, "Every key expires. Use EXPIRE with a long TTL"],
+  [/^CONFIG$/, "Settings are in the SessionTier, and there are no keyspace events"],
+  [/^(?:[PS]?(?:UN)?SUBSCRIBE|S?PUBLISH)$/, "Use the events of the HTTP API or the SDK"],
+  [/^JSON\./, "Store JSON with SET, where FT.SEARCH finds it"],
+  [/^MSET(?:NX)?$/, "A change has one key. Use SET for each"],
+  [/^DECR(?:BY)?$/, "Use INCRBY with a negative number"],
+];
+
+/** Clients recognize a missing command by the first words, which are those of Redis. */
+export function unknownCommand(name: Buffer | undefined): string {
+  const [, alternative = "It stores sessions, as strings and hashes. Use a Redis for other data"] =
+    alternatives.find(([pattern]) => pattern.test(wordOf(name))) ?? [];
+  return `ERR unknown command '${printable(name)}': Spillway does not support it. ${alternative}`;
+}

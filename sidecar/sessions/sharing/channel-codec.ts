@@ -15,18 +15,36 @@
  *     3 read     id key                        3 renewed     id
  *     4 peek     id key tag withValue          4 session     id mayCache maxCache isNew version
  *     5 write    id key ifReserved isInternal                expiresIn hardExpiresIn ownTtl age
- *                ttl maxAge [expected]                       [value]
- *                [count(8) tag…] value         5 ended       id wasAlive
+ *                ttl maxAge [expected]                       isHash [value] [outcomes]
+ *                [tags] value prefixes         5 ended       id wasAlive [outcomes]
  *     6 touch    id key ttl                    6 refused     id reason(8)
  *     7 end      id key revokes [tag]          7 keys        id [next] count(32) key…
  *     8 search   id tag [after]                8 moved       id
- *     9 reserve  id key count(8) tag…          9 unknown     id
+ *     9 reserve  id key tags                   9 unknown     id
  *    10 subscribe                             10 event       kind(8) key
  *    11 unsubscribe                           11 missed
- *                                             12 reroute
+ *    20 change   id key change                12 reroute
+ *
+ * Tags and prefixes have a count of 8 bits. change-codec.ts has the format of a change and of its
+ * outcomes.
  */
 import { keyBytes } from "../../store/record-bytes.ts";
-import type { Call, CallResult, FrontMessage, ReliefMessage } from "../engine/messages.ts";
+import { maxPrefixes } from "../../store/records/index.ts";
+import {
+  type Call,
+  type CallResult,
+  type FrontMessage,
+  type ReliefMessage,
+  valueBytesOf,
+} from "../engine/messages.ts";
+import {
+  maxOperationBytes,
+  outcomeBytesOf,
+  readChange,
+  readOutcomes,
+  writeChange,
+  writeOutcomes,
+} from "./change-codec.ts";
 import { decodeAll, malformed, type Reader, tagBytes, Writer } from "./wire.ts";
 
 /** The service of the channels between fronts and relief pods. */
@@ -37,7 +55,7 @@ export const relayService = "relay";
 export const relayedService = "relayed";
 
 /** No message is longer, without its value and its list of keys or partitions. */
-const maxFixedBytes = 104;
+const maxFixedBytes = 145;
 
 const frontCodes = {
   confirm: 0,
@@ -52,6 +70,7 @@ const frontCodes = {
   reserve: 9,
   subscribe: 10,
   unsubscribe: 11,
+  change: 20,
 } as const;
 
 const reliefCodes = {
@@ -70,15 +89,16 @@ const reliefCodes = {
   reroute: 12,
 } as const;
 
-const reasons = ["none", "ended", "revoked", "conflict", "full"] as const;
+const reasons = ["none", "ended", "revoked", "conflict", "full", "hash", "large"] as const;
 const eventKinds = ["arrive", "delete", "revoke"] as const;
 
 /** Returns a new buffer, which the caller owns. */
 export function encodeFrontMessages(messages: readonly FrontMessage[]): Uint8Array {
   let maxBytes = messages.length * maxFixedBytes;
   for (const message of messages) {
-    if (message.type !== "request" || message.call?.type !== "write") continue;
-    maxBytes += message.call.session.value.length;
+    const call = message.type === "request" ? message.call : undefined;
+    maxBytes += valueBytesOf(call);
+    if (call?.type === "change") maxBytes += call.operations.length * maxOperationBytes;
   }
   const writer = new Writer(maxBytes);
   for (const message of messages) {
@@ -136,7 +156,9 @@ export function variableBytesOf(message: ReliefMessage): number {
   if (message.type === "event") return keyBytes;
   const result = message.type === "response" ? message.result : undefined;
   if (result?.type === "keys") return result.keys.length * keyBytes;
-  return result?.type === "session" ? (result.value?.length ?? 0) : 0;
+  if (result?.type === "ended") return outcomeBytesOf(result.outcomes);
+  if (result?.type !== "session") return 0;
+  return (result.value?.length ?? 0) + outcomeBytesOf(result.outcomes);
 }
 
 function writeCall(writer: Writer, call: Call): void {
@@ -150,7 +172,7 @@ function writeCall(writer: Writer, call: Call): void {
     writer.latin1(call.tag, tagBytes);
     writer.flag(call.withValue);
   } else if (call.type === "write") {
-    const { value, ttlMs, maxAgeMs, expected, tags } = call.session;
+    const { value, ttlMs, maxAgeMs, expected, tags, prefixes = [] } = call.session;
     writer.flag(call.ifReserved === true);
     writer.flag(call.isInternal === true);
     writer.double(ttlMs ?? -1);
@@ -160,7 +182,9 @@ function writeCall(writer: Writer, call: Call): void {
     writer.flag(tags !== undefined);
     if (tags !== undefined) writer.tags(tags);
     writer.value(value);
-  } else if (call.type === "touch") writer.double(call.ttlMs ?? -1);
+    writer.tags(prefixes);
+  } else if (call.type === "change") writeChange(writer, call);
+  else if (call.type === "touch") writer.double(call.ttlMs ?? -1);
   else if (call.type === "reserve") writer.tags(call.tags);
   else if (call.type === "end") {
     writer.flag(call.revokes);
@@ -201,8 +225,12 @@ function readCall(reader: Reader, code: number): Call {
         tags: reader.flag() ? reader.tags() : undefined,
         value: reader.value(),
       };
-      return { type: "write", key, session, ifReserved, isInternal };
+      const prefixes = reader.tags(maxPrefixes);
+      const prefixed = prefixes.length === 0 ? session : { ...session, prefixes };
+      return { type: "write", key, session: prefixed, ifReserved, isInternal };
     }
+    case frontCodes.change:
+      return { type: "change", key, ...readChange(reader) };
     case frontCodes.touch:
       return { type: "touch", key, ttlMs: reader.optionalDuration() };
     case frontCodes.end:
@@ -225,10 +253,14 @@ function writeResult(writer: Writer, result: CallResult): void {
     writer.double(result.hardExpiresInMs);
     writer.double(result.ownTtlMs ?? -1);
     writer.double(result.ageMs);
+    writer.flag(result.isHash === true);
     writer.flag(result.value !== undefined);
     if (result.value !== undefined) writer.value(result.value);
-  } else if (result.type === "ended") writer.flag(result.wasAlive);
-  else if (result.type === "refused") writer.byte(reasons.indexOf(result.reason));
+    writeOutcomes(writer, result.outcomes);
+  } else if (result.type === "ended") {
+    writer.flag(result.wasAlive);
+    writeOutcomes(writer, result.outcomes);
+  } else if (result.type === "refused") writer.byte(reasons.indexOf(result.reason));
   else if (result.type === "keys") {
     writer.optionalLatin1(result.next, keyBytes);
     writer.keys(result.keys);
@@ -265,10 +297,12 @@ function readResult(reader: Reader, code: number): CallResult | undefined {
         hardExpiresInMs: reader.double(),
         ownTtlMs: reader.optionalDuration(),
         ageMs: reader.double(),
+        isHash: reader.flag() || undefined,
         value: reader.flag() ? reader.value() : undefined,
+        outcomes: readOutcomes(reader),
       };
     case reliefCodes.ended:
-      return { type: "ended", wasAlive: reader.flag() };
+      return { type: "ended", wasAlive: reader.flag(), outcomes: readOutcomes(reader) };
     case reliefCodes.refused:
       return { type: "refused", reason: reasons[reader.byte()] ?? malformed() };
     case reliefCodes.keys:

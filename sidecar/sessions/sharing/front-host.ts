@@ -13,7 +13,7 @@ import {
 } from "../../peers/named-channels.ts";
 import { isMajority, membersOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
-import type { Call, FrontMessage } from "../engine/messages.ts";
+import { type Call, type FrontMessage, valueBytesOf } from "../engine/messages.ts";
 import {
   type CacheEntry,
   callTimeoutMs,
@@ -149,6 +149,10 @@ export class FrontHost {
     return (
       nowMs - this.#disconnectedAtMs > callTimeoutMs || nowMs - this.#failedAtMs < callTimeoutMs
     );
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** Whether the tier has relays, and this front is connected to none. */
@@ -353,6 +357,5 @@ export class FrontHost {
 }
 
 function estimateSize(message: FrontMessage): number {
-  const call = message.type === "request" ? message.call : undefined;
-  return 64 + (call?.type === "write" ? call.session.value.length : 0);
+  return 64 + valueBytesOf(message.type === "request" ? message.call : undefined);
 }

@@ -464,5 +464,6 @@ function listenersOf(tier: string, { onEvent, logger }: ReliefHostComponents): E
 
 function settingsOf(tier: SharedTierResource): PrimarySettings {
   const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
-  return { lifetime: lifetimeOf(tier), maxInFlight: Math.min(inFlight.calls, largeCalls) };
+  const maxInFlight = Math.min(inFlight.calls, largeCalls);
+  return { lifetime: lifetimeOf(tier), redis: tier.settings.redis, maxInFlight };
 }

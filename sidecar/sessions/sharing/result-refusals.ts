@@ -1,5 +1,5 @@
 /** The refusals that a program gets for the results of calls to the relief pods. */
-import type { Refusal } from "../../http/refusal.ts";
+import { type Refusal, refusal } from "../../http/refusal.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { endedSession, versionConflict, unknownSession } from "../session-refusals.ts";
 
@@ -28,6 +28,12 @@ export const storageFull: Refused = {
   },
 };
 
+/** The id is a key that has a hash. */
+export const notAString = refusal(
+  "INVALID_ARGUMENT",
+  "The id names a Redis hash. Use it through the Redis listener, or delete it.",
+);
+
 /** No primary has carried the call out. */
 export const unavailable = sessionsUnavailable("Nothing was changed.");
 const noRelay = sessionsUnavailable("Nothing was changed.", true);
@@ -46,6 +52,8 @@ export function refusalOf(result: RouterResult, revoked: Refused): Refused {
     revoked,
     conflict: versionConflict,
     full: storageFull,
+    hash: notAString,
+    large: refusal("SESSION_TOO_LARGE", "The session does not fit into entrySizeBytes."),
   };
   return refusals[result.reason];
 }

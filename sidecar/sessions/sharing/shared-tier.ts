@@ -4,6 +4,7 @@
  */
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../http/refusal.ts";
+import { type Change, isRead, type KeyValue } from "../engine/operations.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { expectedStamp } from "../session-calls.ts";
 import { handleOf, handlePattern, keyOfHandle } from "../session-handles.ts";
@@ -29,7 +30,7 @@ import { formatHex64, resolveLifetime, parseHex64 } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host.ts";
 import { Gateway, type GatewaySession } from "./gateway.ts";
-import { refusalOf, storageFull } from "./result-refusals.ts";
+import { notAString, refusalOf, storageFull } from "./result-refusals.ts";
 import { endTagged, listTagged } from "./tagged-sessions.ts";
 import { tagBytes } from "./wire.ts";
 
@@ -41,6 +42,8 @@ export interface SharedTierOptions extends FrontOptions {
   readonly maxStalenessMs: number;
   /** The URL of another system that may have sessions, if there is one. */
   readonly gatewayUrl: string | undefined;
+  /** Whether the tier has `redis`. Its records then store the prefixes of their keys. */
+  readonly hasRedis?: boolean | undefined;
 }
 
 const handleRegExp = new RegExp(handlePattern);
@@ -57,18 +60,19 @@ const notAdmitted = refusal(
 /** The front of a shared tier. */
 export class SharedTier implements TierSessions {
   readonly scope = "every pod";
+  readonly keys: SessionKeys;
   readonly #host: TierHost;
   readonly #components: FrontComponents;
   readonly #front: FrontHost;
-  readonly #keys: SessionKeys;
   #maxStalenessMs = 0;
   #entrySizeBytes = 0;
+  #hasRedis = false;
   #gateway: Gateway | undefined;
 
   constructor(host: TierHost, options: SharedTierOptions, components: FrontComponents) {
     this.#host = host;
     this.#components = components;
-    this.#keys = new SessionKeys(parseHex64(options.hashSeed));
+    this.keys = new SessionKeys(parseHex64(options.hashSeed));
     this.#front = new FrontHost(host, options, components);
     this.configure(options);
   }
@@ -77,6 +81,7 @@ export class SharedTier implements TierSessions {
     const { gatewayUrl: url } = options;
     this.#maxStalenessMs = options.maxStalenessMs;
     this.#entrySizeBytes = options.entrySizeBytes;
+    this.#hasRedis = options.hasRedis === true;
     if (url !== this.#gateway?.url) {
       this.#gateway = url === undefined ? undefined : new Gateway(url, this.#components.logger);
     }
@@ -91,6 +96,36 @@ export class SharedTier implements TierSessions {
   /** Whether the tier has relays, and this front is connected to none. */
   get lacksRelay(): boolean {
     return this.#front.lacksRelay;
+  }
+
+  get isClosed(): boolean {
+    return this.#front.isClosed;
+  }
+
+  get entrySizeBytes(): number {
+    return this.#entrySizeBytes;
+  }
+
+  /**
+   * A string or a hash from the table, without waiting.
+   * @param mayBeStale whether `maxStalenessMs` applies, because a call has failed.
+   */
+  readCachedKey(id: string, mayBeStale: boolean): KeyValue | undefined {
+    return this.#host.table?.getCachedKey(id, mayBeStale ? this.#maxStalenessMs : 0);
+  }
+
+  /** Has the primary of a session apply operations. It never rejects. */
+  async change(id: string, change: Change): Promise<RouterResult> {
+    const result = await this.#front.call({ type: "change", key: this.#keyOf(id), ...change }, id);
+    if (result.type !== "session" && result.type !== "ended") return result;
+    const read = result.type === "session" ? "hit" : "miss";
+    this.#host.table?.count(change.operations.every(isRead) ? read : "write");
+    return result;
+  }
+
+  /** @returns whether there was a session. */
+  revokeHandle(handle: string): Promise<Result<boolean>> {
+    return this.#end(toLatin1(keyOfHandle(handle)), true);
   }
 
   /** The table counts its own hits. This counts the reads that it could not serve. */
@@ -126,6 +161,7 @@ export class SharedTier implements TierSessions {
       maxAgeMs,
       tags: tags?.map((tag) => this.#tagOf(tag)),
       expected: expectedStamp(expected),
+      prefixes: this.#hasRedis ? this.keys.prefixesOf(0, id) : undefined,
     };
     const key = this.#keyOf(id);
     const result = await this.#front.call({ type: "write", key, session: toWrite, ifReserved }, id);
@@ -166,12 +202,12 @@ export class SharedTier implements TierSessions {
     if ("tag" in which) return this.#revokeTag(which.tag);
     const ended = await ("id" in which
       ? this.#endId(which.id, true)
-      : this.#end(toLatin1(keyOfHandle(which.handle)), true));
+      : this.revokeHandle(which.handle));
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now() } } : ended;
   }
 
   handleOf(id: string): Result<string> {
-    return { ok: true, value: handleOf(this.#keys.forId(id)) };
+    return { ok: true, value: handleOf(this.keys.forId(id)) };
   }
 
   subscribe(listener: TierListener, onEnd?: () => void): Result<() => void> {
@@ -199,6 +235,7 @@ export class SharedTier implements TierSessions {
     if (result.type !== "session" || result.value === undefined) {
       return refusalOf(result, revokedSession);
     }
+    if (result.isHash === true) return notAString;
     const { value, version, expiresInMs: ttlMs } = result;
     return { ok: true, value: { value, version: formatHex64(version), ttlMs, source: "relief" } };
   }
@@ -250,7 +287,7 @@ export class SharedTier implements TierSessions {
       return refused === unknownSession ? undefined : refused;
     };
     const reads = tags.map((tag) =>
-      this.#front.call({ type: "read", key: toLatin1(this.#keys.forRevocation(tag)) }),
+      this.#front.call({ type: "read", key: toLatin1(this.keys.forRevocation(tag)) }),
     );
     return (await Promise.all(reads)).map(refusalBy).find((refused) => refused !== undefined);
   }
@@ -258,7 +295,7 @@ export class SharedTier implements TierSessions {
   /** The record is an empty session that lives for the tier's `ttl.absolute`. */
   async #recordRevocation(tag: string): Promise<Result<void>> {
     const { maxAgeMs } = this.#host.lifetime;
-    const key = toLatin1(this.#keys.forRevocation(tag));
+    const key = toLatin1(this.keys.forRevocation(tag));
     const session = { value: new Uint8Array(0), ttlMs: maxAgeMs, maxAgeMs };
     const result = await this.#front.call({ type: "write", key, session, isInternal: true });
     return result.type === "session" ? done : refusalOf(result, revokedId);
@@ -292,10 +329,10 @@ export class SharedTier implements TierSessions {
   }
 
   #keyOf(id: string): string {
-    return toLatin1(this.#keys.forId(id));
+    return toLatin1(this.keys.forId(id));
   }
 
   #tagOf(tag: string): string {
-    return toLatin1(this.#keys.forTag(tag));
+    return toLatin1(this.keys.forTag(tag));
   }
 }

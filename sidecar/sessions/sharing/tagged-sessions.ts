@@ -85,7 +85,8 @@ async function* keysOf(
 
 function listed(key: string, session: SessionResult, tierTtlMs: number): ListedSession {
   const nowMs = Date.now();
-  const { value, ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
+  const value = session.isHash === true ? undefined : session.value;
+  const { ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
   const times = { createdAtMs: nowMs - ageMs, expiresAtMs: nowMs + expiresInMs, ttlMs };
   return {
     handle: handleOf(fromLatin1(key)),

@@ -162,9 +162,9 @@ export class Reader {
     return this.flag() ? this.latin1(sizeBytes) : undefined;
   }
 
-  tags(): string[] {
+  tags(maxCount: number = tableLimits.maxTags): string[] {
     const count = this.byte();
-    if (count > tableLimits.maxTags) malformed();
+    if (count > maxCount) malformed();
     return this.#list(count, () => this.latin1(tagBytes));
   }
 

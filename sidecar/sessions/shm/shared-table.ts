@@ -268,6 +268,15 @@ export class SharedTable {
     return table.getCached(key, isView, staleMs);
   }
 
+  /** Like `getCached`, but it also finds a Redis hash. */
+  getCachedKey(id: string, staleMs: number): { value: Buffer; isHash: boolean } | undefined {
+    if (!this.#isReady()) return undefined;
+    const { table, key } = this.#attachment;
+    key.load(id);
+    const value = table.getCached(key, false, staleMs, true);
+    return value && { value, isHash: table.readIsHash };
+  }
+
   /** The approximate remaining lifetime of the session that `getCached` returned last. */
   get readCachedTtlMs(): number {
     // An entry expires early, in case this host's clock is slow.

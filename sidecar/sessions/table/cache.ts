@@ -41,6 +41,8 @@ export interface SessionToCache {
   readonly hardExpiresAtMs: number;
   /** Undefined if the session uses the tier's TTL. */
   readonly ownTtlMs: number | undefined;
+  /** Whether the value is a Redis hash. @default false */
+  readonly isHash?: boolean | undefined;
   /** The index of its relief pod's lease word, 1 … 255. */
   readonly pod: number;
   /** 0 … 1,023. */
@@ -112,7 +114,7 @@ export class Cache {
         tags: [],
         tombstone: undefined,
         createdAtMs: nowMs,
-        cached: { partition, grant: this.#grantOf(partition) },
+        cached: { partition, grant: this.#grantOf(partition), isHash: session.isHash === true },
       };
       setWays.write(key, content, set, way >= 0 ? way : setWays.allocate(set, nowMs));
     } finally {

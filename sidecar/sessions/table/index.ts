@@ -19,7 +19,7 @@ export {
   requestOf,
   type TableRequest,
 } from "./geometry.ts";
-export { cacheWords, headerBytes, processSlots } from "./sizes.ts";
+export { cacheWords, headerBytes, processSlots, slotHeaderBytes } from "./sizes.ts";
 export type { HashSeed } from "./half-sip-hash.ts";
 export {
   isFrozen,

@@ -114,6 +114,7 @@ export class SessionTable<Value extends Uint8Array> {
   #readVersionHigh = 0;
   #readExpiresAtMs = 0;
   #readTtlMs: number | undefined;
+  #readIsHash = false;
   #isNew = false;
 
   constructor(options: SessionTableOptions<Value>) {
@@ -166,11 +167,18 @@ export class SessionTable<Value extends Uint8Array> {
   /**
    * Reads a cache entry. It always reads the clock: this process may have been paused.
    * @param staleMs how long ago its lease may have ended.
+   * @param acceptsHash whether a Redis hash is found too. `readIsHash` then tells.
    * @returns undefined: the session may still exist, so no miss is counted.
    */
-  getCached(key: TableKey, isView: boolean, staleMs: number): Value | undefined {
+  getCached(
+    key: TableKey,
+    isView: boolean,
+    staleMs: number,
+    acceptsHash = false,
+  ): Value | undefined {
     const nowMs = this.#machineClock.nowMs();
     if (this.#read(key, nowMs, isView ? "view" : "copy", staleMs) !== true) return undefined;
+    if (this.#readIsHash && !acceptsHash) return undefined;
     this.counters.add(counter.hit);
     return this.#value;
   }
@@ -183,6 +191,11 @@ export class SessionTable<Value extends Uint8Array> {
       slackMs: this.#readSlackMs,
       ownTtlMs: this.#readTtlMs,
     };
+  }
+
+  /** Whether the cache entry that was read last is a Redis hash. */
+  get readIsHash(): boolean {
+    return this.#readIsHash;
   }
 
   /** The time from the last read until the entry that it found expires. */
@@ -348,6 +361,7 @@ export class SessionTable<Value extends Uint8Array> {
       const end = this.#slots.expiresAtMs(at);
       const low = this.#slots.versionLow(at);
       const high = this.#slots.versionHigh(at);
+      this.#readIsHash = this.#staleMs >= 0 && this.#slots.isHash(at);
       const isRevoked = !isAlive && this.#slots.isRevokedId(at, this.#nowMs);
       if (!this.#locks.isUnchanged(line, word)) continue;
       if (!isAlive) return isRevoked ? revoked : undefined;

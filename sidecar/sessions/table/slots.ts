@@ -14,7 +14,7 @@ const field = {
   versionHigh: 3,
   hardExpiryLow: 6,
   hardExpiryHigh: 7,
-  /** In a cache entry: the partition, and above it the packed time from expiry to hard expiry. */
+  /** In a cache entry: the partition, the packed time from expiry to hard expiry, and `hashBit`. */
   partition: 6,
   grant: 7,
 } as const;
@@ -33,6 +33,9 @@ const flag = {
  * from creation to hard expiry, packed like a TTL.
  */
 const hardExpiry = { highMask: 0x7ff, lifetimeShift: 11, maxMs: 2 ** 43 - 1 } as const;
+
+/** Set if the value of a cache entry is a Redis hash. */
+const hashBit = 1 << 28;
 
 const wordRange = 2 ** 32;
 
@@ -65,7 +68,11 @@ export interface SlotContent extends EntryToWrite {
   /** Undefined for a live entry. */
   readonly tombstone: Tombstone | undefined;
   /** Makes it a cache entry (`cache.ts`), whose times are on the host's monotonic clock. */
-  readonly cached?: { readonly partition: number; readonly grant: number };
+  readonly cached?: {
+    readonly partition: number;
+    readonly grant: number;
+    readonly isHash: boolean;
+  };
 }
 
 /**
@@ -146,7 +153,8 @@ export class Slots {
     const { cached, hardExpiresAtMs } = content;
     if (cached !== undefined) {
       const slack = packTtl(Math.max(0, hardExpiresAtMs - content.expiresAtMs));
-      memory.setWord(word + field.partition, cached.partition + slack * cacheWords.grants);
+      const kind = cached.isHash ? hashBit : 0;
+      memory.setWord(word + field.partition, cached.partition + slack * cacheWords.grants + kind);
       memory.setWord(word + field.grant, cached.grant);
       return;
     }
@@ -189,9 +197,14 @@ export class Slots {
     return this.#memory.words[at / 4 + field.grant] ?? 0;
   }
 
+  /** Only for a cache entry. */
+  isHash(at: number): boolean {
+    return ((this.#memory.words[at / 4 + field.partition] ?? 0) & hashBit) !== 0;
+  }
+
   /** How far touches can move the expiry of a cache entry's session, rounded up. */
   slackMs(at: number): number {
-    const word = (this.#memory.words[at / 4 + field.partition] ?? 0) >>> 0;
+    const word = (this.#memory.words[at / 4 + field.partition] ?? 0) & (hashBit - 1);
     return unpackTtl(Math.floor(word / cacheWords.grants)) ?? 0;
   }
 

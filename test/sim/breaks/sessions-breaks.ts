@@ -290,7 +290,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     name: "own-entry-not-dropped",
     checker: "linearizable",
     file: `${engine}router.ts`,
-    from: 'call.type === "write" || call.type === "end"',
+    from: "dropsOwnEntry(call)",
     to: "false",
   },
   {
