@@ -38,6 +38,12 @@ test("sessions stay linearizable while the zones of members change", () => {
   expect(runs.reduce((sum, { facts }) => sum + facts.epochs, 0)).toBeGreaterThan(6);
 });
 
+test("the operations of the Redis listener are linearizable", () => {
+  const runs = [6_001, 6_002, 6_003, 6_004, 6_006].map(runSessionsSimulation);
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+  expect(runs.reduce((sum, { facts }) => sum + facts.unknown, 0)).toBeGreaterThan(0);
+});
+
 test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });

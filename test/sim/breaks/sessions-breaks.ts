@@ -310,6 +310,22 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     firstSeed: 1_006,
   },
   {
+    name: "unknown-change-sent-again",
+    checker: "linearizable",
+    file: `${engine}messages.ts`,
+    from: "call.operations.every(isRead)",
+    to: "true",
+    firstSeed: 6_011,
+  },
+  {
+    name: "shorter-ttl-keeps-the-version",
+    checker: "linearizable",
+    file: `${engine}next-record.ts`,
+    from: "expiresAtMs > found.expiresAtMs ?",
+    to: "true ?",
+    firstSeed: 6_035,
+  },
+  {
     name: "window-not-refilled",
     checker: "recovery",
     file: `${engine}router.ts`,

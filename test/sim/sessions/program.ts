@@ -1,6 +1,7 @@
 /** A program that uses sessions through a front, one call at a time, and records a history. */
 import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
 import type { Call } from "../../../sidecar/sessions/engine/messages.ts";
+import type { Operation as RedisOperation } from "../../../sidecar/sessions/engine/operations.ts";
 import type { RouterResult } from "../../../sidecar/sessions/engine/router.ts";
 import type { Action, Operation } from "../../linearizability/history.ts";
 import type { Front } from "./front.ts";
@@ -20,6 +21,8 @@ export interface Habits {
   readonly paceMs: number;
   /** While its sidecar is paused, it only reads from shared memory. */
   readonly avoidsWaiting: boolean;
+  /** It sends the operations of the Redis listener where they can say the same. @default false */
+  readonly speaksRedis?: boolean;
 }
 
 const tag = "user";
@@ -161,7 +164,10 @@ export class Program {
       call.type === "read"
         ? undefined
         : this.#record(key, actionOf({ type: "unknown" }), startMs, null);
-    this.#front.call(call, (result) => {
+    const change = this.#habits.speaksRedis === true ? this.#changeFor(call) : undefined;
+    this.#front.call(change ?? call, (response) => {
+      const isUnmet = "outcomes" in response && response.outcomes?.[0] === 0;
+      const result: RouterResult = isUnmet ? { type: "refused", reason: "conflict" } : response;
       if (open !== undefined && result.type !== "unknown") seen.history.delete(open);
       if (result.type === "unknown" || result.type === "unavailable") {
         if (!this.#front.isHurt) seen.failures += 1;
@@ -177,6 +183,25 @@ export class Program {
       this.servedAtMs = world.nowMs;
       next();
     });
+  }
+
+  #changeFor(call: Call): Call | undefined {
+    const operation = this.#operationFor(call);
+    if (operation === undefined || !("key" in call)) return undefined;
+    const limits = { prefixes: [], maxValueBytes: 100 };
+    return { type: "change", key: call.key, operations: [operation], ...limits };
+  }
+
+  #operationFor(call: Call): RedisOperation | undefined {
+    if (call.type === "read") return { type: "read" };
+    if (call.type === "touch") return { type: "expire", ttlMs: call.ttlMs };
+    if (call.type === "end" && call.ifTagged === undefined) return { type: "delete" };
+    if (call.type !== "write" || call.session.tags !== undefined) return undefined;
+    const { value, ttlMs, expected } = call.session;
+    if (expected === undefined) return { type: "set", value, ttlMs };
+    const last = this.#lastRead.get(call.key);
+    if (last === undefined) return { type: "set", value, conditions: ["missing"] };
+    return { type: "set", value, conditions: ["equal"], operand: Buffer.from(last.value) };
   }
 
   #record({ name }: Key, action: Action, startMs: number, endMs: number | null): Operation {

@@ -8,7 +8,8 @@
  * fault. One of the two storms runs with small limits on the calls in flight, with calls that fail
  * fast, and with reserved keys. Fronts subscribe to events in the seeds that end in 500 to 999. In
  * those that end in 7,000 to 7,999, five members have zones, which change during storms and in
- * place of the single fault `membersChanged`.
+ * place of the single fault `membersChanged`. In those that end in 6,000 to 6,999, programs send
+ * the operations of the Redis listener.
  *
  * Checkers:
  * - `linearizable`: the history of all programs, with cache hits, expiry, touches and tags.
@@ -209,7 +210,10 @@ class Run {
         { writeShare, paceMs: 600, avoidsWaiting: false },
       ];
       for (const habits of all) {
-        this.#programs.push(new Program(front, { ...habits, keys }, this.#simulation, this.#seen));
+        const speaksRedis = hasRedis(this.#seed);
+        this.#programs.push(
+          new Program(front, { ...habits, keys, speaksRedis }, this.#simulation, this.#seen),
+        );
       }
     }
   }
@@ -301,6 +305,10 @@ class Run {
 
 function hasZones(seed: number): boolean {
   return Math.floor(seed / 1_000) % 10 === 7;
+}
+
+function hasRedis(seed: number): boolean {
+  return Math.floor(seed / 1_000) % 10 === 6;
 }
 
 function hasLimits(seed: number): boolean {

@@ -274,6 +274,18 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
+    "Redis writes that were refused",
+    [
+      observed("a", {
+        tiers: [{ ...table, hits: { front: 0 }, recentRefusals: ["full", "tooLarge"] }],
+      }),
+    ],
+    [
+      withFacts("SessionTier carts", "a-0", "refused", "relief.expansion.memory"),
+      withFacts("SessionTier carts", "a-0", "refused", "table.entrySizeBytes"),
+    ],
+  ],
+  [
     "contracts that differ, once",
     [
       observed("b", { demands: [demand({ providers: [] })] }),

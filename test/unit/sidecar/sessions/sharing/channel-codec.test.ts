@@ -7,6 +7,11 @@ import type {
   ReliefMessage,
 } from "../../../../../sidecar/sessions/engine/messages.ts";
 import {
+  conditions,
+  failures,
+  operationTypes,
+} from "../../../../../sidecar/sessions/engine/operations.ts";
+import {
   decodeFrontMessages,
   decodeReliefMessages,
   encodeFrontMessages,
@@ -27,8 +32,33 @@ const duration = fc.double({ min: 0, noNaN: true });
 const version = fc.record({ low: fc.integer(), high: fc.integer() });
 const value = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
 
+const prefixes = fc.array(tag, { minLength: 1, maxLength: 5 });
+const operation = fc.record({
+  type: fc.constantFrom(...operationTypes),
+  conditions: fc.subarray([...conditions]),
+  keepsTtl: fc.boolean(),
+  returnsString: fc.boolean(),
+  ttlMs: optional(duration),
+  ifVersion: optional(version),
+  value: optional(value),
+  operand: optional(value),
+});
+const outcome = fc.oneof(
+  fc.constantFrom(undefined, ...failures),
+  duration,
+  fc.record({ value, isHash: fc.boolean() }),
+);
+const outcomes = optional(fc.array(outcome));
+
 const call: fc.Arbitrary<Call> = fc.oneof(
   fc.record({ type: is("read"), key }),
+  fc.record({
+    type: is("change"),
+    key,
+    prefixes,
+    operations: fc.array(operation),
+    maxValueBytes: fc.nat(1_000),
+  }),
   fc.record({ type: is("peek"), key, tag, withValue: fc.boolean() }),
   fc.record({ type: is("touch"), key, ttlMs: optional(duration) }),
   fc.record({ type: is("end"), key, revokes: fc.boolean(), ifTagged: optional(tag) }),
@@ -45,6 +75,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
       maxAgeMs: optional(duration),
       tags: optional(fc.array(tag, { maxLength: tableLimits.maxTags })),
       expected: optional(version),
+      prefixes: optional(prefixes),
     }),
   }),
 );
@@ -63,15 +94,17 @@ const session: fc.Arbitrary<CallResult> = fc.record({
   ownTtlMs: optional(duration),
   ageMs: duration,
   isNew: fc.boolean(),
+  isHash: optional(fc.constant(true)),
+  outcomes,
 });
 const otherResult: fc.Arbitrary<CallResult | undefined> = fc.oneof(
   fc.constant(undefined),
   fc.record({ type: fc.constantFrom("moved", "unknown") }),
-  fc.record({ type: is("ended"), wasAlive: fc.boolean() }),
+  fc.record({ type: is("ended"), wasAlive: fc.boolean(), outcomes }),
   fc.record({ type: is("keys"), keys: fc.array(key), next: optional(key) }),
   fc.record({
     type: is("refused"),
-    reason: fc.constantFrom("none", "ended", "revoked", "conflict", "full"),
+    reason: fc.constantFrom("none", "ended", "revoked", "conflict", "full", "hash", "large"),
   }),
 );
 const reliefMessage: fc.Arbitrary<ReliefMessage> = fc.oneof(
