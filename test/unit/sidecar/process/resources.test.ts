@@ -225,3 +225,22 @@ describe("a SessionTier", () => {
     expect(told).toEqual([[Applied.REFUSED, expect.stringContaining("shared memory")]]);
   });
 });
+
+describe("tiers with `redis` in a pod", () => {
+  const inPod = () => new Resources("/dev/shm/spillway", new Map([[7_443, "other sidecars"]]));
+  const tier = (uid: string, redis = {}) => ({ kind: "SessionTier", uid, spec: { redis } });
+
+  it("are served one at a time, and the earlier one stays", () => {
+    const resources = inPod();
+    take(resources, [tier("old")]);
+    const both = take(resources, [tier("new"), tier("old")]);
+    expect(both.names).toEqual(["old"]);
+    expect(both.messages[0]).toContain("already serves the SessionTier old");
+    expect(take(resources, [tier("new")]).names).toEqual(["new"]);
+  });
+
+  it("cannot take a port of the sidecar", () => {
+    const { names, messages } = take(inPod(), [tier("a", { port: 7_443 })]);
+    expect([names, messages[0]]).toEqual([[], expect.stringContaining("for other sidecars")]);
+  });
+});
