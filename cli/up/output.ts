@@ -26,6 +26,8 @@ export interface ReadySummary {
     /** `http://127.0.0.1:8080`; absent for programs without a port. */
     readonly url?: string;
     readonly socketPath: string;
+    /** The URL of its Redis listener, or the socket if that has no port. */
+    readonly redis?: string;
     /** What the program has not done yet, as a clause. */
     readonly waitsFor?: string;
   }[];
@@ -113,9 +115,10 @@ function textOutput({ write, colour }: OutputOptions): Output {
 function formatReady(summary: ReadySummary, strong: (text: string) => string): string {
   const width = Math.max(...summary.programs.map(({ name }) => name.length), 0);
   const urlWidth = Math.max(...summary.programs.map(({ url }) => url?.length ?? 0), 1);
-  const rows = summary.programs.map(({ name, url, socketPath, waitsFor }) => {
+  const rows = summary.programs.map(({ name, url, socketPath, redis, waitsFor }) => {
+    const addresses = redis === undefined ? socketPath : `${socketPath}  ${redis}`;
     const late = waitsFor === undefined ? "" : `  (${waitsFor})`;
-    return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${socketPath}${late}`;
+    return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${addresses}${late}`;
   });
   const { state } = summary;
   const hint =

@@ -113,10 +113,13 @@ export class RunningFolder {
     const fronts = this.#replicas.filter(({ plan }) => !plan.isRelief);
     const programs = fronts.map(async ({ plan }) => {
       const late = plan.port !== undefined && (await isPortFree(plan.port));
+      const { redisPort, paths } = plan;
+      const redis = redisPort === 0 ? paths.redisSocket : `redis://127.0.0.1:${redisPort}`;
       return {
         name: plan.name,
         ...(plan.port === undefined ? {} : { url: `http://127.0.0.1:${plan.port}` }),
-        socketPath: plan.paths.appSocket,
+        socketPath: paths.appSocket,
+        ...(redisPort === undefined ? {} : { redis }),
         ...(late ? { waitsFor: `does not listen on port ${plan.port} yet` } : {}),
       };
     });

@@ -194,7 +194,7 @@ function sharedOptionsOf(
     entrySizeBytes,
     maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,
-    hasRedis: settings.redis !== undefined,
+    redis: settings.redis,
   };
 }
 

@@ -1,9 +1,10 @@
 /**
  * The binary format of a record, on disk and between nodes: a header of 64 bytes, 8 bytes for each
- * tag, former tag and prefix, and the value. Numbers are little-endian.
+ * tag, former tag and prefix, 8 for the end of a bar if there is one, and the value. Numbers are
+ * little-endian.
  */
 import { type Stamp, stampMs } from "../../runtime/pure/stamp.ts";
-import { maxFormerTags, maxPrefixes, type SessionRecord } from "./records/index.ts";
+import { maxFormerTags, maxPrefixes, maxTags, type SessionRecord } from "./records/index.ts";
 
 /** The size of every key. Its last 8 bytes are the hash that tables use. */
 export const keyBytes = 24;
@@ -11,9 +12,10 @@ export const keyBytes = 24;
 const layoutVersion = 2;
 const headerBytes = 64;
 const tagBytes = 8;
-const maxTags = 4;
+const barBytes = 8;
 /** The maximum size of a record without its value. */
-export const maxBytesBeforeValue = headerBytes + (maxTags + maxFormerTags + maxPrefixes) * tagBytes;
+export const maxBytesBeforeValue =
+  headerBytes + (maxTags + maxFormerTags + maxPrefixes) * tagBytes + barBytes;
 
 /** Offsets in the header. */
 const at = {
@@ -32,24 +34,26 @@ const at = {
 } as const;
 /** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
 const maxVersionMs = 7.258e12;
-const flag = { tombstone: 1, revoked: 2, hash: 4 } as const;
+const flag = { tombstone: 1, revoked: 2, hash: 4, barred: 8 } as const;
 const noTags: readonly string[] = [];
 
 /** The number of bytes that `writeRecord` writes. */
 export function recordSize(record: SessionRecord): number {
   const { tags = noTags, formerTags = noTags, prefixes = noTags, value } = record;
   const hashCount = tags.length + formerTags.length + prefixes.length;
-  return headerBytes + hashCount * tagBytes + (value?.length ?? 0);
+  const ownBarBytes = record.barredUntilMs === undefined ? 0 : barBytes;
+  return headerBytes + hashCount * tagBytes + ownBarBytes + (value?.length ?? 0);
 }
 
 function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
   const { value, tags = noTags, formerTags = noTags, prefixes = noTags } = record;
-  const { firstVersion, version } = record;
+  const { firstVersion, version, barredUntilMs } = record;
   to[first + at.layout] = layoutVersion;
   to[first + at.flags] =
     (value === undefined ? flag.tombstone : 0) |
     (record.isRevoked === true ? flag.revoked : 0) |
-    (record.isHash === true ? flag.hash : 0);
+    (record.isHash === true ? flag.hash : 0) |
+    (barredUntilMs === undefined ? 0 : flag.barred);
   to[first + at.tags] = tags.length;
   to[first + at.formerTags] = formerTags.length;
   to.writeInt32LE(0, first + 4);
@@ -68,6 +72,7 @@ function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
     to.write(tag, next, tagBytes, "latin1");
     next += tagBytes;
   }
+  if (barredUntilMs !== undefined) next = to.writeDoubleLE(barredUntilMs, next);
   if (value !== undefined) to.set(value, next);
 }
 
@@ -106,11 +111,12 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   const formerCount = view[at.formerTags] ?? 0;
   const prefixesAt = formerAt + formerCount * tagBytes;
   const prefixCount = view[at.prefixes] ?? 0;
-  const valueAt = prefixesAt + prefixCount * tagBytes;
+  const flags = view[at.flags] ?? 0;
+  const barAt = prefixesAt + prefixCount * tagBytes;
+  const valueAt = (flags & flag.barred) === 0 ? barAt : barAt + barBytes;
   if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
   if (tagCount > maxTags || formerCount > maxFormerTags || prefixCount > maxPrefixes)
     return undefined;
-  const flags = view[at.flags] ?? 0;
   const ownTtlMs = view.readDoubleLE(at.ttl);
   const record = {
     term: view.readDoubleLE(at.term),
@@ -122,7 +128,8 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     ownTtlMs: ownTtlMs === 0 ? undefined : ownTtlMs,
     tags: tagsAt(view, headerBytes, formerAt),
     formerTags: tagsAt(view, formerAt, prefixesAt),
-    prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, valueAt),
+    prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, barAt),
+    barredUntilMs: valueAt === barAt ? undefined : view.readDoubleLE(barAt),
     isHash: (flags & flag.hash) === 0 ? undefined : true,
     value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
@@ -131,6 +138,7 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
   const isValid =
     Math.max(stampMs(firstVersion), stampMs(version)) <= maxVersionMs &&
     Math.min(term, expiresAtMs, hardExpiresAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
+    (record.barredUntilMs ?? 0) >= 0 &&
     Number.isSafeInteger(term);
   return isValid ? record : undefined;
 }

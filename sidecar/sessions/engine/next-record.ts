@@ -1,4 +1,15 @@
-/** Computes the record of a session after a write, a touch or a deletion. */
+/**
+ * Computes the record of a session after a write, a touch or a deletion.
+ *
+ * **Tags from values.** In a tier with `redis`, each write reads the paths of `redis.tags` from its
+ * value. These tags are never inherited, so a session loses one when its user signs out.
+ *
+ * **Bars.** A revoked key is barred until its record would have expired. HTTP and the SDK cannot
+ * write it. A Redis client can, but only a value without tags: PHP and Laravel reuse the id of the
+ * cookie, and nobody could sign in again if they could not store a CSRF token. Each later record
+ * carries the end of the bar unchanged, also a tombstone. It is retained that long, because the
+ * revoked tombstone's expiry is among its former ones.
+ */
 import {
   isExpected,
   laterStamp,
@@ -6,7 +17,8 @@ import {
   type Stamp,
   stampAfter,
 } from "../../../runtime/pure/stamp.ts";
-import type { SessionRecord } from "../../store/records/index.ts";
+import { maxTags, type SessionRecord } from "../../store/records/index.ts";
+import type { StoredValue } from "./value-paths.ts";
 
 /** The record that is to be stored, or why there is none. */
 export type NextRecord =
@@ -20,8 +32,8 @@ export interface RecordContext {
   readonly nowMs: number;
   /** The tier's idle and absolute timeouts. */
   readonly lifetime: { readonly ttlMs: number; readonly maxAgeMs: number };
-  /** Present if the tier has a Redis listener. `tags` are the paths of `redis.tags`. */
-  readonly redis?: { readonly tags: readonly string[] } | undefined;
+  /** Present if the tier has a Redis listener. `tagsOf` hashes the texts at `redis.tags`. */
+  readonly redis?: { readonly tagsOf: (stored: StoredValue) => readonly string[] } | undefined;
   /** The last version that this primary has assigned, for any key. @default none */
   readonly last?: Stamp | undefined;
 }
@@ -43,6 +55,8 @@ export interface RecordToWrite {
    * @default it is inherited, and starts again
    */
   readonly ttl?: "replace" | "keep" | undefined;
+  /** Whether a barred key takes the value if it has no tags. @default false */
+  readonly passesBarUntagged?: boolean | undefined;
 }
 
 /** The clocks of two primaries differ by less than this. */
@@ -58,7 +72,7 @@ export function isAlive(
   return record?.value !== undefined && record.expiresAtMs > nowMs;
 }
 
-/** Whether nothing may be written under the key. */
+/** Whether the record is the tombstone of a revocation that is still in force. */
 export function isRevoked(record: SessionRecord | undefined, nowMs: number): boolean {
   return record?.isRevoked === true && record.expiresAtMs > nowMs;
 }
@@ -66,8 +80,15 @@ export function isRevoked(record: SessionRecord | undefined, nowMs: number): boo
 /** The record after a write. Every value passes through here, from any protocol. */
 export function afterWrite(write: RecordToWrite, context: RecordContext): NextRecord {
   const { found, nowMs, lifetime } = context;
-  if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
   const before = isAlive(found, nowMs) ? found : undefined;
+  const tags = tagsAfter(write, before, context);
+  const barredUntilMs = barEndOf(context);
+  if (
+    barredUntilMs !== undefined &&
+    (write.passesBarUntagged !== true || (tags ?? []).length > 0)
+  ) {
+    return { ok: false, refusal: "revoked" };
+  }
   const { value, expected } = write;
   if (expected !== undefined && !isExpected(before?.version ?? noStamp, expected)) {
     return { ok: false, refusal: "conflict" };
@@ -85,12 +106,35 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     expiresAtMs: Math.min(endMs, hardExpiresAtMs),
     hardExpiresAtMs,
     ownTtlMs,
-    tags: write.tags ?? before?.tags,
+    tags,
     value,
     isHash: write.isHash,
     prefixes: write.prefixes,
+    barredUntilMs,
   };
   return { ok: true, record, isNew: before === undefined };
+}
+
+/** The tags that a program has stated, now or earlier, and those of the value. */
+function tagsAfter(
+  write: RecordToWrite,
+  before: (SessionRecord & StoredValue) | undefined,
+  { redis }: RecordContext,
+): readonly string[] | undefined {
+  // Only Spillway's own records have no prefixes.
+  if (redis === undefined || write.prefixes === undefined) return write.tags ?? before?.tags;
+  const own = redis.tagsOf(write);
+  const lacking = (write.tags ?? before?.tags ?? []).filter((tag) => !own.includes(tag));
+  const mayBeStale = write.tags === undefined && before !== undefined && lacking.length > 0;
+  const stale = mayBeStale ? redis.tagsOf(before) : [];
+  return [...new Set([...own, ...lacking.filter((tag) => !stale.includes(tag))])].slice(0, maxTags);
+}
+
+/** @returns undefined if the key is not barred. */
+function barEndOf({ found, nowMs }: RecordContext): number | undefined {
+  const revokedUntilMs = found?.isRevoked === true ? found.expiresAtMs : 0;
+  const endMs = Math.max(revokedUntilMs, found?.barredUntilMs ?? 0);
+  return endMs > nowMs ? endMs : undefined;
 }
 
 /**
@@ -149,6 +193,7 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
     expiresAtMs,
     hardExpiresAtMs: expiresAtMs,
     isRevoked: isStillRevoked,
+    barredUntilMs: found?.barredUntilMs === undefined ? undefined : barEndOf(context),
   };
 }
 

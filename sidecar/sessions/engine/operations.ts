@@ -165,8 +165,8 @@ function apply(operation: Operation, prefixes: readonly string[], context: Recor
     if (compareStamps(before.version, ifVersion) !== 0) return { outcome: 0 };
   }
   const write = (session: RecordToWrite): SessionRecord | undefined => {
-    // A write that is refused for a revoked key is dropped, and its client is not told.
-    const next = afterWrite({ ...session, prefixes }, context);
+    // A write that is refused for a barred key is dropped, and its client is not told.
+    const next = afterWrite({ ...session, prefixes, passesBarUntagged: true }, context);
     return next.ok ? next.record : undefined;
   };
   const step = wanted.every((condition) => isMet(condition, operation, before, nowMs))

@@ -3,6 +3,7 @@ import { type Command, printable, wordOf } from "./command.ts";
 import { connectionCommands } from "./connection-commands.ts";
 import { keyCommands } from "./key-commands.ts";
 import { lockCommands } from "./lock-commands.ts";
+import { tagCommands } from "./tag-commands.ts";
 
 /** MULTI, EXEC, DISCARD and QUIT are not here: they belong to the connection. */
 export const commands: ReadonlyMap<string, Command> = new Map(
@@ -10,6 +11,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     ...connectionCommands,
     ...keyCommands,
     ...lockCommands,
+    ...tagCommands,
   }),
 );
 

@@ -48,7 +48,8 @@ type Applied = Extract<CallResult, { type: "session" | "ended" }>;
 const readTimeoutMs = 10_000;
 const retryMs = 100;
 const maxRenameAttempts = 16;
-const handlePrefix = "handle:";
+/** A key that begins with this and ends with a handle names a session without being its id. */
+export const handlePrefix = "handle:";
 const handleRegExp = new RegExp(handlePattern);
 
 const texts = {

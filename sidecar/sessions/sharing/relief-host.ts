@@ -35,6 +35,9 @@ import {
   type ReliefInput,
 } from "../engine/relief-engine.ts";
 import type { PrimaryListener } from "../session-service.ts";
+import { tagAt } from "../engine/value-paths.ts";
+import { SessionKeys, toLatin1 } from "../session-keys.ts";
+import { parseHex64 } from "../table/index.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
@@ -465,5 +468,15 @@ function listenersOf(tier: string, { onEvent, logger }: ReliefHostComponents): E
 function settingsOf(tier: SharedTierResource): PrimarySettings {
   const largeCalls = Math.ceil(inFlight.bytes / tier.settings.table.entrySizeBytes);
   const maxInFlight = Math.min(inFlight.calls, largeCalls);
-  return { lifetime: lifetimeOf(tier), redis: tier.settings.redis, maxInFlight };
+  return { lifetime: lifetimeOf(tier), redis: redisOf(tier), maxInFlight };
+}
+
+function redisOf({ settings, sharing }: SharedTierResource): PrimarySettings["redis"] {
+  const paths = settings.redis?.tags;
+  if (paths === undefined) return undefined;
+  const keys = new SessionKeys(parseHex64(sharing.hashSeed));
+  return {
+    tagsOf: (stored) =>
+      paths.flatMap((path) => tagAt(stored, path) ?? []).map((tag) => toLatin1(keys.forTag(tag))),
+  };
 }

@@ -4,6 +4,7 @@
  */
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../http/refusal.ts";
+import { maxTags } from "../../store/records/index.ts";
 import { type Change, isRead, type KeyValue } from "../engine/operations.ts";
 import type { RouterResult } from "../engine/router.ts";
 import { expectedStamp } from "../session-calls.ts";
@@ -42,8 +43,8 @@ export interface SharedTierOptions extends FrontOptions {
   readonly maxStalenessMs: number;
   /** The URL of another system that may have sessions, if there is one. */
   readonly gatewayUrl: string | undefined;
-  /** Whether the tier has `redis`. Its records then store the prefixes of their keys. */
-  readonly hasRedis?: boolean | undefined;
+  /** The tier's `redis`. With it, records store the prefixes of their keys. */
+  readonly redis?: { readonly tags: readonly string[] } | undefined;
 }
 
 const handleRegExp = new RegExp(handlePattern);
@@ -66,7 +67,7 @@ export class SharedTier implements TierSessions {
   readonly #front: FrontHost;
   #maxStalenessMs = 0;
   #entrySizeBytes = 0;
-  #hasRedis = false;
+  #redis: SharedTierOptions["redis"];
   #gateway: Gateway | undefined;
 
   constructor(host: TierHost, options: SharedTierOptions, components: FrontComponents) {
@@ -81,7 +82,7 @@ export class SharedTier implements TierSessions {
     const { gatewayUrl: url } = options;
     this.#maxStalenessMs = options.maxStalenessMs;
     this.#entrySizeBytes = options.entrySizeBytes;
-    this.#hasRedis = options.hasRedis === true;
+    this.#redis = options.redis;
     if (url !== this.#gateway?.url) {
       this.#gateway = url === undefined ? undefined : new Gateway(url, this.#components.logger);
     }
@@ -100,6 +101,11 @@ export class SharedTier implements TierSessions {
 
   get isClosed(): boolean {
     return this.#front.isClosed;
+  }
+
+  /** The paths of `redis.tags`. */
+  get tagPaths(): readonly string[] {
+    return this.#redis?.tags ?? [];
   }
 
   get entrySizeBytes(): number {
@@ -155,13 +161,18 @@ export class SharedTier implements TierSessions {
       return done;
     });
     if (!checked.ok) return checked;
+    const room = maxTags - this.tagPaths.length;
+    if (tags !== undefined && tags.length > room) {
+      const detail = `The session has ${tags.length} tags, but redis.tags leaves room for ${room}. Use fewer.`;
+      return refusal("INVALID_ARGUMENT", detail);
+    }
     const toWrite = {
       value,
       ttlMs,
       maxAgeMs,
       tags: tags?.map((tag) => this.#tagOf(tag)),
       expected: expectedStamp(expected),
-      prefixes: this.#hasRedis ? this.keys.prefixesOf(0, id) : undefined,
+      prefixes: this.#redis && this.keys.prefixesOf(0, id),
     };
     const key = this.#keyOf(id);
     const result = await this.#front.call({ type: "write", key, session: toWrite, ifReserved }, id);

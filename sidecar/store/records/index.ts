@@ -11,6 +11,7 @@ export {
   latestExpiryMs,
   maxFormerTags,
   maxPrefixes,
+  maxTags,
   newerRecord,
   retainedUntilMs,
   type SessionRecord,

@@ -35,10 +35,15 @@ export interface SessionRecord {
   readonly prefixes?: readonly string[] | undefined;
   /** Nothing may be written under the key until this tombstone expires. */
   readonly isRevoked?: boolean | undefined;
+  /** The key was revoked before this record, and is barred until then, in ms since 1970. */
+  readonly barredUntilMs?: number | undefined;
 }
 
 /** A key and its record. */
 export type Entry = readonly [key: string, record: SessionRecord];
+
+/** The limit of `tags`. */
+export const maxTags = 4;
 
 /**
  * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.

@@ -38,8 +38,9 @@ afterAll(() => tier.close());
 
 function linesOf(file: string): Line[] {
   const text = readFileSync(join(folder, file), "utf8").replaceAll(
-    /<value \d+: (\d+) bytes>/g,
-    (name, bytes) => name.padEnd(Number(bytes), "."),
+    /(\$\d+\\r\\n)?(<value \d+: (\d+) bytes>)/g,
+    (_, head, name: string, bytes) =>
+      (head === undefined ? "" : `$${bytes}\\r\\n`) + name.padEnd(Number(bytes), "."),
   );
   return text
     .trim()
@@ -72,14 +73,18 @@ async function replay(file: string): Promise<Exchange[]> {
     // The listener knows its scripts from the start, so no client has to send one twice.
     if (cmd === undefined || recorded.startsWith("-NOSCRIPT")) continue;
     const name = cmd[0]?.toUpperCase() ?? "";
-    if (/^(SET|SETEX|HMSET|RENAME)$/.test(name)) written.push([c, cmd[name === "RENAME" ? 2 : 1] ?? ""]);
+    if (/^(SET|SETEX|HMSET|RENAME)$/.test(name))
+      written.push([c, cmd[name === "RENAME" ? 2 : 1] ?? ""]);
     exchanges.push({ name, recorded, reply: await (await clientOf(c)).send(...requestOf(cmd)) });
   }
   return exchanges;
 }
 
 const isRefusal = ({ name, reply }: Exchange): boolean =>
-  new RegExp(`^-ERR unknown command '${name}': Spillway does not support it\\. \\w`, "i").test(reply);
+  new RegExp(
+    `^-ERR (unknown command '${name}': Spillway does not support it|${name} is not supported)\\. \\w`,
+    "i",
+  ).test(reply);
 
 function isAsExpected(exchange: Exchange): boolean {
   const { name, recorded, reply } = exchange;
@@ -87,6 +92,8 @@ function isAsExpected(exchange: Exchange): boolean {
   // These two describe the server.
   if (name === "HELLO") return reply.startsWith("%7\r\n") && reply.includes("proto\r\n:3\r\n");
   if (name === "INFO") return reply.startsWith("=") && reply.includes("\r\nloading:0\r\n");
+  // Both refuse maintenance notifications, with different advice.
+  if (name === "CLIENT") return reply.split(". ")[0] === recorded.split(". ")[0];
   return reply === recorded;
 }
 
