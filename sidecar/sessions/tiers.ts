@@ -105,7 +105,7 @@ export class Tiers implements SessionService {
   states(): readonly TierState[] {
     const byName = new Map([...this.relayStates, ...this.reliefStates].map((it) => [it.name, it]));
     const others = [...byName.values()].filter(({ name }) => !this.#fronts.has(name));
-    return [...[...this.#fronts.values()].flatMap(({ host }) => host.state ?? []), ...others];
+    return [...[...this.#fronts.values()].flatMap((it) => stateOf(it) ?? []), ...others];
   }
 
   tiers(): readonly TierView[] {
@@ -198,13 +198,20 @@ function sharedOptionsOf(
   };
 }
 
+/** A pod stays ready without its Redis listener, so the resource's status must tell. */
+function stateOf({ host: { state }, redis }: Front): TierState | undefined {
+  const message = redis?.problem;
+  if (state === undefined || message === undefined) return state;
+  return { refused: { code: "REFUSED", message }, ...state };
+}
+
 function viewOf({ host, shared, redis }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
   const notServing = shared.lacksRelay
     ? "none of its relays can be reached"
     : "too few of its relief pods respond";
-  const unavailable = shared.isUnavailable ? { notServing } : {};
+  const unavailable = shared.isUnavailable ? { notServing } : redis?.problem === undefined ? {} : { notServing: redis.problem };
   const refusals = redis && { recentRefusals: redis.recentRefusals };
   return { ...unavailable, ...view, ...refusals, sharedTable: table };
 }

@@ -79,6 +79,7 @@ export class RedisListener {
     // Only the stack is logged, because the message of a bug may quote a value.
     onBug: (error) => this.#warn("a Redis command failed unexpectedly", { at: framesOf(error) }),
   };
+  readonly #problems = new Map<string, string | undefined>();
   #heldBytes = 0;
   #lastClient = 0;
   #isClosed = false;
@@ -105,6 +106,11 @@ export class RedisListener {
       this.#listen("socket", false, (it) => onSocket(it, socketPath)),
       port === 0 || this.#listen("port", isSameUserOnly, onPort),
     ]);
+  }
+
+  /** Why its socket or its port is not open. */
+  get problem(): string | undefined {
+    return [...this.#problems.values()].find((it) => it !== undefined);
   }
 
   /** The reasons for which it has refused writes in the last 5 minutes. */
@@ -134,7 +140,8 @@ export class RedisListener {
     if (this.#isClosed || problem !== undefined) server.close();
     else this.#servers.push(server);
     if (this.#isClosed) return;
-    this.#setProblem(what, problem && `the Redis listener of ${this.#name}: ${problem}`);
+    const remedy = "Stop the program that uses it, or create the SessionTier with another redis.port";
+    this.#setProblem(what, problem && `the Redis listener of ${this.#name} cannot open its ${what} (${problem}). ${remedy}`);
     if (problem === undefined) return;
     this.#components.timers.after(listenRetryMs, () => {
       if (!this.#isClosed) void this.#listen(what, checksUser, bind);
@@ -142,6 +149,7 @@ export class RedisListener {
   }
 
   #setProblem(what: string, problem: string | undefined): void {
+    this.#problems.set(what, problem);
     this.#components.health.set(`Redis ${what} of ${this.#name}`, problem);
   }
 

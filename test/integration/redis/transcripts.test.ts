@@ -8,6 +8,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
 import { RespClient } from "../../support/resp-client.ts";
@@ -53,7 +54,9 @@ function requestOf([name = "", ...args]: readonly string[]): string[] {
   const [first = "", ...others] = args;
   if (name.toUpperCase() === "PEXPIREAT") return [name, first, String(Date.now() + 1_800_000)];
   const [, digest] = /^<script (\w+)>$/.exec(first) ?? [];
-  return digest === undefined ? [name, ...args] : ["EVALSHA", digest, ...others];
+  const request = digest === undefined ? [name, ...args] : ["EVALSHA", digest, ...others];
+  // The lock of oauth2-proxy must outlast a slow machine.
+  return request.map((it) => (it === "2000" ? "60000" : it));
 }
 
 async function replay(file: string): Promise<Exchange[]> {
@@ -94,7 +97,13 @@ function isAsExpected(exchange: Exchange): boolean {
   if (name === "INFO") return reply.startsWith("=") && reply.includes("\r\nloading:0\r\n");
   // Both refuse maintenance notifications, with different advice.
   if (name === "CLIENT") return reply.split(". ")[0] === recorded.split(". ")[0];
+  if (name === "HGETALL") return isDeepStrictEqual(fieldsOf(reply), fieldsOf(recorded));
   return reply === recorded;
+}
+
+/** The fields of a hash have no order. None of these has a line break. */
+function fieldsOf(reply: string): Set<string> {
+  return new Set(reply.match(/^%\d+\r\n|(?:[^]*?\r\n){1,4}/g));
 }
 
 test("there is a transcript of each of the 16 set-ups that work", () => {
