@@ -37,6 +37,7 @@ export default defineConfig({
                   "test/integration/largest-payloads.test.ts",
                   "test/integration/plain-machines/run.test.ts",
                   "test/integration/redis/full-relief.test.ts",
+                  "test/integration/search/beside-redisearch.test.ts",
                   "test/integration/session-waits.test.ts",
                   "test/integration/up/what-can-break.test.ts",
                   "test/integration/valkey-losses.test.ts",

@@ -6,6 +6,7 @@ import {
   explainItem,
   explainSession,
   listSessions,
+  searchSessions,
   maxRedrive,
   redriveItems,
   assertValidJson,
@@ -56,6 +57,7 @@ interface ExplainFlags extends JsonFlag {
 
 interface SessionsFlags extends JsonFlag {
   readonly end?: string;
+  readonly index?: string;
 }
 
 export function workCommands(program: Command, context: CommandContext): void {
@@ -203,6 +205,7 @@ function sessionsCommand(program: Command, { host, onDone }: CommandContext): vo
     .description("List the sessions with a tag, such as those of one user, or end them.")
     .usage("[options] FOLDER TIER TAG | -n NAMESPACE TIER TAG")
     .argument("[words...]", "the folder, the name of the SessionTier, and the tag")
+    .option("--index <name>", "search this index: write a query in place of the tag")
     .option("--end <handle>", "end the session with this handle from the list, or `all`")
     .option("--json", "print the sessions as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: SessionsFlags) => {
@@ -210,10 +213,12 @@ function sessionsCommand(program: Command, { host, onDone }: CommandContext): vo
     const [tier = "", tag = ""] = args;
     const code = await reportingErrors(() =>
       withEndpoints({ target }, host, async (endpoints) => {
-        const { body, text, good } =
-          flags.end === undefined
-            ? await listSessions(endpoints, { tier, tag, nowMs: Date.now() })
-            : await endSessions(endpoints, { tier, tag, which: flags.end });
+        const { index, end } = flags;
+        const { body, text, good } = await (index !== undefined
+          ? searchSessions(endpoints, { tier, index, query: tag, end })
+          : end === undefined
+            ? listSessions(endpoints, { tier, tag, nowMs: Date.now() })
+            : endSessions(endpoints, { tier, tag, which: end }));
         return printResult(flags.json === true ? formatJson(body) : text, good);
       }),
     );

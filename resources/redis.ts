@@ -50,16 +50,23 @@ export const redisField = z
 /** The part of a spec that the rules read. */
 export interface RedisSpec {
   readonly redis?: unknown;
+  readonly indexes?: unknown;
   readonly relief?: { readonly valkey?: unknown; readonly gateway?: unknown } | undefined;
 }
 
-/** What `redis` needs of the rest of the spec. */
+/** What `redis` and `indexes` need of the rest of the spec. */
 export const redisRules = [
   {
     holds: ({ redis, relief }: RedisSpec) => redis === undefined || relief !== undefined,
     cel: "!has(self.redis) || has(self.relief)",
     problem: "has redis without relief, but the relief pods carry out the commands",
     remedy: "Add relief: {}, or remove redis.",
+  },
+  {
+    holds: ({ redis, indexes }: RedisSpec) => indexes === undefined || redis !== undefined,
+    cel: "!has(self.indexes) || has(self.redis)",
+    problem: "has indexes without redis, but only a tier with redis can be searched",
+    remedy: "Remove indexes, or create the SessionTier with redis: {}.",
   },
   ...(["valkey", "gateway"] as const).map((field) => ({
     holds: ({ redis, relief }: RedisSpec) => redis === undefined || relief?.[field] === undefined,

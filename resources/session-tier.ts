@@ -13,6 +13,7 @@ import {
 import { reliefPods } from "./relief-pods.ts";
 import { resource } from "./resource.ts";
 import { celRule, immutable, refusedWith } from "./rule.ts";
+import { indexesField } from "./search-indexes.ts";
 import { selectorField } from "./selector.ts";
 import { sessionTierStatus } from "./session-tier-status.ts";
 import { quantityBytes } from "./settings/index.ts";
@@ -299,6 +300,7 @@ export const sessionTierSpec = z
     relief: relief.optional(),
     relay: relay.optional(),
     redis: redisField.optional(),
+    indexes: indexesField.optional(),
     maxStaleness: durationField(
       "Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail.",
       { min: "0s", max: "1h" },

@@ -10,6 +10,7 @@ export { type ExplainResult, explainItem } from "./explain-item.ts";
 export { type ExplainedSession, explainSession } from "./explain-session.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
 export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
+export { searchSessions } from "./search-sessions.ts";
 export {
   type OpsResult,
   type OpsRequest,

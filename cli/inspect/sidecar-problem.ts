@@ -18,6 +18,8 @@ const badInput: ReadonlySet<string> = new Set([
   "INVALID_ARGUMENT",
   "INVALID_PAYLOAD",
   "PAYLOAD_TOO_LARGE",
+  "SEARCH_TOO_LARGE",
+  "UNKNOWN_INDEX",
   "UNKNOWN_TICKET",
 ]);
 

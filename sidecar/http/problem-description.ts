@@ -175,6 +175,17 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
       "There is no session with this id. It has ended, was deleted, was evicted from a full table, or never existed.",
     remedy: "Let the user sign in again.",
   },
+  UNKNOWN_INDEX: {
+    title: "Unknown index",
+    meaning: "The SessionTier has no search index of this name.",
+    remedy: "Add it to `spec.indexes`, or send `FT.CREATE`.",
+  },
+  SEARCH_TOO_LARGE: {
+    title: "Search too large",
+    meaning:
+      "The search has too many matches or results, or has taken too long. `detail` says which.",
+    remedy: "Narrow the query, or ask for fewer results.",
+  },
   ID_REVOKED: {
     title: "Id revoked",
     meaning: "The id was revoked. It cannot be used again until its session would have ended.",

@@ -13,6 +13,7 @@ import { PresenceRegistry } from "../work/http/presence-registry.ts";
 import { Settler } from "../work/http/settlements.ts";
 import { eventsRoute } from "../sessions/http/events-route.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
+import { searchRoute } from "../sessions/http/search-route.ts";
 import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-routes.ts";
 import type { SessionContext } from "../sessions/session-service.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
@@ -59,6 +60,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       tierRoutes(others, context);
       eventsRoute(others, context);
       listSessionsRoute(others, context, true);
+      searchRoute(others, context, true);
     });
   };
 }

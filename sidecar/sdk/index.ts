@@ -29,6 +29,12 @@ export type { RelayOptions } from "./sessions/relay-node.ts";
 export type { LruOptions, SessionCacheOptions } from "./sessions/session-options.ts";
 export type { ListOptions, SetOptions } from "./sessions/set-options.ts";
 export type {
+  SearchOptions,
+  SearchReducer,
+  SearchResult,
+  SearchResults,
+} from "../sessions/search/search-options.ts";
+export type {
   ListedSession,
   RevokedSessions,
   SessionsToRevoke,

@@ -24,6 +24,8 @@ export type SdkErrorCode =
   | "SESSIONS_AWAY"
   /** The relief pods, which store the shared sessions, have no space for a new one. */
   | "STORAGE_FULL"
+  /** A search has too many matches or results, or has taken too long. Narrow it. */
+  | "SEARCH_TOO_LARGE"
   /** The table was opened for reading only. */
   | "READ_ONLY"
   /** A session's id or tag is empty, longer than 255 bytes, or not valid Unicode. */

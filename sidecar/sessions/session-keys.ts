@@ -38,6 +38,11 @@ export class SessionKeys {
     return this.#keyOf(Buffer.concat([Buffer.of(0xff), Buffer.from(tag)]), this.forTag(tag));
   }
 
+  /** The key of the tier's index definitions. No tag is empty, so no revocation has it. */
+  forIndexes(): Buffer {
+    return this.#keyOf(Buffer.of(0xff), Buffer.alloc(8));
+  }
+
   /** @returns 8 bytes. @throws {TableError} `KEY_REFUSED`. */
   forTag(tag: string): Buffer {
     this.#tag.load(tag);

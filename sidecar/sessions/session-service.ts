@@ -2,6 +2,7 @@
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
 import type { EventKind } from "./engine/messages.ts";
+import type { TierSearch } from "./search/tier-search.ts";
 
 /** The result of a read. */
 export interface SessionView {
@@ -146,6 +147,8 @@ export interface SessionService {
 export interface TierSessions {
   /** Whether each pod has its own sessions, or all pods share them. */
   readonly scope: "this pod only" | "every pod";
+  /** Only a tier with `redis` has it. */
+  readonly search?: TierSearch | undefined;
   /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
   read(id: string): Promise<Result<SessionView>>;
   /**

@@ -195,6 +195,7 @@ function sharedOptionsOf(
     maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,
     redis: settings.redis,
+    indexes: settings.indexes,
   };
 }
 

@@ -536,6 +536,48 @@ const sessionTiers: readonly BadManifest[] = [
     server:
       'spec.redis.tags[0]: Invalid value: "$..user": is malformed. Write a path such as $.user or $.passport.user, or the name of a hash field.',
   },
+  ...[
+    {
+      name: "indexes without redis",
+      redis: undefined,
+      fields: [{ name: "a", path: "a" }],
+      at: "spec",
+      says: "has indexes without redis, but only a tier with redis can be searched. Remove indexes, or create the SessionTier with redis: {}.",
+    },
+    {
+      name: "an index with a field twice",
+      redis: {},
+      fields: ["a", "b"].map((path) => ({ name: "a", path })),
+      at: "spec.indexes[0].fields",
+      says: "has a name twice. Give each its own name.",
+    },
+    {
+      name: "an index of both JSON and hashes",
+      redis: {},
+      fields: ["a", "$.a"].map((path, at) => ({ name: `f${at}`, path })),
+      at: "spec.indexes[0].fields",
+      says: "has both JSON paths and hash fields. Make one index for strings that hold JSON, and another for hashes.",
+    },
+    {
+      name: "a vector without dimensions",
+      redis: {},
+      fields: [{ name: "a", path: "a", type: "Vector" }],
+      at: "spec.indexes[0].fields[0]",
+      says: "is a Vector without dimensions. Add dimensions.",
+    },
+  ].map(
+    ({ name, redis, fields, at, says }): BadManifest => ({
+      name,
+      change: (it) =>
+        Object.assign(
+          it.spec,
+          { relief: {}, indexes: [{ name: "all", fields }] },
+          redis && { redis },
+        ),
+      up: `${at} ${says}`,
+      server: `${at}: Invalid value: ${says}`,
+    }),
+  ),
   {
     name: "a table without entries",
     change: (it) => (it.spec.table = { entryCount: 0 }),

@@ -26,6 +26,8 @@ export interface RigOptions {
   readonly relays?: number;
   /** @default 0 */
   readonly maxStalenessMs?: number;
+  /** Gives the tier `redis` with these tags, but no listener. @default no `redis` */
+  readonly redisTags?: readonly string[];
   /** @default the relief pods store the sessions */
   readonly openStore?: OpenStore;
 }
@@ -47,12 +49,14 @@ export class SharedSessionsRig {
   readonly #sharing: Sharing & { readonly fronts: ReadonlySet<string> };
   readonly #aheadMs: Readonly<Record<string, number>>;
   readonly #maxStalenessMs: number;
+  readonly #redis: { readonly port: 0; readonly tags: readonly string[] } | undefined;
   readonly #openStore: OpenStore | undefined;
 
   private constructor(reliefs: number, folder: string, options: RigOptions) {
     const { aheadMs = {}, fronts = 2, relays = 0, maxStalenessMs = 0 } = options;
     this.#maxStalenessMs = maxStalenessMs;
     this.#openStore = options.openStore;
+    this.#redis = options.redisTags && { port: 0, tags: options.redisTags };
     this.#folder = folder;
     this.#aheadMs = aheadMs;
     const members = Array.from({ length: reliefs }, (_, index) => ({
@@ -149,7 +153,7 @@ export class SharedSessionsRig {
     const relief = gatewayUrl === undefined ? settings.relief : { gateway: { url: gatewayUrl } };
     return {
       name,
-      settings: { ...settings, relief, maxStalenessMs: this.#maxStalenessMs },
+      settings: { ...settings, relief, redis: this.#redis, maxStalenessMs: this.#maxStalenessMs },
       sharing: { ...this.#sharing, ...sharing },
     };
   }

@@ -52,6 +52,12 @@ const engines: readonly Module[] = [
     "sidecar/ring/engine",
     "sidecar/store/records",
   ]),
+  pureModule("sidecar/sessions/search/engine", [
+    "runtime/pure",
+    "sidecar/sessions/engine",
+    "sidecar/ring/engine",
+    "sidecar/store/records",
+  ]),
   pureModule("sidecar/peers/discovery", ["proto/gen", "runtime/pure"], messages),
   pureModule("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
   pureModule(

@@ -224,6 +224,32 @@ export interface SessionTierSettings {
     /** Where a session names its user, in JSON, in PHP's serialization or in a hash. The text there is a tag, by which you list sessions and sign out everywhere. */
     readonly tags: readonly string[];
   };
+  /** Indexes for searches, besides those of FT.CREATE. They need `redis`. You can change them at any time, and they cover existing sessions at once. */
+  readonly indexes: readonly {
+    /** Its name in searches. */
+    readonly name: string;
+    /** The Redis database whose keys it covers. HTTP and the SDK write to 0. 0 to 15. @default 0 */
+    readonly database: number;
+    /** It covers the keys that begin with one of these. Empty: all keys. */
+    readonly prefixes: readonly string[];
+    /** What queries can ask for. */
+    readonly fields: readonly {
+      /** Its name in queries. */
+      readonly name: string;
+      /** Where a session has its value. */
+      readonly path: string;
+      /** How it is searched. @default "tag" */
+      readonly type: "tag" | "numeric" | "text" | "vector";
+      /** Splits the value of a Tag. Default: a comma in a hash, and none in JSON. */
+      readonly separator?: string;
+      /** Whether a Tag's case counts. @default false */
+      readonly caseSensitive: boolean;
+      /** Length of a Vector. 1 to 4,096. */
+      readonly dimensions?: number;
+      /** Distance between Vectors. @default "cosine" */
+      readonly metric: "cosine" | "l2" | "iP";
+    }[];
+  }[];
   /** Lets programs read sessions while the relief pods cannot be reached. After a call has failed, a pod may return a cached session that was last known to be current at most this long ago. It is marked as stale: it may have changed, or its user may have signed out. With 0s, such reads fail. ms, 0 to 3,600,000. @default 0 */
   readonly maxStalenessMs: number;
 }
@@ -326,6 +352,68 @@ export const sessionTierSettings: Settings<SessionTierSettings> = {
         },
       ],
       isOptional: true,
+    },
+    {
+      name: "indexes",
+      is: "list",
+      of: {
+        name: "indexes",
+        is: "group",
+        fields: [
+          {
+            name: "name",
+            is: "text",
+            pattern: "^[-A-Za-z0-9_:.]+$",
+            maxLength: 63,
+            isRequired: true,
+          },
+          { name: "database", is: "number", isWhole: true, min: 0, max: 15, otherwise: 0 },
+          {
+            name: "prefixes",
+            is: "list",
+            of: { name: "prefixes", is: "text", pattern: "^([^:]*:){1,4}$", maxLength: 128 },
+            maxLength: 8,
+          },
+          {
+            name: "fields",
+            is: "list",
+            of: {
+              name: "fields",
+              is: "group",
+              fields: [
+                {
+                  name: "name",
+                  is: "text",
+                  pattern: "^[A-Za-z0-9_]+$",
+                  maxLength: 63,
+                  isRequired: true,
+                },
+                {
+                  name: "path",
+                  is: "text",
+                  pattern:
+                    '^(\\$(\\.[^.[\\]*]+|\\["[^"\\\\]+"\\]|\\[[0-9]{1,4}\\]|\\[\\*\\]){1,16}|[^$].*)$',
+                  maxLength: 128,
+                  isRequired: true,
+                },
+                {
+                  name: "type",
+                  is: "choice",
+                  of: ["tag", "numeric", "text", "vector"],
+                  otherwise: "tag",
+                },
+                { name: "separator", is: "text", pattern: "^[ -~]$", maxLength: 1 },
+                { name: "caseSensitive", is: "flag", otherwise: false },
+                { name: "dimensions", is: "number", isWhole: true, min: 1, max: 4096 },
+                { name: "metric", is: "choice", of: ["cosine", "l2", "iP"], otherwise: "cosine" },
+              ],
+            },
+            maxLength: 32,
+            isRequired: true,
+          },
+        ],
+      },
+      maxLength: 16,
     },
     { name: "maxStaleness", is: "duration", min: 0, max: 3600000, otherwise: 0 },
   ],

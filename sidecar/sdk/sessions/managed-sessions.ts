@@ -1,4 +1,5 @@
 import type { busy, conflict, Stamp } from "../../sessions/table/index.ts";
+import type { SearchOptions, SearchResults } from "../../sessions/search/search-options.ts";
 import type { RemovalListener } from "../../sessions/shm/index.ts";
 import type {
   RevokedSessions,
@@ -65,6 +66,8 @@ export interface ManagedSessions {
   delete(id: string): Promise<boolean>;
   /** One page of the sessions that have a tag. */
   list(which: SessionsToList): Promise<SessionsPage>;
+  /** Absent if the tier is not shared. */
+  search?(options: SearchOptions): Promise<SearchResults>;
   revoke(which: SessionsToRevoke): Promise<RevokedSessions>;
   /** The name of an id in lists and events. */
   handleOf(id: string): string;

@@ -8,6 +8,7 @@ import {
   type RemovalReason,
   noStamp,
 } from "../../sessions/table/index.ts";
+import type { SearchOptions, SearchResults } from "../../sessions/search/search-options.ts";
 import type {
   ListedSession,
   RevokedSessions,
@@ -236,6 +237,17 @@ export class SessionCacheManager {
       await setImmediate();
     } while (cursor !== undefined);
     return found;
+  }
+
+  /**
+   * Finds or counts the sessions that match a query, in a SessionTier with `redis`. The result is
+   * complete, or the call rejects. An unknown index or a wrong query gives `INVALID_OPTION`.
+   */
+  async search(options: SearchOptions): Promise<SearchResults> {
+    const sessions = await this.#opened();
+    if (sessions.search !== undefined) return sessions.search(options);
+    const message = "sessions: only a SessionTier with `redis` can be searched. Use `list` instead";
+    throw new SdkError("INVALID_OPTION", message);
   }
 
   /**

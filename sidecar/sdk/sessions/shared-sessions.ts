@@ -1,6 +1,6 @@
 /**
  * Sessions that all pods of a tier share: read from the cache in this pod's table, and for
- * everything else through the sidecar's `Sessions` stream. Only lists and events are HTTP.
+ * everything else through the sidecar's `Sessions` stream. Lists, searches and events are HTTP.
  *
  * This process retains no session, and two reads never share a request: the second may have begun
  * after a write that the first has not seen. So its calls are as linearizable as the table.
@@ -18,6 +18,11 @@ import {
   type SessionLifetime,
   parseHex64,
 } from "../../sessions/table/index.ts";
+import type {
+  SearchOptions,
+  SearchResult,
+  SearchResults,
+} from "../../sessions/search/search-options.ts";
 import type {
   ListedSession,
   RevokedSessions,
@@ -49,7 +54,7 @@ import {
 } from "./sessions-client.ts";
 import type { SetOptions } from "./set-options.ts";
 import { followEvents } from "./sidecar-events.ts";
-import { getJson, arrayField, reasonOf, stringField } from "./sidecar-get.ts";
+import { getJson, arrayField, field, reasonOf, stringField } from "./sidecar-get.ts";
 import { handleIn, revokedWriteResult } from "./table-sessions.ts";
 
 /** The SDK's code for each refusal of the sidecar. All others become `SESSIONS_AWAY`. */
@@ -60,6 +65,9 @@ const errorCodes: Readonly<Record<string, SdkErrorCode>> = {
   TABLE_UNUSABLE: "TABLE_UNUSABLE",
   UNKNOWN_TIER: "TABLE_UNUSABLE",
   INVALID_ARGUMENT: "INVALID_OPTION",
+  PAYLOAD_TOO_LARGE: "INVALID_OPTION",
+  UNKNOWN_INDEX: "INVALID_OPTION",
+  SEARCH_TOO_LARGE: "SEARCH_TOO_LARGE",
 };
 
 /** The timeout of a call about one session. The sidecar gives up after 6 s, with a reason. */
@@ -191,6 +199,13 @@ export class SharedSessions implements ManagedSessions {
     return next === undefined ? { sessions } : { sessions, next };
   }
 
+  async search(options: SearchOptions): Promise<SearchResults> {
+    const tier = encodeURIComponent(this.#location.tier);
+    const json = await this.#getPage(`/v1/tiers/${tier}/search`, JSON.stringify(options));
+    const results = arrayField(json, "results").map(searchResult);
+    return { total: Number(field(json, "total")), results };
+  }
+
   async revoke(which: SessionsToRevoke): Promise<RevokedSessions> {
     this.#checkWritable();
     this.#withTable((table) => {
@@ -254,12 +269,12 @@ export class SharedSessions implements ManagedSessions {
   }
 
   /** Waits for a sidecar that restarts, as the calls on the stream do. */
-  async #getPage(path: string): Promise<unknown> {
+  async #getPage(path: string, body?: string): Promise<unknown> {
     const timeout = AbortSignal.timeout(bulkTimeoutMs);
     const signal = AbortSignal.any([this.#closing.signal, timeout]);
     const deadlineMs = performance.now() + restart.waitMs;
     for (;;) {
-      const response = await getJson(this.#location.socketPath, path, signal);
+      const response = await getJson(this.#location.socketPath, path, signal, body);
       if (response.kind === "aborted") {
         throw sdkError("SESSIONS_AWAY", timeout.aborted ? timedOut(bulkTimeoutMs) : closedMessage);
       }
@@ -299,6 +314,18 @@ function listedSession(json: unknown): ListedSession {
     lastUsedAtMs: timeOf("lastUsedAt"),
     expiresAtMs: timeOf("expiresAt"),
     value: value === undefined ? undefined : Buffer.from(value, "base64"),
+  };
+}
+
+function searchResult(json: unknown): SearchResult {
+  const handle = stringField(json, "handle");
+  const values = field(json, "values");
+  const entries = Object.entries(values ?? {}).map(([name, it]: [string, unknown]) => {
+    return [name, typeof it === "string" || typeof it === "number" ? it : null] as const;
+  });
+  return {
+    ...(handle !== undefined && { handle }),
+    ...(values !== undefined && { values: Object.fromEntries(entries) }),
   };
 }
 

@@ -2,7 +2,7 @@
  * The rare calls to a sidecar, which are HTTP. The sidecar may be newer or older than the SDK, so
  * every field of its JSON is checked before it is used.
  */
-import { get, type IncomingMessage } from "node:http";
+import { type IncomingMessage, request } from "node:http";
 import { json as readJson } from "node:stream/consumers";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
@@ -12,25 +12,32 @@ export type JsonResponse =
   | { readonly kind: "unreachable"; readonly reason: string }
   | { readonly kind: "aborted" };
 
-/** Sends one GET on its own connection, and resolves when the headers have arrived. */
+/**
+ * Sends one GET on its own connection, and resolves when the headers have arrived.
+ * @param body JSON. With it, the request is a POST.
+ */
 export function openGet(
   socketPath: string,
   path: string,
   signal: AbortSignal,
+  body?: string,
 ): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    get({ socketPath, path, signal, agent: false }, resolve).on("error", reject);
+    const post = { method: "POST", headers: { "content-type": "application/json" } };
+    const options = { socketPath, path, signal, agent: false, ...(body !== undefined && post) };
+    request(options, resolve).on("error", reject).end(body);
   });
 }
 
-/** Sends one GET, and reads its JSON. Never rejects. */
+/** As `openGet`, and reads the JSON. Never rejects. */
 export async function getJson(
   socketPath: string,
   path: string,
   signal: AbortSignal,
+  body?: string,
 ): Promise<JsonResponse> {
   try {
-    const response = await openGet(socketPath, path, signal);
+    const response = await openGet(socketPath, path, signal, body);
     return { kind: "response", status: response.statusCode ?? 0, json: await readJson(response) };
   } catch (error) {
     return signal.aborted
@@ -57,7 +64,8 @@ export function arrayField(value: unknown, name: string): readonly unknown[] {
   return Array.isArray(found) ? found : [];
 }
 
-function field(value: unknown, name: string): unknown {
+/** A field of any type. */
+export function field(value: unknown, name: string): unknown {
   return typeof value === "object" && value !== null
     ? Object.getOwnPropertyDescriptor(value, name)?.value
     : undefined;

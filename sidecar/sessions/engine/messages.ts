@@ -13,7 +13,7 @@ export type KeyCall = { readonly key: string } & (
       readonly session: RecordToWrite;
       /** It conflicts unless the key is reserved for the session's tags. */
       readonly ifReserved?: boolean;
-      /** The record is not a user's session, so it gives no event. */
+      /** The record is not a user's session, so it gives no event, and may outlive sessions. */
       readonly isInternal?: boolean;
     }
   /**
@@ -38,8 +38,16 @@ export interface SearchCall {
   readonly after?: string | undefined;
 }
 
+/** Asks one owner for a page of its matches. search/scan-codec.ts describes the bytes. */
+export interface ScanCall {
+  readonly type: "scan";
+  /** Only the front knows it. Another pod is never tried. */
+  readonly pod?: string;
+  readonly request: Uint8Array;
+}
+
 /** A program's request. */
-export type Call = KeyCall | SearchCall;
+export type Call = KeyCall | SearchCall | ScanCall;
 
 /** Whether a call may be sent again although it may have been carried out. */
 export function isReadOnly(call: Call): boolean {
@@ -62,6 +70,7 @@ export function writtenValueOf(call: KeyCall): Uint8Array | undefined {
 
 /** The size of the values in a call. */
 export function valueBytesOf(call: Call | undefined): number {
+  if (call?.type === "scan") return call.request.length;
   if (call?.type === "change") return payloadBytesOf(call.operations);
   return call?.type === "write" ? call.session.value.length : 0;
 }
@@ -103,6 +112,7 @@ export type CallResult =
       readonly reason: "none" | "ended" | "revoked" | "conflict" | "full" | "hash" | "large";
     }
   | { readonly type: "keys"; readonly keys: readonly string[]; readonly next: string | undefined }
+  | { readonly type: "scanned"; readonly page: Uint8Array }
   /** This pod cannot serve the call now. It has had no effect, and may be sent again. */
   | { readonly type: "moved" }
   /** The call may take effect, at most once, and perhaps much later. */

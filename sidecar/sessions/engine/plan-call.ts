@@ -78,7 +78,7 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
       if (isAlive(found, nowMs) && found.isHash === true) {
         return { result: { type: "refused", reason: "hash" } };
       }
-      const next = afterWrite(call.session, context);
+      const next = afterWrite(call.session, { ...context, lifetime: lifetimeOf(call, context) });
       if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
       const { record, isNew } = next;
       return { result: { ...sessionOf(record, nowMs), value: undefined, isNew }, record };
@@ -118,6 +118,12 @@ function decideChange(
   if (!isAlive(last, nowMs)) return { result: { type: "ended", wasAlive, outcomes }, record };
   const value = last.value === writtenValueOf(call) ? undefined : last.value;
   return { result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes }, record };
+}
+
+/** The tier's absolute timeout is only for sessions. */
+function lifetimeOf(call: Extract<KeyCall, { type: "write" }>, { lifetime }: RecordContext) {
+  const { maxAgeMs = lifetime.maxAgeMs } = call.session;
+  return call.isInternal === true ? { ...lifetime, maxAgeMs } : lifetime;
 }
 
 /** A reservation is a tombstone with tags. No other tombstone has any. */

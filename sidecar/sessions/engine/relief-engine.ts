@@ -64,7 +64,7 @@ import {
 } from "./election.ts";
 import { Subscribers } from "./events.ts";
 import { type ChannelEffect, type LeaseStats, Leases } from "./leases.ts";
-import type { CallResult, FrontMessage, KeyEvent, SearchCall } from "./messages.ts";
+import type { CallResult, FrontMessage, KeyEvent } from "./messages.ts";
 import { type Caller, Primary, type PrimaryOptions, type PrimarySettings } from "./primary.ts";
 import { RingBackend, type RingBackendOptions } from "./ring-backend.ts";
 import { ServerBackend } from "./server-backend.ts";
@@ -87,6 +87,8 @@ export type ReliefInput =
   | { readonly type: "opened" | "closed"; readonly channel: number }
   | { readonly type: "front"; readonly channel: number; readonly message: FrontMessage }
   | ServerInput
+  /** The result of a `scan` effect. */
+  | { readonly type: "scanned"; readonly caller: Caller; readonly result: CallResult }
   /** Hands all partitions over. */
   | { readonly type: "stop" };
 
@@ -94,6 +96,8 @@ export type ReliefInput =
 export type ReliefEffect =
   | ChannelEffect
   | ServerEffect
+  /** A scan takes its own time, so the host carries it out. */
+  | { readonly type: "scan"; readonly caller: Caller; readonly request: Uint8Array }
   /** For this process. The subscribed fronts get it by `send`. */
   | KeyEvent
   | { readonly type: "peer"; readonly to: NodeId; readonly message: PeerMessage };
@@ -185,8 +189,8 @@ export class ReliefEngine {
     return this.#isStopping && this.#primary.isIdle && this.#leases.isConfirmed;
   }
 
-  /** For the deletion of records that other pods own now. */
-  get owner(): Pick<Owner, "hasDisowned" | "purgeDisowned"> {
+  /** For scans, and for the deletion of records that other pods own now. */
+  get owner(): Pick<Owner, "view" | "isInSync" | "hasDisowned" | "purgeDisowned"> {
     return this.#owner;
   }
 
@@ -243,6 +247,9 @@ export class ReliefEngine {
       case "serverResponse":
         this.#backend.handle(input, nowMs);
         break;
+      case "scanned":
+        this.#respond(input.caller, input.result, nowMs);
+        break;
       case "stop":
         this.#isStopping = true;
         this.#leases.broadcast({ type: "leaving" });
@@ -291,8 +298,13 @@ export class ReliefEngine {
       this.#subscribers.requested(channel);
       if (call === undefined)
         this.#leases.respond(channel, { type: "response", id }, undefined, nowMs);
-      else if (call.type === "search") this.#search({ channel, id }, call, nowMs);
-      else this.#primary.call({ channel, id }, call, nowMs);
+      else if (call.type === "search") {
+        const respond = (result: CallResult, atMs: number): void =>
+          this.#respond({ channel, id }, result, atMs);
+        this.#backend.search(call, respond, nowMs);
+      } else if (call.type === "scan") {
+        this.#steps.push({ type: "scan", caller: { channel, id }, request: call.request });
+      } else this.#primary.call({ channel, id }, call, nowMs);
     }
   }
 
@@ -334,9 +346,7 @@ export class ReliefEngine {
     this.#election.review(nowMs);
   }
 
-  #search({ channel, id }: Caller, call: SearchCall, nowMs: number): void {
-    const respond = (result: CallResult, atMs: number): void =>
-      this.#leases.respond(channel, { type: "response", id, result }, undefined, atMs);
-    this.#backend.search(call, respond, nowMs);
+  #respond({ channel, id }: Caller, result: CallResult, nowMs: number): void {
+    this.#leases.respond(channel, { type: "response", id, result }, undefined, nowMs);
   }
 }

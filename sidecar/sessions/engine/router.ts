@@ -160,6 +160,10 @@ export class Router {
     this.#epoch = epoch;
   }
 
+  get epoch(): Epoch {
+    return this.#epoch;
+  }
+
   nextDeadlineMs(): number {
     const [oldest] = this.#calls.values();
     let deadlineMs = Math.min(oldest?.deadlineMs ?? Infinity, this.#retryAtMs);
@@ -297,7 +301,9 @@ export class Router {
     const { call, tried } = pending;
     const channel = this.#channelFor(call, tried);
     pending.isSent = channel !== undefined && channel.callCount < this.#window;
-    if (channel === undefined && pending.failsFast) this.#giveUp(pending);
+    // Another owner will be asked. "Unavailable" would say that the whole tier is.
+    if (channel === undefined && call.type === "scan") this.#end(pending, { type: "unknown" });
+    else if (channel === undefined && pending.failsFast) this.#giveUp(pending);
     else if (channel === undefined) {
       tried.clear();
       pending.queue = this.#unsent.add(pending);
@@ -309,10 +315,10 @@ export class Router {
   #send(channel: Channel, pending: PendingCall, nowMs: number): void {
     const { call } = pending;
     channel.callCount += 1;
-    if (call.type !== "search" && dropsOwnEntry(call))
+    if ("key" in call && dropsOwnEntry(call))
       this.#effects.push({ type: "drop", keys: [call.key] });
     const request = this.#request(channel, pending, nowMs);
-    if (call.type !== "search") this.#lastRequests.set(call.key, request);
+    if ("key" in call) this.#lastRequests.set(call.key, request);
   }
 
   #channelFor(call: Call, tried: ReadonlySet<NodeId>): Channel | undefined {
@@ -321,6 +327,7 @@ export class Router {
       if (channel?.hasResponded !== true) return undefined;
       return channel.isLeaving || channel.isRerouting ? undefined : channel;
     };
+    if (call.type === "scan") return usable(call.pod);
     const partition = call.type === "search" ? 0 : partitionOf(call.key);
     const owners = ringOf(this.#epoch).ownersOf(partition);
     // An owner that is leaving gets a call only after the others have refused it. Its channel may
@@ -417,8 +424,8 @@ export class Router {
       this.#route(pending, nowMs);
       return;
     }
-    if (call.type !== "search") this.#primaries.set(partitionOf(call.key), pod);
-    if (result.type === "session" && call.type !== "search" && mayCache === true && isLast) {
+    if ("key" in call) this.#primaries.set(partitionOf(call.key), pod);
+    if (result.type === "session" && "key" in call && mayCache === true && isLast) {
       const value = result.value ?? writtenValueOf(call);
       const entry = value && {
         call: pending.id,
@@ -451,7 +458,7 @@ export class Router {
 
   /** Call it once for each request that has ended. */
   #wasLast(call: Call, request: number): boolean {
-    if (call.type === "search" || this.#lastRequests.get(call.key) !== request) return false;
+    if (!("key" in call) || this.#lastRequests.get(call.key) !== request) return false;
     return this.#lastRequests.delete(call.key);
   }
 

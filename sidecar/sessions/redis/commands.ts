@@ -4,6 +4,7 @@ import { connectionCommands } from "./connection-commands.ts";
 import { keyCommands } from "./key-commands.ts";
 import { lockCommands } from "./lock-commands.ts";
 import { tagCommands } from "./tag-commands.ts";
+import { searchCommands } from "./search-commands.ts";
 
 /** MULTI, EXEC, DISCARD and QUIT are not here: they belong to the connection. */
 export const commands: ReadonlyMap<string, Command> = new Map(
@@ -12,6 +13,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     ...keyCommands,
     ...lockCommands,
     ...tagCommands,
+    ...searchCommands,
   }),
 );
 

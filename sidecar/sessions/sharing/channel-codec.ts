@@ -24,6 +24,7 @@
  *    10 subscribe                             10 event       kind(8) key
  *    11 unsubscribe                           11 missed
  *    20 change   id key change                12 reroute
+ *    21 scan     id value                     13 scanned     id value
  *
  * Tags and prefixes have a count of 8 bits. change-codec.ts has the format of a change and of its
  * outcomes.
@@ -71,6 +72,7 @@ const frontCodes = {
   subscribe: 10,
   unsubscribe: 11,
   change: 20,
+  scan: 21,
 } as const;
 
 const reliefCodes = {
@@ -87,6 +89,7 @@ const reliefCodes = {
   event: 10,
   missed: 11,
   reroute: 12,
+  scanned: 13,
 } as const;
 
 const reasons = ["none", "ended", "revoked", "conflict", "full", "hash", "large"] as const;
@@ -155,6 +158,7 @@ export function variableBytesOf(message: ReliefMessage): number {
   if (message.type === "recall") return message.partitions.length * 2;
   if (message.type === "event") return keyBytes;
   const result = message.type === "response" ? message.result : undefined;
+  if (result?.type === "scanned") return result.page.length;
   if (result?.type === "keys") return result.keys.length * keyBytes;
   if (result?.type === "ended") return outcomeBytesOf(result.outcomes);
   if (result?.type !== "session") return 0;
@@ -162,6 +166,10 @@ export function variableBytesOf(message: ReliefMessage): number {
 }
 
 function writeCall(writer: Writer, call: Call): void {
+  if (call.type === "scan") {
+    writer.value(call.request);
+    return;
+  }
   if (call.type === "search") {
     writer.latin1(call.tag, tagBytes);
     writer.optionalLatin1(call.after, keyBytes);
@@ -204,6 +212,7 @@ function readFrontMessage(reader: Reader): FrontMessage {
 }
 
 function readCall(reader: Reader, code: number): Call {
+  if (code === frontCodes.scan) return { type: "scan", request: reader.value() };
   if (code === frontCodes.search) {
     return { type: "search", tag: reader.latin1(tagBytes), after: reader.optionalLatin1(keyBytes) };
   }
@@ -261,6 +270,7 @@ function writeResult(writer: Writer, result: CallResult): void {
     writer.flag(result.wasAlive);
     writeOutcomes(writer, result.outcomes);
   } else if (result.type === "refused") writer.byte(reasons.indexOf(result.reason));
+  else if (result.type === "scanned") writer.value(result.page);
   else if (result.type === "keys") {
     writer.optionalLatin1(result.next, keyBytes);
     writer.keys(result.keys);
@@ -307,6 +317,8 @@ function readResult(reader: Reader, code: number): CallResult | undefined {
       return { type: "refused", reason: reasons[reader.byte()] ?? malformed() };
     case reliefCodes.keys:
       return { type: "keys", next: reader.optionalLatin1(keyBytes), keys: reader.keys() };
+    case reliefCodes.scanned:
+      return { type: "scanned", page: reader.value(Infinity) };
     case reliefCodes.moved:
       return { type: "moved" };
     case reliefCodes.unknown:

@@ -11,7 +11,7 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
-import { isMajority, membersOf } from "../../ring/engine/index.ts";
+import { type Epoch, isMajority, membersOf } from "../../ring/engine/index.ts";
 import { partitionOf } from "../../store/records/index.ts";
 import { type Call, type FrontMessage, valueBytesOf } from "../engine/messages.ts";
 import {
@@ -141,6 +141,11 @@ export class FrontHost {
     }
     for (const pod of pods) if (!this.#pods.has(pod)) this.#addPod(pod);
     this.#reviewConnections();
+  }
+
+  /** The newest epoch that it knows. */
+  get epoch(): Epoch {
+    return this.#router.epoch;
   }
 
   /** Whether an outage has lasted longer than a failover. Calls then fail without waiting. */
@@ -339,7 +344,8 @@ export class FrontHost {
     else if (result.type !== "unknown") this.#failedAtMs = -Infinity;
     // A decoded value is a view of the channel's buffer, which is reused.
     const value = result.type === "session" && result.value && Buffer.from(result.value);
-    this.#callers.get(id)?.resolve(value ? { ...result, value } : result);
+    const own = result.type === "scanned" ? { ...result, page: Buffer.from(result.page) } : result;
+    this.#callers.get(id)?.resolve(value ? { ...result, value } : own);
     this.#callers.delete(id);
   }
 

@@ -34,9 +34,10 @@ import {
   type ReliefStats,
   type ReliefInput,
 } from "../engine/relief-engine.ts";
+import { Scanner } from "../search/scanner.ts";
+import { SessionKeys, toLatin1 } from "../session-keys.ts";
 import type { PrimaryListener } from "../session-service.ts";
 import { tagAt } from "../engine/value-paths.ts";
-import { SessionKeys, toLatin1 } from "../session-keys.ts";
 import { parseHex64 } from "../table/index.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
 import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
@@ -103,6 +104,7 @@ export class ReliefHost {
   readonly #memberChannels: MemberChannels;
   readonly #peers: PeerChannels;
   readonly #toFronts: Outbox<ChannelId, ReliefMessage>;
+  readonly #scanner: Scanner;
   readonly #agreedClock: AgreedClock;
   readonly #server: ExternalStore | undefined;
   #serverProblem: string | undefined = "its server could not be reached yet";
@@ -166,6 +168,7 @@ export class ReliefHost {
       send: (channel, bytes) => channels.send(channel, bytes),
     });
     this.#pump = this.#newPump();
+    this.#scanner = this.#newScanner();
     this.#repeat("ping", () => this.#ping());
     // The first sweep runs before any digest is sent, so that no expired records are copied.
     this.#repeat("sweep", () => this.#sweep());
@@ -249,6 +252,7 @@ export class ReliefHost {
     if (this.#isClosed) return this.#closingServer;
     this.#isClosed = true;
     this.#pump.close();
+    this.#scanner.close();
     for (const cancel of this.#cancelTimers.values()) cancel();
     this.#peers.close();
     this.#closingServer = this.#server?.close();
@@ -267,6 +271,22 @@ export class ReliefHost {
     };
     const options = { tier, hashSeed: sharing.hashSeed, onStatus };
     return store && new ExternalStore(store, options, this.#components);
+  }
+
+  #newScanner(): Scanner {
+    const { self, file, tier } = this.#options;
+    const { clock, timers, logger } = this.#components;
+    const keys = new SessionKeys(parseHex64(tier.sharing.hashSeed));
+    return new Scanner({
+      self,
+      clock,
+      timers,
+      tier: { keys, tagPaths: tier.settings.redis?.tags ?? [] },
+      store: file,
+      owner: this.#engine.owner,
+      epochMs: () => (this.#knowsTime ? this.#agreedClock.nowEpochMs() : undefined),
+      onError: (error) => logger.error({ err: error, tier: tier.name }, "cannot scan the records"),
+    });
   }
 
   #newPump(): BatchPump<Input, never> {
@@ -303,7 +323,12 @@ export class ReliefHost {
       else if (effect.type === "send") this.#toFronts.add(effect.channel, effect.message);
       else if (effect.type === "close") this.#closeChannel(effect.channel);
       else if (effect.type === "event") this.#events.push(effect);
-      else this.#sendToServer(effect);
+      else if (effect.type === "scan") {
+        const { caller, request } = effect;
+        this.#scanner.add(request, (result) =>
+          this.#pump.later({ type: "scanned", caller, result }),
+        );
+      } else this.#sendToServer(effect);
     }
   }
 

@@ -2,11 +2,13 @@
  * The sessions of a tier that all its pods share, as the programs of this pod use them. A read is
  * served from the table while its lease lasts. Every other call goes to the primary of its key.
  */
+import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../http/refusal.ts";
 import { maxTags } from "../../store/records/index.ts";
 import { type Change, isRead, type KeyValue } from "../engine/operations.ts";
 import type { RouterResult } from "../engine/router.ts";
+import { TierSearch } from "../search/tier-search.ts";
 import { expectedStamp } from "../session-calls.ts";
 import { handleOf, handlePattern, keyOfHandle } from "../session-handles.ts";
 import { SessionKeys, toLatin1 } from "../session-keys.ts";
@@ -43,8 +45,10 @@ export interface SharedTierOptions extends FrontOptions {
   readonly maxStalenessMs: number;
   /** The URL of another system that may have sessions, if there is one. */
   readonly gatewayUrl: string | undefined;
-  /** The tier's `redis`. With it, records store the prefixes of their keys. */
-  readonly redis?: { readonly tags: readonly string[] } | undefined;
+  /** With it, records store the prefixes of their keys, and can be searched. It never changes. */
+  readonly redis?: SessionTierSettings["redis"];
+  /** `spec.indexes`. @default none */
+  readonly indexes?: SessionTierSettings["indexes"];
 }
 
 const handleRegExp = new RegExp(handlePattern);
@@ -62,6 +66,7 @@ const notAdmitted = refusal(
 export class SharedTier implements TierSessions {
   readonly scope = "every pod";
   readonly keys: SessionKeys;
+  readonly search: TierSearch | undefined;
   readonly #host: TierHost;
   readonly #components: FrontComponents;
   readonly #front: FrontHost;
@@ -75,6 +80,13 @@ export class SharedTier implements TierSessions {
     this.#components = components;
     this.keys = new SessionKeys(parseHex64(options.hashSeed));
     this.#front = new FrontHost(host, options, components);
+    const { machineClock: clock, timers } = components;
+    this.search =
+      options.redis &&
+      new TierSearch(
+        { keys: this.keys, tagPaths: options.redis.tags },
+        { front: this.#front, clock, timers },
+      );
     this.configure(options);
   }
 
@@ -83,6 +95,7 @@ export class SharedTier implements TierSessions {
     this.#maxStalenessMs = options.maxStalenessMs;
     this.#entrySizeBytes = options.entrySizeBytes;
     this.#redis = options.redis;
+    this.search?.indexes.declare(options.indexes ?? []);
     if (url !== this.#gateway?.url) {
       this.#gateway = url === undefined ? undefined : new Gateway(url, this.#components.logger);
     }

@@ -165,7 +165,7 @@ export class ReliefPod {
       else if (effect.type === "send") this.channels.get(effect.channel)?.send(effect.message);
       else if (effect.type === "serverRequest") this.#simulation.server?.request(this, effect);
       else if (effect.type === "event") this.#simulation.events?.emitted(effect);
-      else this.channels.get(effect.channel)?.break();
+      else if (effect.type === "close") this.channels.get(effect.channel)?.break();
     }
     this.process.schedule(engine, () =>
       this.#carryOut(engine, engine.advance(this.process.clockMs)),

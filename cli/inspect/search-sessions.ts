@@ -1,0 +1,93 @@
+/** Lists or revokes the sessions that match a query. */
+import { z } from "zod";
+import { searchLimits } from "../../sidecar/sessions/search/engine/index.ts";
+import { InspectError, seeStatus } from "./inspect-error.ts";
+import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { describeFailure, parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
+
+export interface QueryRequest {
+  readonly tier: string;
+  readonly index: string;
+  readonly query: string;
+  /** A handle that matches, or `all`. Absent: nothing is revoked. */
+  readonly end?: string | undefined;
+}
+
+export interface QueryResult {
+  /** The output of `spillway sessions --index --json`. */
+  readonly body: object;
+  /** The text output, ending in a newline. */
+  readonly text: string;
+  /** False if a session that was to be revoked may be left. */
+  readonly good: boolean;
+}
+
+const found = z.object({ total: z.number(), results: z.array(z.object({ handle: z.string() })) });
+/** The sidecar gives up first, with a reason. */
+const timeoutMs = searchLimits.timeoutMs + 5_000;
+
+/** @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `UNKNOWN_SESSION`, `NOTHING_ANSWERS`. */
+export async function searchSessions(
+  endpoints: readonly SidecarEndpoint[],
+  request: QueryRequest,
+): Promise<QueryResult> {
+  const { endpoint, total, results } = await search(endpoints, request);
+  const { tier, end } = request;
+  const handles = results.map(({ handle }) => handle);
+  const unlisted = total - handles.length;
+  if (end === undefined) {
+    const count = `${total} ${total === 1 ? "session matches" : "sessions match"}`;
+    const last = unlisted > 0 ? `${count}, of which ${handles.length} are listed` : count;
+    return {
+      body: { total, sessions: results },
+      text: [...handles, last, ""].join("\n"),
+      good: true,
+    };
+  }
+  if (end !== "all" && !handles.includes(end)) {
+    const text = `no listed session has the handle "${end}"`;
+    throw new InspectError("UNKNOWN_SESSION", text, "Without --end the command lists them.");
+  }
+  const ended: string[] = [];
+  const problems = end === "all" && unlisted > 0 ? [`${unlisted} more match. Run it again.`] : [];
+  const path = `/v1/tiers/${encodeURIComponent(tier)}/revocations`;
+  for (const handle of end === "all" ? handles : [end]) {
+    const body = JSON.stringify({ handle });
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    if (!response.ok || response.status >= 300) {
+      problems.push(`${endpoint.name}: ${describeFailure(response)}`);
+      break;
+    }
+    ended.push(handle);
+  }
+  const count = `ended ${ended.length} ${ended.length === 1 ? "session" : "sessions"}`;
+  return {
+    body: { ended, problems },
+    text: [count, ...problems, ""].join("\n"),
+    good: problems.length === 0,
+  };
+}
+
+/** Any front searches the whole tier, so the first one that responds is enough. */
+async function search(endpoints: readonly SidecarEndpoint[], { tier, index, query }: QueryRequest) {
+  const path = `/v1/tiers/${encodeURIComponent(tier)}/search`;
+  const body = JSON.stringify({ index, query, limit: searchLimits.results });
+  let problem: string | undefined;
+  for (const endpoint of endpoints) {
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    if (response.ok) {
+      const parsed = found.safeParse(response.body);
+      if (parsed.success) return { endpoint, ...parsed.data };
+      if (parseProblem(response.body)?.code === "UNKNOWN_TIER") continue;
+      throwIfBadInput(response.body, "the query");
+    }
+    problem ??= `${endpoint.name}: ${describeFailure(response)}`;
+    // Another pod would repeat the same search, with the same end.
+    if (response.ok) break;
+  }
+  if (problem !== undefined) {
+    throw new InspectError("NOTHING_ANSWERS", `the search has failed; ${problem}`, seeStatus);
+  }
+  const text = `no sidecar has a SessionTier "${tier}"`;
+  throw new InspectError("UNKNOWN_TIER", text, "spillway status lists the existing ones.");
+}

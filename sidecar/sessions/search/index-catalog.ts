@@ -1,0 +1,149 @@
+/**
+ * The indexes of a tier: those of `spec.indexes`, and those of FT.CREATE. The latter are one record
+ * of the tier that does not expire, so every front sees a change at once.
+ *
+ *     record  (value(name) database(8) count(32) value…(the definition))…
+ */
+import {
+  noAbsoluteTimeoutMs,
+  type SessionTierSettings,
+} from "../../../resources/settings/index.ts";
+import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
+import { refusal, type Result } from "../../http/refusal.ts";
+import { toLatin1 } from "../session-keys.ts";
+import { revokedId } from "../session-refusals.ts";
+import type { FrontHost } from "../sharing/front-host.ts";
+import { refusalOf } from "../sharing/result-refusals.ts";
+import { decodeAll, Writer } from "../sharing/wire.ts";
+import { searchLimits } from "./engine/index.ts";
+import { type IndexSource, schemaOf, type SearchTier } from "./search-plan.ts";
+
+type IndexSettings = SessionTierSettings["indexes"][number];
+type Indexes = Map<string, IndexSource>;
+
+const lifetime = { ttlMs: noAbsoluteTimeoutMs, maxAgeMs: noAbsoluteTimeoutMs } as const;
+/** Another front may change the record between the read and the write. */
+const maxAttempts = 2 * searchLimits.indexes;
+const namePattern = /^[!-~]{1,128}$/;
+
+const invalid = (detail: string) => refusal("INVALID_ARGUMENT", detail);
+/** Clients know this refusal by its text. */
+const exists = invalid("Index already exists");
+const unknownIndex = refusal(
+  "UNKNOWN_INDEX",
+  "The SessionTier has no index of this name. Add it to spec.indexes, or send FT.CREATE.",
+);
+
+/** Reads and changes the indexes of one tier. */
+export class IndexCatalog {
+  readonly #front: Pick<FrontHost, "call">;
+  readonly #tier: SearchTier;
+  readonly #key: string;
+  #declared: Indexes = new Map();
+
+  constructor(front: Pick<FrontHost, "call">, tier: SearchTier) {
+    this.#front = front;
+    this.#tier = tier;
+    this.#key = toLatin1(tier.keys.forIndexes());
+  }
+
+  /** Sets `spec.indexes`. They hide stored indexes of the same names. */
+  declare(indexes: readonly IndexSettings[]): void {
+    this.#declared = new Map(indexes.map((index) => [index.name, sourceOf(index)]));
+  }
+
+  async names(): Promise<Result<readonly string[]>> {
+    const stored = await this.#read();
+    if (!stored.ok) return stored;
+    const names = new Set([...this.#declared.keys(), ...stored.value.indexes.keys()]);
+    return { ok: true, value: [...names].toSorted() };
+  }
+
+  /** Refusal: UNKNOWN_INDEX. */
+  async get(name: string): Promise<Result<IndexSource>> {
+    const declared = this.#declared.get(name);
+    if (declared !== undefined) return { ok: true, value: declared };
+    const stored = await this.#read();
+    if (!stored.ok) return stored;
+    const value = stored.value.indexes.get(name);
+    return value === undefined ? unknownIndex : { ok: true, value };
+  }
+
+  /** Refusal: INVALID_ARGUMENT. */
+  async create(name: string, index: IndexSource): Promise<Result<void>> {
+    if (!namePattern.test(name)) {
+      return invalid("The name of an index must be 1 to 128 ASCII characters without spaces.");
+    }
+    const schema = schemaOf(index, this.#tier);
+    if (!schema.ok) return invalid(schema.problem);
+    return this.#change((indexes) => {
+      if (indexes.has(name) || this.#declared.has(name)) return exists;
+      if (indexes.set(name, index).size <= searchLimits.indexes) return undefined;
+      return invalid(`FT.CREATE may make ${searchLimits.indexes} indexes. Drop one first.`);
+    });
+  }
+
+  /** Refusals: UNKNOWN_INDEX, INVALID_ARGUMENT. */
+  async drop(name: string): Promise<Result<void>> {
+    if (this.#declared.has(name)) return invalid("The index is in spec.indexes. Remove it there.");
+    return this.#change((indexes) => (indexes.delete(name) ? undefined : unknownIndex));
+  }
+
+  /** @param edit Changes the indexes, or returns a refusal. */
+  async #change(edit: (indexes: Indexes) => Result<void> | undefined): Promise<Result<void>> {
+    for (let attempt = 1; ; attempt += 1) {
+      const stored = await this.#read();
+      if (!stored.ok) return stored;
+      const { indexes, version: expected } = stored.value;
+      const refused = edit(indexes);
+      if (refused !== undefined) return refused;
+      const session = { value: encode(indexes), expected, ...lifetime };
+      const key = this.#key;
+      const result = await this.#front.call({ type: "write", key, session, isInternal: true });
+      if (result.type === "session") return { ok: true, value: undefined };
+      const isConflict = result.type === "refused" && result.reason === "conflict";
+      if (!isConflict || attempt === maxAttempts) return refusalOf(result, revokedId);
+    }
+  }
+
+  async #read(): Promise<Result<{ readonly indexes: Indexes; readonly version: Stamp }>> {
+    const result = await this.#front.call({ type: "read", key: this.#key });
+    if (result.type === "refused")
+      return { ok: true, value: { indexes: new Map(), version: noStamp } };
+    if (result.type !== "session" || result.value === undefined)
+      return refusalOf(result, revokedId);
+    const entries = decodeAll(result.value, (reader) => {
+      const name = reader.value().toString();
+      const database = reader.byte();
+      return [name, { database, definition: reader.list(() => reader.value()) }] as const;
+    });
+    return { ok: true, value: { indexes: new Map(entries), version: result.version } };
+  }
+}
+
+function encode(indexes: Indexes): Uint8Array {
+  let sizeBytes = 0;
+  for (const [name, { definition }] of indexes) {
+    sizeBytes += definition.reduce((sum, it) => sum + 4 + it.length, 9 + name.length);
+  }
+  const writer = new Writer(sizeBytes);
+  for (const [name, { database, definition }] of indexes) {
+    writer.value(Buffer.from(name));
+    writer.byte(database);
+    writer.word(definition.length);
+    for (const value of definition) writer.value(value);
+  }
+  return writer.written;
+}
+
+function sourceOf({ database, prefixes, fields }: IndexSettings): IndexSource {
+  const on = fields[0]?.path.startsWith("$") === true ? "JSON" : "HASH";
+  const words = ["ON", on, "PREFIX", prefixes.length, ...prefixes, "SCHEMA"];
+  for (const { path, name, type, separator, caseSensitive, dimensions = 0, metric } of fields) {
+    words.push(path, "AS", name, type);
+    if (type === "tag" && separator !== undefined) words.push("SEPARATOR", separator);
+    if (type === "tag" && caseSensitive) words.push("CASESENSITIVE");
+    if (type === "vector") words.push("FLAT", 4, "DIM", dimensions, "DISTANCE_METRIC", metric);
+  }
+  return { database, definition: words.map((word) => Buffer.from(String(word))) };
+}

@@ -1,0 +1,63 @@
+/** The snippets of docs/search.md run as they stand there, one after the other, under `up`. */
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { stringify } from "yaml";
+import { eventually } from "../../support/eventually.ts";
+import { exampleProgram } from "../../support/example-program.ts";
+import { usersFolder } from "../../support/packed-package.ts";
+import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
+import { freePort, repository, runCli, startFolder } from "../../support/running-folder.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { factsOf } from "../../support/up-folder.ts";
+import { blocksOf } from "../../tidy/page-rules.ts";
+
+const page = readFileSync(join(repository, "docs/search.md"), "utf8");
+const [manifest = "", python = "", sdk = "", curl = "", commands = ""] = blocksOf(page).map(
+  ({ text }) => text,
+);
+const printed = [...page.matchAll(/^It prints `(.+?)`/gm)].map(([, text]) => text);
+const cwd = usersFolder([]);
+
+skipUnless(hasPython(), needsPython)("docs/search.md", () => {
+  test("each snippet prints what the page says, and a changed index is used at once", async () => {
+    const [folder, port] = [temporaryFolder(), await freePort()];
+    const web = { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port };
+    writeFileSync(join(folder, "tier.yaml"), manifest);
+    writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web] }));
+    writeFileSync(join(folder, "program.mjs"), exampleProgram);
+    const up = await startFolder(folder, port);
+    onTestFinished(() => up.remove());
+    const { env } = factsOf(folder, "web-0");
+    const run = (program: string, ...args: string[]): string => {
+      const { stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
+      return (stdout + stderr).trim();
+    };
+    expect([
+      run(pythonPath(), "-c", python),
+      run(process.execPath, "--input-type=module-typescript", "--eval", sdk),
+      run("sh", "-c", curl).replace(/"[-\w]{32}"/, '"…"'),
+    ]).toEqual(printed);
+
+    const spillway = `spillway() { "${process.execPath}" "${repository}/dist/cli/main.js" "$@"; }`;
+    const output = spawnSync("sh", ["-ec", `${spillway}\n${commands}`], {
+      cwd: folder,
+      encoding: "utf8",
+    });
+    expect(output.stdout + output.stderr).toMatch(
+      /^[-\w]{32}\n1 session matches\nended 1 session\n$/,
+    );
+
+    const ask = (query: string) =>
+      runCli(["sessions", folder, "web", query, "--index", "sessions"]);
+    expect(ask("@country:{fr}").stdout).toBe("0 sessions match\n");
+    expect(ask("@land:{de}")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("Unknown field"),
+    });
+    writeFileSync(join(folder, "tier.yaml"), manifest.replace("name: country", "name: land"));
+    await eventually(() => ask("@land:{de}").stdout.includes("1 session matches"));
+  });
+});
