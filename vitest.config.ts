@@ -25,6 +25,8 @@ export default defineConfig({
             "test/cluster/**",
             "test/chart/**",
             "test/pods/**",
+            // They need PHP and more: npm run test:frameworks.
+            "test/frameworks/**",
             // It needs Go: npm run test:porcupine.
             "test/linearizability/porcupine.test.ts",
             // Each is slow, and finds little that others do not.

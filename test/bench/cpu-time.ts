@@ -6,12 +6,20 @@ const tickUs = 10_000;
 
 /** @returns the user and system time of all threads of these processes so far, µs. */
 export function cpuTimeUs(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => {
-    const stat = readFileSync(`/proc/${String(pid)}/stat`, "utf8");
-    // The command's name may contain spaces. The fields after it begin with number 3 of proc(5).
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return sum + (Number(fields[14 - 3]) + Number(fields[15 - 3])) * tickUs;
-  }, 0);
+  return pids.reduce((sum, pid) => sum + timeInStatUs(pid, 14), 0);
+}
+
+/** @returns the user and system time of this process's children that have exited, µs. */
+export function childrenCpuTimeUs(): number {
+  return timeInStatUs(process.pid, 16);
+}
+
+/** @param field the number that proc(5) gives to a user time. The system time follows it. */
+function timeInStatUs(pid: number, field: number): number {
+  const stat = readFileSync(`/proc/${String(pid)}/stat`, "utf8");
+  // The command's name may contain spaces. The fields after it begin with number 3.
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return (Number(fields[field - 3]) + Number(fields[field - 2])) * tickUs;
 }
 
 /**

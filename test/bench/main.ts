@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- NAME [PART…] [--size small|real] [--json FILE]`: runs one benchmark, prints its
- * table and saves it. Only `sessions` has parts.
+ * table and saves it. `sessions` and `redis` have parts.
  * Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
  */
 import { writeFile } from "node:fs/promises";
@@ -13,6 +13,7 @@ const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> =
   control: () => import("./control/index.ts"),
   operator: () => import("./operator/index.ts"),
   pods: () => import("./pods/index.ts"),
+  redis: () => import("./redis/index.ts"),
   sessions: () => import("./sessions/index.ts"),
   sidecar: () => import("./sidecar/index.ts"),
   table: () => import("./table/index.ts"),

@@ -14,6 +14,7 @@ const steps = [
   "node_modules/.bin/node test/pods/programs.ts",
   "npm test",
   "npm run test:python",
+  "npm run test:frameworks",
   "npm run sim -- sessions --seeds 300",
   "npm run test:porcupine",
   `npm run torture -- linearizability --histories ${isFull ? 100 : 12}`,
@@ -31,9 +32,9 @@ const moreSteps = [
   "npm run torture -- streams --kills 40",
   "npm run torture -- operations",
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
-  ...["table", "transport", "sidecar", "work", "control", "operator", "pods", "sessions"].map(
-    (name) => `npm run bench -- ${name} --size small`,
-  ),
+  ..."table transport sidecar work control operator pods sessions redis"
+    .split(" ")
+    .map((name) => `npm run bench -- ${name} --size small`),
 ];
 
 /**

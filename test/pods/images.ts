@@ -41,21 +41,29 @@ export function withImage<T>(
   const folder = mkdtempSync(join(tmpdir(), "spillway-image-"));
   try {
     const archive = join(folder, `${target}.tar`);
-    buildImage(target, archive, options);
+    buildImage(`spillway-${target}:${options.tag ?? version}`, archive, { ...options, target });
     return use(archive);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-function buildImage(
-  target: string,
+/** Builds a Dockerfile whose base is its argument `NODE_IMAGE`. @param image `NAME:TAG`. */
+export function buildImage(
+  image: string,
   archive: string,
-  { tag = version, context = top, fresh = false }: ImageOptions,
+  {
+    target,
+    context = top,
+    fresh = false,
+  }: Omit<ImageOptions, "tag"> & { readonly target?: string },
 ): void {
   // The kubelet takes a name without a host for one of this registry.
-  const name = `docker.io/library/spillway-${target}:${tag}`;
-  const flags = ["--target", target, ...(fresh ? ["--no-cache"] : [])];
+  const name = `docker.io/library/${image}`;
+  const flags = [
+    ...(target === undefined ? [] : ["--target", target]),
+    ...(fresh ? ["--no-cache"] : []),
+  ];
   if (existsSync(join(clusterCache, "images/node24.tar"))) {
     const script = join(clusterScripts, "build-image.sh");
     // Without a registry, the scripts make a base image with this name.

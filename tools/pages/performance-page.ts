@@ -16,6 +16,8 @@ const questions: Readonly<Record<string, string>> = {
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
   sessions:
     "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
+  redis:
+    "What a program gets through the Redis protocol, beside `redis-server`, and what a search costs.",
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",

@@ -4,6 +4,7 @@
  */
 import { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import type { Json } from "../../support/manifests.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";
 
 /** A tier that each front has for itself, with the same table as the shared one. */
@@ -14,6 +15,8 @@ export interface FleetPlan {
   readonly fronts: number;
   /** Of each table. @default 20,000 */
   readonly entryCount?: number;
+  /** Further fields of the SessionTier's spec. @default none */
+  readonly spec?: Json;
 }
 
 /** Node's limit in a container of 512 MiB, about what a relief pod has. */
@@ -29,14 +32,15 @@ export class Fleet {
   }
 
   /** Resolves when the relief pods are ready. `npm run build` must have run. */
-  static async start({ fronts, entryCount = 20_000 }: FleetPlan): Promise<Fleet> {
+  static async start({ fronts, entryCount = 20_000, spec }: FleetPlan): Promise<Fleet> {
     const tier = await TierProcesses.start({
       fronts,
       reliefs: 3,
-      spec: { table: { entryCount, entrySizeBytes: 1_024 } },
+      spec: { table: { entryCount, entrySizeBytes: 1_024 }, ...spec },
       envOf: (name) => (name.startsWith("relief") ? reliefEnv : undefined),
       isDirect: true,
-      unsharedTier,
+      // A front can have only one tier with `redis`.
+      ...(spec?.["redis"] === undefined && { unsharedTier }),
     });
     return new Fleet(tier);
   }

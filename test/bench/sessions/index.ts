@@ -6,15 +6,15 @@
  * the machine. `npm run bench -- sessions writes hits` runs two parts alone.
  * Not measured: real networks and slow disks.
  */
-import { inspect } from "node:util";
-import type { BenchRatio, BenchRun, BenchSize } from "../report.ts";
+import { benchOf } from "../parts.ts";
+import type { BenchSize } from "../report.ts";
 import { measureCalls } from "./calls.ts";
 import { measureCapacity } from "./capacity.ts";
 import { measureConsistency } from "./consistency.ts";
 import { measureExpress } from "./express.ts";
 import { measureFronts } from "./fronts.ts";
 import { measureHits } from "./hits.ts";
-import { Figures, type Part, type Plan } from "./part.ts";
+import type { Part, Plan } from "./part.ts";
 import { measureFaults } from "./waits.ts";
 import { measureWrites } from "./writes.ts";
 
@@ -51,23 +51,5 @@ const plans: Readonly<Record<BenchSize, Plan>> = {
   },
 };
 
-/** Runs the benchmark. @throws {Error} for a part that does not exist. */
-export const runBench: BenchRun = async (size, progress, chosen) => {
-  const names = Object.keys(parts);
-  const unknown = chosen.find((name) => !names.includes(name));
-  if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${names.join(", ")}`);
-  const figures = new Figures();
-  const ratios: BenchRatio[] = [];
-  const failedParts: string[] = [];
-  for (const [name, measure] of Object.entries(parts)) {
-    if (chosen.length > 0 && !chosen.includes(name)) continue;
-    progress(`${name} …`);
-    try {
-      ratios.push(...(await measure(plans[size], figures, progress)));
-    } catch (error) {
-      progress(inspect(error));
-      failedParts.push(name);
-    }
-  }
-  return { rows: figures.rows, ratios, ...(failedParts.length > 0 && { failedParts }) };
-};
+/** Runs the benchmark. */
+export const runBench = benchOf(parts, plans);

@@ -21,8 +21,8 @@ export interface Plan {
 }
 
 /** A part starts its own processes, adds its rows to `figures`, and returns its goals. */
-export type Part = (
-  plan: Plan,
+export type Part<P = Plan> = (
+  plan: P,
   figures: Figures,
   progress: (line: string) => void,
 ) => Promise<readonly BenchRatio[]>;

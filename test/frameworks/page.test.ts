@@ -1,0 +1,23 @@
+/** docs/from-redis.md shows only what the applications in apps/ are tested with. */
+import { expect, test } from "vitest";
+import { blocksOf } from "../tidy/page-rules.ts";
+import { readFiles } from "../tidy/tree.ts";
+import { allFrameworks, oauth2Flags } from "./frameworks.ts";
+import { sectionOf } from "./page.ts";
+
+function withoutIndent(text: string): string {
+  return text.replaceAll(/^\s+/gm, "");
+}
+
+test("each snippet is part of an application", () => {
+  const texts = readFiles(/^test\/frameworks\/apps\//).map(({ text }) => withoutIndent(text));
+  const snippets = blocksOf(sectionOf("Frameworks")).map(({ text }) => withoutIndent(text));
+  const others = snippets.filter((snippet) => !texts.some((text) => text.includes(snippet)));
+  expect(others).toEqual([oauth2Flags]);
+});
+
+test("the paths of tags are those with which the applications are signed out", () => {
+  const rows = sectionOf("Sign out everywhere").matchAll(/^\| [^|]+ \| `([^`]+)` \|/gm);
+  const tested = allFrameworks.flatMap(({ tagPath }) => tagPath ?? []);
+  expect(new Set([...rows].map(([, path]) => path))).toEqual(new Set(tested));
+});
