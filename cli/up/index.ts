@@ -7,7 +7,8 @@
 export { configMapYaml } from "./config-map.ts";
 export { folderSections } from "./folder-status.ts";
 export type { FolderStatus } from "./folder-status.ts";
-export { loadManifests, redisProblems } from "./load-folder.ts";
+export { loadManifests } from "./load-folder.ts";
+export { redisProblems } from "./redis-tiers.ts";
 export { LocalError, formatProblem } from "./local-error.ts";
 export type { LocalErrorCode, Problem } from "./local-error.ts";
 export { fieldProblem, parseLocatedDocuments, problemOf } from "./located-document.ts";

@@ -14,6 +14,7 @@ import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import { type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
+import { redisProblems } from "./redis-tiers.ts";
 
 /** The resources of a folder, with their contracts resolved. */
 export interface LoadedManifests {
@@ -78,16 +79,6 @@ export function hasRelief({ spec }: SessionTier): boolean {
 /** Whether any tier has shared sessions, so that relief nodes must run. */
 export function needsRelief({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
   return tiers.some(({ resource }) => hasRelief(resource));
-}
-
-/** The tiers with `redis` that select a program. A valid folder has at most one. */
-export function redisTiersOf(
-  { tiers }: Pick<LoadedManifests, "tiers">,
-  labels: Readonly<Record<string, string>>,
-): Located<SessionTier>[] {
-  return tiers.filter(
-    ({ resource: { spec } }) => spec.redis !== undefined && selects(spec.front.selector, labels),
-  );
 }
 
 /** Whether any tier stores its sessions where the next run finds them. */
@@ -161,19 +152,6 @@ function deliverProblems(it: Resolved<Capability>, apps: readonly LocatedApp[]):
     const remedy = `Write the same port in both.`;
     return [fieldProblem(it.document, ["spec", "deliver", "port"], { problem, remedy })];
   });
-}
-
-/** No Redis command names a tier, so a sidecar can serve only one. */
-export function redisProblems(
-  manifests: LoadedManifests,
-  app: Pick<LocatedApp["app"], "name" | "labels">,
-): Problem[] {
-  const [first, ...others] = redisTiersOf(manifests, app.labels);
-  const problem = `is a second Redis listener for ${app.name}, beside that of ${first?.resource.metadata.name ?? ""}`;
-  const remedy = "Remove it, or select other programs.";
-  return others.map(({ document }) =>
-    fieldProblem(document, ["spec", "redis"], { problem, remedy }),
-  );
 }
 
 function unselectedWarnings(

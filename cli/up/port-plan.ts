@@ -1,7 +1,8 @@
 /** Assigns ports to replicas before anything is started. */
 import { createServer } from "node:net";
 import type { LocatedApp } from "./apps-file.ts";
-import { type LoadedFolder, redisTiersOf } from "./load-folder.ts";
+import type { LoadedFolder } from "./load-folder.ts";
+import { redisTiersOf } from "./redis-tiers.ts";
 import { LocalError } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 

@@ -10,8 +10,8 @@ import {
   loadManifests,
   needsRelief,
   outlivesRun,
-  redisTiersOf,
 } from "./load-folder.ts";
+import { redisTiersOf } from "./redis-tiers.ts";
 import { LocalError } from "./local-error.ts";
 import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
 import type { Output, ReadySummary } from "./output.ts";

@@ -2,7 +2,12 @@
 apps:
   - name: shop
     labels: { app: shop }
-    command: [sh, -c, "exec .venv/bin/gunicorn --bind 127.0.0.1:$PORT --threads 4 --no-control-socket wsgi"]
+    command:
+      [
+        sh,
+        -c,
+        "exec .venv/bin/gunicorn --bind 127.0.0.1:$PORT --threads 4 --no-control-socket wsgi",
+      ]
     replicas: 2
     port: 8000
     env:

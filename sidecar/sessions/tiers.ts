@@ -209,10 +209,11 @@ function stateOf({ host: { state }, redis }: Front): TierState | undefined {
 function viewOf({ host, shared, redis }: Front): TierView {
   const { table, ...view } = host.view;
   if (shared === undefined) return { ...view, table };
-  const notServing = shared.lacksRelay
+  const unreachable = shared.lacksRelay
     ? "none of its relays can be reached"
     : "too few of its relief pods respond";
-  const unavailable = shared.isUnavailable ? { notServing } : redis?.problem === undefined ? {} : { notServing: redis.problem };
+  const notServing = shared.isUnavailable ? unreachable : redis?.problem;
+  const unavailable = notServing === undefined ? {} : { notServing };
   const refusals = redis && { recentRefusals: redis.recentRefusals };
   return { ...unavailable, ...view, ...refusals, sharedTable: table };
 }

@@ -312,14 +312,18 @@ describe("of StatefulSets the operator may make", () => {
   };
 
   test("those that keep the sessions of a tier", async () => {
+    const [, budget] = reliefObjects({ namespace, name: "good", uid, ...room }, injectionSettings);
+    const budgets = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`;
+    const free = { ...budget, metadata: { name: "free" } };
+    const tryFree = () => said(operator.api.create(`${budgets}?dryRun=All`, free));
+    // A policy takes a moment until it is in force.
+    await eventually(async () => (await tryFree()).includes(refusingPolicies.budgets), {
+      intervalMs: 200,
+    });
     expect(await said(operator.api.create(sets, setOf("good")))).toBe("");
     // With the Secret of a Valkey.
     expect(await said(operator.api.create(sets, setOf("elsewhere", true)))).toBe("");
-    const [, budget] = reliefObjects({ namespace, name: "good", uid, ...room }, injectionSettings);
-    const budgets = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`;
     expect(await said(operator.api.create(budgets, budget))).toBe("");
-    const free = { ...budget, metadata: { name: "free" } };
-    expect(await said(operator.api.create(budgets, free))).toContain(refusingPolicies.budgets);
     const metadata = { ...budget.metadata, name: "all" };
     const ofAll = { ...budget, metadata, spec: { maxUnavailable: 0, selector: {} } };
     expect(await said(operator.api.create(budgets, ofAll))).toContain(

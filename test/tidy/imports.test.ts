@@ -23,6 +23,8 @@ async function brokenArrows(baseDir: string, files: readonly string[]): Promise<
     ruleSet: { forbidden: [...rules] },
     // Imports of types count too; "specify" keeps them apart so that cycles can be by value only.
     tsPreCompilationDeps: "specify",
+    // These applications install their own packages.
+    exclude: { path: "^test/frameworks/apps/" },
     doNotFollow: { path: "node_modules" },
     enhancedResolveOptions: {
       extensions: [".ts", ".js", ".d.ts"],

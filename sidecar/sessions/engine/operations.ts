@@ -97,7 +97,7 @@ export interface Change {
   readonly maxValueBytes: number;
 }
 
-/** The limits of a change. Its operations, and its outcomes, may exceed one value by `moreBytes`. */
+/** The limits of a change. Its operations, or its outcomes, may exceed a value by `moreBytes`. */
 export const changeLimits = { operations: 128, moreBytes: 65_536 } as const;
 
 interface Step {

@@ -55,6 +55,11 @@ const refusalMessages: Readonly<Record<RefusalReason, string>> = {
   tooLarge: "a Redis write was refused because its value is too large; raise table.entrySizeBytes",
 };
 
+const remedies = {
+  socket: "Stop the program that uses it",
+  port: "Stop the program that uses it, or create the SessionTier with another redis.port",
+} as const;
+
 /** The listener of one tier. */
 export class RedisListener {
   /** The writes that it has refused since it was created. */
@@ -140,8 +145,8 @@ export class RedisListener {
     if (this.#isClosed || problem !== undefined) server.close();
     else this.#servers.push(server);
     if (this.#isClosed) return;
-    const remedy = "Stop the program that uses it, or create the SessionTier with another redis.port";
-    this.#setProblem(what, problem && `the Redis listener of ${this.#name} cannot open its ${what} (${problem}). ${remedy}`);
+    const failure = `the Redis listener of ${this.#name} cannot open its ${what}`;
+    this.#setProblem(what, problem && `${failure} (${problem}). ${remedies[what]}`);
     if (problem === undefined) return;
     this.#components.timers.after(listenRetryMs, () => {
       if (!this.#isClosed) void this.#listen(what, checksUser, bind);

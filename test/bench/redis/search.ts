@@ -23,7 +23,7 @@ async function fill(client: Redis, count: number): Promise<void> {
   await client.call("FT.CREATE", ...`shop ON JSON PREFIX 1 sess: SCHEMA ${schema}`.split(" "));
 }
 
-/** @returns how long a search took, ms. @throws {Error} when it finds another number of sessions. */
+/** @returns how long a search took, ms. @throws {Error} for a wrong number of matches. */
 async function timeSearch(client: Redis, query: string, matches: number): Promise<number> {
   const startMs = performance.now();
   const [found] = (await client.call("FT.SEARCH", "shop", query, "DIALECT", 2)) as [number];

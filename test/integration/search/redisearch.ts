@@ -1,6 +1,6 @@
 /**
- * The real RediSearch, as an oracle. Neither Debian nor conda-forge has the module, so it comes from
- * a third party's wheel. Its licence allows tests only: never commit it or ship it.
+ * The real RediSearch, as an oracle. Neither Debian nor conda-forge has the module, so it comes
+ * from a third party's wheel. Its licence allows tests only: never commit it or ship it.
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -56,6 +56,16 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
+    name: "writes-refused",
+    what: "The Redis listener refuses writes, because values are too large or the relief pods are full. Many frameworks hide that.",
+    says: { status: ["WRITES_REFUSED", "refused"] },
+    next: "Raise the setting that the problem names: `spec.table.entrySizeBytes` or `spec.relief.expansion.memory`.",
+    made: {
+      file: "test/unit/cli/up/folder-status.test.ts",
+      test: "Redis writes that were refused",
+    },
+  },
+  {
     name: "keepers-away",
     what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out.",
     says: { alert: "SpillwaySessionsAway" },

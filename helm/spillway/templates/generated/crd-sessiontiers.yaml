@@ -64,6 +64,8 @@ spec:
                   fieldPath: .redis
                 - rule: "!has(self.redis) || has(self.relief)"
                   message: "has redis without relief, but the relief pods carry out the commands. Add relief: {}, or remove redis."
+                - rule: "!has(self.indexes) || has(self.redis)"
+                  message: "has indexes without redis, but only a tier with redis can be searched. Remove indexes, or create the SessionTier with redis: {}."
                 - rule: "!has(self.redis) || !has(self.relief) || !has(self.relief.valkey)"
                   message: has both redis and relief.valkey, but Redis commands only find sessions that the relief pods store. Write only one of them.
                 - rule: "!has(self.redis) || !has(self.relief) || !has(self.relief.gateway)"
@@ -479,6 +481,114 @@ spec:
                         x-kubernetes-validations:
                           - rule: self.matches(r'^(\$(\.[^.[\]"]+|\["[^"]+"\]|\[[0-9]{1,4}\])+|[^$].*)$')
                             message: is malformed. Write a path such as $.user or $.passport.user, or the name of a hash field.
+                indexes:
+                  maxItems: 16
+                  type: array
+                  description: Indexes for searches, besides those of FT.CREATE. They need `redis`. You can change them at any time, and they cover existing sessions at once.
+                  x-kubernetes-validations:
+                    - rule: self.all(a, self.exists_one(b, b.name == a.name))
+                      message: has a name twice. Give each its own name.
+                  items:
+                    type: object
+                    required:
+                      - name
+                      - fields
+                    description: One index.
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                        description: Its name in searches.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^[-A-Za-z0-9_:.]+$')
+                            message: "is malformed. Write a name of letters, digits and - _ : . such as sessions."
+                      database:
+                        description: The Redis database whose keys it covers. HTTP and the SDK write to 0.
+                        type: integer
+                        minimum: 0
+                        maximum: 15
+                        default: 0
+                        format: int32
+                      prefixes:
+                        description: "It covers the keys that begin with one of these. Empty: all keys."
+                        maxItems: 8
+                        type: array
+                        default: []
+                        items:
+                          type: string
+                          maxLength: 128
+                          description: One prefix.
+                          x-kubernetes-validations:
+                            - rule: self.matches(r'^([^:]*:){1,4}$')
+                              message: is malformed. Write a prefix that ends in a colon and has at most four, such as sess:.
+                      fields:
+                        minItems: 1
+                        maxItems: 32
+                        type: array
+                        description: What queries can ask for.
+                        x-kubernetes-validations:
+                          - rule: self.all(a, self.exists_one(b, b.name == a.name))
+                            message: has a name twice. Give each its own name.
+                          - rule: self.all(f, f.path.startsWith('$')) || self.all(f, !f.path.startsWith('$'))
+                            message: has both JSON paths and hash fields. Make one index for strings that hold JSON, and another for hashes.
+                        items:
+                          type: object
+                          required:
+                            - name
+                            - path
+                          description: One field.
+                          x-kubernetes-validations:
+                            - rule: self.type != 'Vector' || has(self.dimensions)
+                              message: is a Vector without dimensions. Add dimensions.
+                          properties:
+                            name:
+                              type: string
+                              maxLength: 63
+                              description: Its name in queries.
+                              x-kubernetes-validations:
+                                - rule: self.matches(r'^[A-Za-z0-9_]+$')
+                                  message: is malformed. Write a name of letters, digits and _ such as user.
+                            path:
+                              type: string
+                              maxLength: 128
+                              description: Where a session has its value.
+                              x-kubernetes-validations:
+                                - rule: self.matches(r'^(\$(\.[^.[\]*]+|\["[^"\\]+"\]|\[[0-9]{1,4}\]|\[\*\]){1,16}|[^$].*)$')
+                                  message: is malformed. Write a path such as $.user or $.roles[*], or the name of a hash field.
+                            type:
+                              description: How it is searched.
+                              type: string
+                              enum:
+                                - Tag
+                                - Numeric
+                                - Text
+                                - Vector
+                              default: Tag
+                            separator:
+                              type: string
+                              maxLength: 1
+                              description: "Splits the value of a Tag. Default: a comma in a hash, and none in JSON."
+                              x-kubernetes-validations:
+                                - rule: self.matches(r'^[ -~]$')
+                                  message: is malformed. Write one ASCII character such as ;.
+                            caseSensitive:
+                              description: Whether a Tag's case counts.
+                              type: boolean
+                              default: false
+                            dimensions:
+                              description: Length of a Vector.
+                              type: integer
+                              minimum: 1
+                              maximum: 4096
+                              format: int32
+                            metric:
+                              description: Distance between Vectors.
+                              type: string
+                              enum:
+                                - Cosine
+                                - L2
+                                - IP
+                              default: Cosine
                 maxStaleness:
                   type: string
                   maxLength: 32

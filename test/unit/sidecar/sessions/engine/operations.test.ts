@@ -12,7 +12,7 @@ const prefixes = ["12345678"];
 
 function change(operations: Operation[], found?: SessionRecord, nowMs = 0) {
   const call = { type: "change", key: "k", operations, prefixes, maxValueBytes: 20 } as const;
-  const plan = planCall(call, 1, { found, nowMs, lifetime, redis: { tags: [] } });
+  const plan = planCall(call, 1, { found, nowMs, lifetime, redis: { tagsOf: () => [] } });
   return { ...plan, event: eventKindOf(call, plan.result) };
 }
 
