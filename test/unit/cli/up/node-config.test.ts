@@ -108,6 +108,7 @@ test("the configuration of a demand's sidecar, whole", () => {
       readyFile: /run/x/web-0/ready.json
       opsSocket: /run/x/web-0.ops
       unsavedFile: /run/x/web-0/unsaved.json
+      redisSocket: /run/x/web-0.resp
     discovery:
       multicast:
         port: 7077
