@@ -81,7 +81,8 @@ export class RandomSearches {
     const some = (all: readonly string[]) => this.#times(1, 3, () => this.#random.pick(all));
     const text = () =>
       this.#times(1, 5, () => this.#random.pick(words) + this.#random.pick(separators)).join("");
-    const numbers = () => this.#times(3, 3, () => Math.fround(4 * this.#random.next() - 2));
+    // The oracle would change the last digit of a number with 16 digits.
+    const numbers = () => this.#times(3, 3, () => this.#random.integer(-8_192, 8_192) / 4_096);
     const all = {
       user: this.#random.pick(users),
       roles: isJson ? some(tags) : some(tags).join(this.#random.pick([",", " , "])),
