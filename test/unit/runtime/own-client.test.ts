@@ -25,6 +25,14 @@ test("a program of this user is known, from the address that sidecars use", asyn
   expect(await isFromSameUser(await accepted(from("127.0.0.2")))).toBe(false);
 });
 
+test("a program of this user is known if it uses an IPv6 socket, as Java does", async () => {
+  const socket = await accepted((port) => {
+    const client = connect({ port, host: "::ffff:127.0.0.1" });
+    onTestFinished(() => void client.destroy());
+  });
+  expect(await isFromSameUser(socket)).toBe(true);
+});
+
 skipUnless(isRoot(), "needs root: it runs a program as another user")("another user", () => {
   test("is told from this one", async () => {
     const socket = await accepted((port) => {
