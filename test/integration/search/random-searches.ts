@@ -156,7 +156,13 @@ export class RandomSearches {
   }
 
   #filter(depth: number): string {
-    const all = () => this.#times(1, 2, () => this.#unary(depth)).join(" ");
+    const all = () => {
+      const [first = "", second] = this.#times(1, 2, () => this.#unary(depth));
+      if (second === undefined) return first;
+      // RediSearch reads `-a b*` as `-(a b*)`, although it reads `-a b` as `(-a) b`.
+      const isMisread = first.startsWith("-") && /^(?:\*|\w+\*)/.test(second);
+      return isMisread ? `(${first}) ${second}` : `${first} ${second}`;
+    };
     return this.#times(1, 2, all).join(this.#random.pick([" | ", "|"]));
   }
 

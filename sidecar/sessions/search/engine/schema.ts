@@ -67,7 +67,8 @@ export function parseSchema(all: readonly Argument[], tagPaths: readonly string[
     const tagPath = tagPaths.find((it) => JSON.stringify(stepsOf(it)) === steps);
     const options = parseOptions(args, on, tagPath);
     const isSortable = args.take("SORTABLE") !== undefined;
-    const keepsCase = args.take("UNF") || (options.type === "TAG" && options.isCaseSensitive);
+    const isCaseSensitive = options.type === "TAG" && options.isCaseSensitive;
+    const keepsCase = args.take("UNF") !== undefined || isCaseSensitive || on === "JSON";
     fields.push({ path, name, isSortable, isNormalized: isSortable && !keepsCase, ...options });
   } while (!args.isAtEnd);
   if (fields.length > searchLimits.fields) {
