@@ -5,10 +5,12 @@
  * value. These tags are never inherited, so a session loses one when its user signs out.
  *
  * **Bars.** A revoked key is barred until its record would have expired. HTTP and the SDK cannot
- * write it. A Redis client can, but only a value without tags: PHP and Laravel reuse the id of the
- * cookie, and nobody could sign in again if they could not store a CSRF token. Each later record
- * carries the end of the bar unchanged, also a tombstone. It is retained that long, because the
- * revoked tombstone's expiry is among its former ones.
+ * write it. A Redis client can write a value without tags: PHP and Laravel reuse the id of the
+ * cookie, and nobody could sign in again if they could not store a CSRF token. That is safe only if
+ * the revoked value had a tag, since a late save of it is then recognized. Only such a tombstone
+ * has `barredUntilMs`, and any other revoked key takes no write at all. Each later record carries
+ * the end of the bar unchanged, also a tombstone. It is retained that long, because the revoked
+ * tombstone's expiry is among its former ones.
  */
 import {
   isExpected,
@@ -83,10 +85,8 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
   const before = isAlive(found, nowMs) ? found : undefined;
   const tags = tagsAfter(write, before, context);
   const barredUntilMs = barEndOf(context);
-  if (
-    barredUntilMs !== undefined &&
-    (write.passesBarUntagged !== true || (tags ?? []).length > 0)
-  ) {
+  const mayPass = write.passesBarUntagged === true && found?.barredUntilMs !== undefined;
+  if (barredUntilMs !== undefined && (!mayPass || (tags ?? []).length > 0)) {
     return { ok: false, refusal: "revoked" };
   }
   const { value, expected } = write;
@@ -187,14 +187,22 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
   // A second sign-out does not shorten the tombstone of the first.
   const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);
+  const barEndMs = found?.barredUntilMs === undefined ? undefined : barEndOf(context);
   return {
     firstVersion: version,
     version,
     expiresAtMs,
     hardExpiresAtMs: expiresAtMs,
     isRevoked: isStillRevoked,
-    barredUntilMs: found?.barredUntilMs === undefined ? undefined : barEndOf(context),
+    barredUntilMs: revokes && hadTag(context) ? Math.max(expiresAtMs, barEndMs ?? 0) : barEndMs,
   };
+}
+
+/** Whether the value names a user, or did so until the key was deleted. */
+function hadTag({ found, nowMs, redis }: RecordContext): boolean {
+  if (redis === undefined || found === undefined) return false;
+  if (isAlive(found, nowMs)) return redis.tagsOf(found).length > 0;
+  return found.isRevoked !== true && (found.formerTags ?? []).length > 0;
 }
 
 function nextVersion({ found, nowMs, last = noStamp }: RecordContext): Stamp {

@@ -93,11 +93,13 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
     }
     case "end": {
       const { revokes, ifTagged } = call;
-      if (ifTagged !== undefined && found?.tags?.includes(ifTagged) !== true) {
+      const isDeleted = ifTagged !== undefined && wasDeletedWith(ifTagged, context);
+      if (ifTagged !== undefined && !isDeleted && found?.tags?.includes(ifTagged) !== true) {
         return { result: { type: "ended", wasAlive: false } };
       }
       const wasAlive = isAlive(found, nowMs);
-      const record = tombstoneOf(revokes && (wasAlive || ifTagged === undefined), context);
+      const bars = revokes && (wasAlive || isDeleted || ifTagged === undefined);
+      const record = tombstoneOf(bars, context);
       return { result: { type: "ended", wasAlive }, record };
     }
     case "change":
@@ -118,6 +120,16 @@ function decideChange(
   if (!isAlive(last, nowMs)) return { result: { type: "ended", wasAlive, outcomes }, record };
   const value = last.value === writtenValueOf(call) ? undefined : last.value;
   return { result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes }, record };
+}
+
+/**
+ * Frameworks sign out by DEL, which does not stop a late save. So a revocation also bars the keys
+ * that had its tag until they were deleted.
+ */
+function wasDeletedWith(tag: string, { found, nowMs, redis }: RecordContext): boolean {
+  if (redis === undefined || found === undefined || found.value !== undefined) return false;
+  const isUnbarred = found.expiresAtMs > nowMs && found.isRevoked !== true;
+  return isUnbarred && found.formerTags?.includes(tag) === true;
 }
 
 /** The tier's absolute timeout is only for sessions. */

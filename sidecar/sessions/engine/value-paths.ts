@@ -105,14 +105,21 @@ function jsonText(bytes: Uint8Array, at: number): string | undefined {
   }
 }
 
-/** The position of a variable in `name|VALUEname|VALUE`, the default format of PHP's sessions. */
+/**
+ * The position of a variable in `name|VALUEname|VALUE`, the default format of PHP's sessions. A
+ * string inside another format, such as Python's pickle, can imitate that. So the value must begin
+ * with a printable name, and have this form up to its last byte.
+ */
 function phpSessionVariable(bytes: Uint8Array, name: string): number {
-  for (let at = 0; at < bytes.length; ) {
+  let [at, found] = [0, nowhere];
+  while (at < bytes.length) {
     const start = after(bytes, at, "|");
-    if (textOf(bytes, at, start - 1) === name) return start;
+    const variable = textOf(bytes, at, start - 1);
+    if (at === 0 && (variable === undefined || /\p{Cc}/u.test(variable))) return nowhere;
+    if (variable === name) found = start;
     at = phpEnd(bytes, start);
   }
-  return nowhere;
+  return at === bytes.length ? found : nowhere;
 }
 
 /** The position of a member of the array or object at `start`. */

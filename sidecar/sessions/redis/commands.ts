@@ -3,8 +3,8 @@ import { type Command, printable, wordOf } from "./command.ts";
 import { connectionCommands } from "./connection-commands.ts";
 import { keyCommands } from "./key-commands.ts";
 import { lockCommands } from "./lock-commands.ts";
-import { tagCommands } from "./tag-commands.ts";
 import { searchCommands } from "./search-commands.ts";
+import { tagCommands } from "./tag-commands.ts";
 
 /** MULTI, EXEC, DISCARD and QUIT are not here: they belong to the connection. */
 export const commands: ReadonlyMap<string, Command> = new Map(
@@ -30,6 +30,9 @@ const alternatives: readonly (readonly [RegExp, string])[] = [
   [/^(?:[PS]?(?:UN)?SUBSCRIBE|S?PUBLISH)$/, "Use the events of the HTTP API or the SDK"],
   [/^JSON\./, "Store JSON with SET, where FT.SEARCH finds it"],
   [/^MSET(?:NX)?$/, "A change has one key. Use SET for each"],
+  [/^H(?:EXISTS|STRLEN|LEN|KEYS|VALS|SCAN)$/, "Use HGET or HGETALL"],
+  [/^(?:STRLEN|GETRANGE)$/, "Use GET"],
+  [/^GETSET$/, "Use SET with GET"],
   [/^DECR(?:BY)?$/, "Use INCRBY with a negative number"],
 ];
 

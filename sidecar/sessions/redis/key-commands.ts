@@ -1,7 +1,12 @@
 /** The commands for strings, hashes and lifetimes. Each becomes one operation for each key. */
 import { maxDurationMs } from "../../../runtime/index.ts";
 import { decodeHash, encodeHash } from "../engine/hash-value.ts";
-import type { Condition, Operation, Outcome } from "../engine/operations.ts";
+import {
+  changeLimits,
+  type Condition,
+  type Operation,
+  type Outcome,
+} from "../engine/operations.ts";
 import { fromLatin1, toLatin1 } from "../session-keys.ts";
 import {
   type Command,
@@ -81,9 +86,8 @@ export const keyCommands: Commands = {
   HMGET: readFields([2, Infinity], (fields, names) => {
     const values = names.map((name) => fields.get(toLatin1(name)) ?? null);
     // A request that names one large field many times would make a reply of gigabytes.
-    const sizeBytes = values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
-    return sizeBytes > 1_048_576
-      ? { error: "ERR the reply exceeds 1 MiB. Name each field once" }
+    return bytesOf(values) > bytesOf([...fields.values()]) + changeLimits.moreBytes
+      ? { error: "ERR the reply exceeds the size of the hash by 64 KiB. Name each field once" }
       : values;
   }),
   HGETALL: readFields([1, 1], (fields) => ({
@@ -101,6 +105,10 @@ function onKey(arity: Command["arity"], plan: (rest: readonly Buffer[]) => PlanO
 /** A command whose arguments are all keys. */
 function onAll(operation: Operation, reply: KeyPlan["reply"]): Command {
   return { arity: [1, Infinity], plan: (keys) => ({ keys, operation, reply }) };
+}
+
+function bytesOf(values: readonly (Uint8Array | null)[]): number {
+  return values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
 }
 
 function isHash(outcome: Outcome): boolean {

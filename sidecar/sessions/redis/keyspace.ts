@@ -57,6 +57,7 @@ const texts = {
   full:
     "OOM the relief pods of this SessionTier are more than 95 % full, and evict nothing. " +
     "Raise relief.expansion.memory, or use shorter TTLs",
+  barred: "ERR the new key was revoked, and is still barred. Nothing was changed. Use another key",
   unavailable: "ERR the relief pods do not respond. Nothing was changed. Try again in a second",
   unknown:
     "ERR the relief pods do not respond. The change may have been saved, or may still take effect",
@@ -66,6 +67,8 @@ const texts = {
 export class Keyspace {
   readonly #tier: SharedTier;
   readonly #components: KeyspaceComponents;
+  /** The last RENAME of each key that has one in progress. */
+  readonly #renames = new Map<Key["id"], Promise<boolean>>();
 
   constructor(tier: SharedTier, components: KeyspaceComponents) {
     this.#tier = tier;
@@ -100,18 +103,31 @@ export class Keyspace {
    * neither. If the old key was deleted meanwhile, its user has signed out, and the copy goes too.
    * @returns whether the old key existed.
    */
-  async rename(from: Key, to: Key): Promise<boolean> {
+  rename(from: Key, to: Key): Promise<boolean> {
+    // A client repeats a RENAME after it has reconnected. If both ran at once, the slower would
+    // take the other's deletion for a sign-out, and delete the new key.
+    const run = () => this.#rename(from, to);
+    const renamed = this.#renames.get(from.id)?.then(run, run) ?? run();
+    this.#renames.set(from.id, renamed);
+    return renamed.finally(() => {
+      if (this.#renames.get(from.id) === renamed) this.#renames.delete(from.id);
+    });
+  }
+
+  async #rename(from: Key, to: Key): Promise<boolean> {
     let found = await this.#change(from, [{ type: "ttl" }], false);
     if (found.type === "ended" || from.id === to.id) return found.type === "session";
     for (let attempt = 0; attempt < maxRenameAttempts; attempt += 1) {
       const { value, isHash = false, ownTtlMs, expiresInMs, version: ifVersion } = found;
       const ttlMs = ownTtlMs === undefined ? undefined : expiresInMs;
-      await this.#change(to, [{ type: isHash ? "setHash" : "set", value, ttlMs }]);
+      const copy = await this.#change(to, [{ type: isHash ? "setHash" : "set", value, ttlMs }]);
+      // A result has a value only if that is not the written one.
+      if (copy.type === "ended" || copy.value !== undefined) throw new CommandError(texts.barred);
       const next: Applied = await this.#change(from, [{ type: "delete", ifVersion }]);
       const [outcome] = next.outcomes ?? [];
       if (outcome === 1) return true;
       if (outcome === undefined || next.type === "ended") {
-        await this.#change(to, [plainDelete]);
+        await this.#change(to, [{ type: "delete", ifVersion: copy.version }]);
         return false;
       }
       found = next;
@@ -123,11 +139,13 @@ export class Keyspace {
   }
 
   /** The refusal of a value or a transaction that is too large. It is counted. */
-  tooLarge(): CommandError {
+  #tooLarge({ length: count }: readonly Operation[]): CommandError {
     this.#components.onRefused("tooLarge");
+    const orAll = `. The values that a transaction writes, or reads, may have ${changeLimits.moreBytes} bytes more in all`;
     return new CommandError(
       `ERR the value is too large: with its key and ${slotHeaderBytes} bytes more it must fit into ` +
-        `${this.#tier.entrySizeBytes} bytes. Store less, or raise table.entrySizeBytes of the SessionTier`,
+        `${this.#tier.entrySizeBytes} bytes. Store less, or raise table.entrySizeBytes of the SessionTier` +
+        (count > 1 ? orAll : ""),
     );
   }
 
@@ -147,12 +165,13 @@ export class Keyspace {
     if (id === undefined) return missingKeyResult(operations);
     const { keys, entrySizeBytes } = this.#tier;
     const maxValueBytes = Math.max(0, entrySizeBytes - slotHeaderBytes - Buffer.byteLength(id));
-    if (payloadBytesOf(operations) > maxValueBytes + changeLimits.moreBytes) throw this.tooLarge();
+    if (payloadBytesOf(operations) > maxValueBytes + changeLimits.moreBytes)
+      throw this.#tooLarge(operations);
     const prefixes = operations.some(storesValue) ? keys.prefixesOf(database, text) : [];
     const send = () => this.#tier.change(id, { operations, prefixes, maxValueBytes });
     const result = await (isReadCommand ? this.#read(id, operations, send) : send());
     if (result.type === "session" || result.type === "ended") return result;
-    if (result.type === "refused" && result.reason === "large") throw this.tooLarge();
+    if (result.type === "refused" && result.reason === "large") throw this.#tooLarge(operations);
     if (result.type === "refused") {
       this.#components.onRefused("full");
       throw new CommandError(texts.full);

@@ -329,7 +329,7 @@ export class SharedTier implements TierSessions {
     const recorded = this.#gateway && (await this.#recordRevocation(tag));
     // A tier that is too full for the record still ends the sessions that it has.
     if (recorded?.ok === false && recorded !== storageFull) return recorded;
-    const ended = await endTagged(this.#front, this.#tagOf(tag));
+    const ended = await endTagged(this.#front, this.#tagOf(tag), this.#redis !== undefined);
     if (recorded?.ok === false) return recorded;
     return ended.ok ? { ok: true, value: { revokedAtMs: Date.now(), count: ended.value } } : ended;
   }

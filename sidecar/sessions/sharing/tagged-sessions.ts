@@ -15,6 +15,9 @@ import { sessionsUnavailable } from "./result-refusals.ts";
 /** The calls of one list or revocation in flight, and their values. Others wait behind them. */
 const inFlight = { calls: 32, bytes: 1_048_576 } as const;
 
+/** The searches of one revocation. */
+const maxPasses = 16;
+
 const listFailed = ({ lacksRelay }: FrontHost) =>
   sessionsUnavailable("The list may be incomplete, so none is returned.", lacksRelay);
 const revocationFailed = ({ lacksRelay }: FrontHost) =>
@@ -48,18 +51,34 @@ export async function listTagged(
   return { ok: true, value: { sessions } };
 }
 
-/** @returns how many sessions were alive. */
-export async function endTagged(front: FrontHost, tag: string): Promise<Result<number>> {
+/**
+ * @param mayBeRenamed A key that is listed but gone may live on under a name that the list lacks.
+ *   If so, the search is repeated until it finds no further such key.
+ * @returns how many sessions were alive.
+ */
+export async function endTagged(
+  front: FrontHost,
+  tag: string,
+  mayBeRenamed: boolean,
+): Promise<Result<number>> {
+  const seen = new Set<string>();
   let count = 0;
-  for await (const keys of keysOf(front, tag, undefined, inFlight.calls)) {
-    if (keys === undefined) return revocationFailed(front);
-    const ends = keys.map((key) => front.call({ type: "end", key, revokes: true, ifTagged: tag }));
-    for (const result of await Promise.all(ends)) {
-      if (result.type !== "ended") return revocationFailed(front);
-      if (result.wasAlive) count += 1;
+  for (let pass = 0; pass < maxPasses; pass += 1) {
+    let isAnyGone = false;
+    for await (const listedKeys of keysOf(front, tag, undefined, inFlight.calls)) {
+      if (listedKeys === undefined) return revocationFailed(front);
+      const keys = listedKeys.filter((key) => !seen.has(key));
+      if (mayBeRenamed) for (const key of keys) seen.add(key);
+      const end = (key: string) => front.call({ type: "end", key, revokes: true, ifTagged: tag });
+      for (const result of await Promise.all(keys.map(end))) {
+        if (result.type !== "ended") return revocationFailed(front);
+        if (result.wasAlive) count += 1;
+        else isAnyGone = true;
+      }
     }
+    if (!mayBeRenamed || !isAnyGone) return { ok: true, value: count };
   }
-  return { ok: true, value: count };
+  return revocationFailed(front);
 }
 
 /** Yields the keys in batches, each key once. It yields undefined if a search has failed. */

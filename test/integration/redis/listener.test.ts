@@ -26,7 +26,7 @@ const releaseLock = "b70c2384248f88e6b75b9f89241a180f856ad852";
 
 let tier: RedisTier;
 beforeAll(async () => {
-  tier = await startRedisTier();
+  tier = await startRedisTier({ tags: ["$.user"] });
   await tier.processes.balanced();
 });
 afterAll(() => tier.close());
@@ -173,6 +173,25 @@ test("what is not supported is refused by name, and changes nothing", async () =
       ]),
     ).toEqual([expect.stringContaining("1 to 255 bytes of UTF-8"), nil, ":0\r\n"]);
   }
+});
+
+test("the sessions of a tag are listed by handle, and revoked at every front", async () => {
+  const [client, other] = [await at(0), await at(1)];
+  const keys = ["tagged:1", "tagged:2", "tagged:3"];
+  const saves = keys.map((key) => ["SET", key, '{"user":"ann"}']);
+  await client.pipeline([...saves, ["DEL", "tagged:3"]]);
+  const listed = await other.send("SPILLWAY.LIST", "ann");
+  expect(listed.match(/handle:[\w-]{32}/g)).toHaveLength(2);
+  expect(listed).not.toContain("tagged");
+  expect(await other.send("SPILLWAY.REVOKE", "ann")).toBe(":2\r\n");
+  expect(await client.pipeline(saves)).toEqual([ok, ok, ok]);
+  expect(await client.send("EXISTS", ...keys)).toBe(":0\r\n");
+});
+
+test("a reply cannot be multiplied by naming one field many times", async () => {
+  const client = await at(0);
+  await client.send("HSET", "repeated", "f", "v".repeat(500));
+  expect(await client.send("HMGET", "repeated", ...times(200, () => "f"))).toMatch(/^-ERR/);
 });
 
 test("a .NET client may subscribe to its channel", async () => {

@@ -125,3 +125,21 @@ test("HTTP and the SDK cannot write a barred key at all", () => {
   it.set({});
   expect(it.write({})).toEqual({ type: "refused", reason: "revoked" });
 });
+
+test("a revoked value without a tag does not come back with a late save", () => {
+  const it = new Key();
+  it.set({ uid: "ann" });
+  it.call({ type: "end", key, revokes: true });
+  expect(it.set({ uid: "ann" })).toBe(false);
+  it.call({ type: "end", key, revokes: true });
+  expect(it.set({ uid: "ann" })).toBe(false);
+});
+
+test("a revocation also bars a key whose user has just signed out", () => {
+  const it = new Key();
+  it.set({ user: "ann" });
+  it.apply({ type: "delete" });
+  it.call({ type: "end", key, revokes: true, ifTagged: hashOf("ann") });
+  it.nowMs = hourMs;
+  expect([it.set({ user: "ann" }), it.set({ csrf: 1 })]).toEqual([false, true]);
+});

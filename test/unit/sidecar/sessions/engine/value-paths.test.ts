@@ -69,6 +69,16 @@ test("a string that holds a document is not entered", () => {
   }
 });
 
+test.for([
+  ["pickle", "\x80\x05\x95}\x94(\x8c\x04note\x94\x8c\x13", "\x94u."],
+  ["Marshal", '\x04\x08{\x06:\tnote"\x18', ""],
+  ["msgpack", "\x81\xa4note\xb3", ""],
+  ["a form", "note=", "&user=eve"],
+])("a string in %s cannot pass for a session of PHP", ([, before, after]) => {
+  const value = Buffer.from(`${before}|N;user|s:3:"vic";${after}`, "latin1");
+  expect(tagAt({ value }, "$.user")).toBeUndefined();
+});
+
 test("deep nesting and Python's NaN do not hide a tag", () => {
   const depth = 100_000;
   const json = `{"a": ${"[".repeat(depth)}${"]".repeat(depth)}, "b": NaN, "user": "zo\\u00eb"}`;

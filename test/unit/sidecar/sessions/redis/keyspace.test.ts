@@ -6,6 +6,7 @@ import {
   plainRead,
   ReadFailure,
 } from "../../../../../sidecar/sessions/redis/keyspace.ts";
+import { FrontHost } from "../../../../../sidecar/sessions/sharing/front-host.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 import { valueOf } from "../../../../support/tier-rig.ts";
 
@@ -31,7 +32,10 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
 }
 
 async function startFronts(maxStalenessMs = 0) {
-  const rig = await SharedSessionsRig.start(1, undefined, { maxStalenessMs });
+  const rig = await SharedSessionsRig.start(1, undefined, {
+    maxStalenessMs,
+    redisTags: ["$.user"],
+  });
   return { rig, one: frontOf(rig, "web-0"), other: frontOf(rig, "web-1") };
 }
 
@@ -95,6 +99,40 @@ test.for([
     );
   },
 );
+
+const ann = '{"user":"ann"}';
+
+test("a RENAME that is sent twice at once keeps the new key", async () => {
+  const { rig, one } = await startFronts();
+  await one.apply("old", set("a"));
+  const rename = () => one.keyspace.rename(one.keyOf("old"), one.keyOf("new"));
+  expect(await rig.after(Promise.all([rename(), rename()]))).toEqual([true, false]);
+  expect(await one.apply("new", plainRead)).toBe("a");
+});
+
+test("a RENAME to a barred key is refused, and keeps the old key", async () => {
+  const { rig, one } = await startFronts();
+  await one.apply("new", set(ann));
+  await rig.after(one.tier.revoke({ tag: "ann" }));
+  await one.apply("old", set(ann));
+  const renamed = one.keyspace.rename(one.keyOf("old"), one.keyOf("new")).catch(String);
+  expect(await rig.after(renamed)).toContain("barred");
+  expect(await one.apply("old", plainRead)).toBe(ann);
+});
+
+test("a session does not escape a revocation by being renamed after it was listed", async () => {
+  const { rig, one, other } = await startFronts();
+  await one.apply("old", set(ann));
+  const search = vi.spyOn(FrontHost.prototype, "call");
+  search.mockImplementationOnce(async function (this: FrontHost, call) {
+    search.mockRestore();
+    const keys = await this.call(call);
+    await other.keyspace.rename(other.keyOf("old"), other.keyOf("new"));
+    return keys;
+  });
+  expect(valueOf(await rig.after(one.tier.revoke({ tag: "ann" }))).count).toBe(1);
+  expect(await other.apply("new", plainRead)).toBeUndefined();
+});
 
 test("a read outlasts an outage that is longer than one call", async () => {
   const { rig, one, other } = await startFronts();
