@@ -147,7 +147,10 @@ function tagsAt(view: Buffer, first: number, end: number): readonly string[] {
   if (first === end) return noTags;
   const tags: string[] = [];
   for (let next = first; next < end; next += tagBytes) {
-    tags.push(view.toString("latin1", next, next + tagBytes));
+    // For so few bytes, this is faster than `toString`, which leaves JavaScript.
+    const codes = new Array<number>(tagBytes);
+    for (let byte = 0; byte < tagBytes; byte += 1) codes[byte] = view[next + byte] ?? 0;
+    tags.push(String.fromCharCode(...codes));
   }
   return tags;
 }

@@ -43,8 +43,9 @@ export function documentOf(stored: StoredValue, { on }: Schema): StoredDocument 
 }
 
 /** As UTF-8. */
-export function textOf({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString();
+export function textOf(bytes: Uint8Array): string {
+  if (Buffer.isBuffer(bytes)) return bytes.toString();
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
 }
 
 function parseJson(text: string): unknown {
