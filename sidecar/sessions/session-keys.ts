@@ -3,6 +3,7 @@
  * neither a key nor a relief pod's disk lets anyone sign in.
  */
 import { hash } from "node:crypto";
+import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { keyBytes } from "../store/record-bytes.ts";
 import { maxPrefixes } from "../store/records/index.ts";
 import { type HashSeed, TableKey } from "./table/index.ts";
@@ -15,6 +16,8 @@ export class SessionKeys {
   readonly #seed: Buffer;
   readonly #id: TableKey;
   readonly #tag: TableKey;
+  /** Nearly all keys of an application have the same prefixes. */
+  readonly #prefixes = new RecentMap<string, string>(64);
 
   /** @param seed The hash seed of the tier's tables, which is the same in every pod. */
   constructor(seed: HashSeed) {
@@ -70,7 +73,11 @@ export class SessionKeys {
     const prefixes: string[] = [];
     let end = 0;
     do {
-      prefixes.push(toLatin1(this.forPrefix(database, key.slice(0, end))));
+      const prefix = key.slice(0, end);
+      const name = `${database} ${prefix}`;
+      const digest = this.#prefixes.get(name) ?? toLatin1(this.forPrefix(database, prefix));
+      this.#prefixes.set(name, digest);
+      prefixes.push(digest);
       end = key.indexOf(":", end) + 1;
     } while (end > 0 && prefixes.length < maxPrefixes);
     return prefixes;

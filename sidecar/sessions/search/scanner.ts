@@ -111,7 +111,11 @@ export class Scanner {
     for (const it of this.#jobs) if (it.dueAtMs <= nowMs) this.#sendPage(it, false);
     const endMs = this.#components.clock.nowMs();
     // If this process was paused meanwhile, the slice only seems to have been long.
-    this.#pausedUntilMs = endMs + Math.min(pauseFactor * (endMs - nowMs), page.waitMs);
+    const pauseMs = Math.min(pauseFactor * (endMs - nowMs), page.waitMs);
+    // On a busy pod a pause ends late. The next one is shorter by that, or by half.
+    const lateMs = nowMs - this.#pausedUntilMs;
+    const creditMs = lateMs < page.waitMs ? Math.min(lateMs, pauseMs / 2) : 0;
+    this.#pausedUntilMs = endMs + pauseMs - creditMs;
   }
 
   #slice(job: Job, untilMs: number): void {

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { rmSync, globSync } from "node:fs";
 import { SessionCacheManager } from "../../../../../sidecar/sdk/index.ts";
 import {
@@ -31,6 +31,15 @@ test.each([-5, 1.5, Number.NaN])("the seed %d of the older form is refused by it
 test("an option of today beside the older form is refused: it would count for nothing", () => {
   const options = { cache: {}, ttlMs: 5 };
   expect(() => fromLruOptions(options)).toThrow("`ttlMs`");
+});
+
+test("a seed names the same table from every working directory", () => {
+  const tableFrom = (folder: string) => {
+    const cwd = vi.spyOn(process, "cwd").mockReturnValue(folder);
+    onTestFinished(() => cwd.mockRestore());
+    return fromLruOptions({ manage_section: true, cache: { seed: 7 } }).table;
+  };
+  expect(tableFrom("/srv/web")).toBe(tableFrom("/srv/jobs"));
 });
 
 test("processes with one token path use one table, others another", () => {
