@@ -17,6 +17,7 @@ import { WriteAheadLog } from "../../../sidecar/store/write-ahead-log.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
+import { RespClient } from "../../support/resp-client.ts";
 import { freePort, repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
 import { socketCall } from "../../support/socket-client.ts";
@@ -95,6 +96,10 @@ async function brokenFolder(): Promise<FolderContent> {
     named("unshared")(it);
     it.spec = { front: { selector: { matchLabels: { app: "unshared" } } }, relief: null };
   });
+  const oversized = tierManifest((it) => {
+    named("oversized")(it);
+    it.spec = { front: it.spec.front, relief: {}, redis: { port: 0 } };
+  });
   return {
     demand: demandManifest(named("stranger")),
     capability: capabilityManifest(named("stranger")),
@@ -108,6 +113,7 @@ async function brokenFolder(): Promise<FolderContent> {
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
       "unshared.yaml": stringify(unshared),
+      "oversized.yaml": stringify(oversized),
       "huge.yaml": stringify(huge),
       "crowded.yaml": stringify(crowded),
     },
@@ -133,6 +139,16 @@ async function crowd(): Promise<void> {
     const path = `/v1/tiers/crowded/sessions/user-${id}`;
     await socketCall(socketPath, { method: "PUT", path, headers, body: "a" });
   }
+}
+
+/** A framework saves a session that is larger than an entry. */
+async function saveTooMuch(): Promise<void> {
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const stateFolder = join(places.runtimeFolder, state);
+  const { redisSocket } = replicaPaths({ stateFolder, memoryFolder: "" }, "web-0");
+  const client = await RespClient.open(redisSocket);
+  await client.send("SET", "session", "v".repeat(20_000));
+  client.close();
 }
 
 /** A worker answers with a wrong type, and gives up more items than are kept. */
@@ -222,6 +238,7 @@ beforeAll(async () => {
   const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();
+  await saveTooMuch();
   await forget();
   await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
   await estrange("stranger-0");

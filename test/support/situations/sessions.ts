@@ -56,14 +56,11 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
-    name: "writes-refused",
+    name: "oversized",
     what: "The Redis listener refuses writes, because values are too large or the relief pods are full. Many frameworks hide that.",
     says: { status: ["WRITES_REFUSED", "refused"] },
     next: "Raise the setting that the problem names: `spec.table.entrySizeBytes` or `spec.relief.expansion.memory`.",
-    made: {
-      file: "test/unit/cli/up/folder-status.test.ts",
-      test: "Redis writes that were refused",
-    },
+    made: "folder",
   },
   {
     name: "keepers-away",
