@@ -71,10 +71,12 @@ export interface RingWriteOptions {
 const tier = "ring";
 const defaultTtlMs = 24 * 3_600_000;
 const bootstrapPauseMs = 100;
+const startTimeoutMs = 30_000;
 const anybody = { fronts: ["*"], relief: ["*"], relays: ["*"] };
 
 /**
- * Starts a node. It resolves without waiting for the others, and calls wait up to 10 s for them.
+ * Starts a node. It resolves without waiting for the others, and calls wait for them: 10 s while
+ * there is no ring, and otherwise about 30 s.
  * @throws {SdkError} `INVALID_OPTION`, `NODE_FAILED`.
  */
 export async function startRing(options: RingOptions): Promise<Ring> {
@@ -143,6 +145,8 @@ class Ring {
   readonly #sidecar: Sidecar;
   readonly #folder: string;
   readonly #values: SessionCacheManager;
+  /** Calls wait for this, in their order. It never rejects. */
+  readonly #started: Promise<void>;
   #closing: Promise<void> | undefined;
 
   constructor(sidecar: Sidecar, folder: string, bootstrap: readonly string[] | undefined) {
@@ -151,24 +155,28 @@ class Ring {
     const socketPath = standaloneSockets(folder).app;
     this.#values = new SessionCacheManager({ sidecar: { socketPath, tier } });
     if (bootstrap !== undefined) void this.#bootstrap(bootstrap);
+    this.#started = this.#firstResponse();
   }
 
   /** @returns undefined if there is no such value, or it has expired. */
-  get(key: string): Promise<Buffer | undefined> {
+  async get(key: string): Promise<Buffer | undefined> {
+    await this.#started;
     return this.#values.get(key);
   }
 
   /** Reads a value with its version, for `compareAndSet`. */
-  getEntry(key: string): Promise<SessionEntry | undefined> {
+  async getEntry(key: string): Promise<SessionEntry | undefined> {
+    await this.#started;
     return this.#values.getEntry(key);
   }
 
   /** Resolves when a majority of the key's three members has the value. */
-  set(
+  async set(
     key: string,
     value: Uint8Array | string,
     options: RingWriteOptions = {},
   ): Promise<SessionVersion> {
+    await this.#started;
     return this.#values.set(key, value, lifetimeOf(options));
   }
 
@@ -177,17 +185,19 @@ class Ring {
    * @param expected Undefined: write only if there is no value.
    * @returns the new version, or undefined if nothing was written.
    */
-  compareAndSet(
+  async compareAndSet(
     key: string,
     expected: SessionVersion | undefined,
     value: Uint8Array | string,
     options: RingWriteOptions = {},
   ): Promise<SessionVersion | undefined> {
+    await this.#started;
     return this.#values.compareAndSet(key, expected, value, lifetimeOf(options));
   }
 
   /** @returns whether there was a value. */
-  delete(key: string): Promise<boolean> {
+  async delete(key: string): Promise<boolean> {
+    await this.#started;
     return this.#values.delete(key);
   }
 
@@ -238,6 +248,20 @@ class Ring {
 
   get #admin() {
     return this.#sidecar.node?.service.rings?.()[0];
+  }
+
+  /** Nodes that start together must find each other and hold elections. That may outlast a call. */
+  async #firstResponse(): Promise<void> {
+    const deadlineMs = performance.now() + startTimeoutMs;
+    while (this.#closing === undefined && performance.now() < deadlineMs) {
+      try {
+        await this.#values.get("any key");
+        return;
+      } catch (error) {
+        if (!(error instanceof SdkError) || error.code !== "SESSIONS_AWAY") return;
+        await delay(bootstrapPauseMs);
+      }
+    }
   }
 
   async #bootstrap(names: readonly string[]): Promise<void> {

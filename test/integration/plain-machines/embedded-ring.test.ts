@@ -3,11 +3,13 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { standaloneSockets } from "../../../runtime/standalone-sockets.ts";
 import { type Ring, type RingOptions, startRing } from "../../../sidecar/sdk/ring.ts";
 import { eventually } from "../../support/eventually.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { members, PlainNodes } from "../../support/plain-nodes.ts";
 import { freePort } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
@@ -41,6 +43,25 @@ function optionsOf(nodes: PlainNodes, name: string): RingOptions {
     bootstrap: members,
   };
 }
+
+test("a first call waits for a majority that starts later than one call may take", async () => {
+  const nodes = await PlainNodes.create(members);
+  const start = async (name: string): Promise<Ring> => {
+    const ring = await startRing(optionsOf(nodes, name));
+    onTestFinished(() => ring.close());
+    return ring;
+  };
+  const rings = await Promise.all(members.map(start));
+  await rings[0]?.set("kept", "1");
+  await Promise.all(rings.map((it) => it.close()));
+
+  const read = (await start("r1")).get("kept").catch(String);
+  const socketPath = standaloneSockets(nodes.path("r1")).app;
+  const plainCall = await socketCall(socketPath, { path: "/v1/tiers/ring/sessions/kept" });
+  expect(plainCall.status).toBe(503);
+  await start("r2");
+  expect(String(await read)).toBe("1");
+});
 
 test("values expire, give events, and move with the members", async () => {
   const nodes = await PlainNodes.create([...members, "r4"]);
