@@ -29,18 +29,25 @@ export default defineConfig({
             "test/frameworks/**",
             // It needs Go: npm run test:porcupine.
             "test/linearizability/porcupine.test.ts",
-            // Each is slow, and finds little that others do not.
+            // Most take over a minute. CI_FULL=1 runs them.
             ...(process.env["CI_FULL"] === "1"
               ? []
               : [
                   "test/integration/full-relief.test.ts",
+                  "test/integration/gossip.test.ts",
                   "test/integration/grpc-page.test.ts",
                   "test/integration/idle-requests.test.ts",
                   "test/integration/largest-payloads.test.ts",
+                  "test/integration/newcomers-pages.test.ts",
+                  "test/integration/plain-machines/page.test.ts",
                   "test/integration/plain-machines/run.test.ts",
                   "test/integration/redis/full-relief.test.ts",
                   "test/integration/search/beside-redisearch.test.ts",
                   "test/integration/session-waits.test.ts",
+                  "test/integration/sessions-under-faults.test.ts",
+                  "test/integration/sidecar-memory.test.ts",
+                  "test/integration/thumbnails-faults.test.ts",
+                  "test/integration/up/queues-on-disk.test.ts",
                   "test/integration/up/what-can-break.test.ts",
                   "test/integration/valkey-losses.test.ts",
                 ]),

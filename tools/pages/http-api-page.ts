@@ -164,6 +164,11 @@ export const opsRoutes = [
   },
   {
     method: "POST",
+    path: "/v1/tiers/{tier}/search",
+    what: "finds or counts sessions by a query, without `fields` and `values`",
+  },
+  {
+    method: "POST",
     path: "/v1/tiers/{tier}/explanations",
     what: "says whether programs of this pod can read the session `id`, and why",
   },

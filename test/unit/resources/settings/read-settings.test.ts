@@ -31,6 +31,7 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     expect(read(demandSettings, {}, form)).toStrictEqual(demandDefaults);
     expect(read(capabilitySettings, {}, form)).toStrictEqual({ concurrency: 1, maxDemands: 8 });
     expect(read(sessionTierSettings, {}, form)).toStrictEqual({
+      indexes: [],
       maxStalenessMs: 0,
       table: { entryCount: 10_000, entrySizeBytes: 1_024 },
       ttl: { idleMs: 1_800_000, absoluteMs: 86_400_000 },

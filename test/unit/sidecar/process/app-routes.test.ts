@@ -34,6 +34,7 @@ const routes = [
   ["DELETE", "/v1/tiers/web/sessions/s1", "/v1/tiers/:tier/sessions/:id"],
   ["GET", "/v1/tiers/web/sessions?tag=ann", "/v1/tiers/:tier/sessions"],
   ["POST", "/v1/tiers/web/revocations", "/v1/tiers/:tier/revocations"],
+  ["POST", "/v1/tiers/web/search", "/v1/tiers/:tier/search"],
   ["GET", "/v1/tiers/web/sessions/s1/handle", "/v1/tiers/:tier/sessions/:id/handle"],
   ["GET", "/v1/tiers/web/events", "/v1/tiers/:tier/events"],
   ["GET", "/v1/tiers", "/v1/tiers"],
