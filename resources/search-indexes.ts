@@ -80,7 +80,7 @@ const fields = z
     refusedWith(mixedPaths),
   )
   .meta({
-    description: "What queries can ask for.",
+    description: "The fields that queries can use.",
     "x-kubernetes-validations": [
       uniqueNames,
       celRule(

@@ -316,7 +316,7 @@ describe("of StatefulSets the operator may make", () => {
     const budgets = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`;
     const free = { ...budget, metadata: { name: "free" } };
     const tryFree = () => said(operator.api.create(`${budgets}?dryRun=All`, free));
-    // A policy takes a moment until it is in force.
+    // The API server loads a new policy asynchronously.
     await eventually(async () => (await tryFree()).includes(refusingPolicies.budgets), {
       intervalMs: 200,
     });

@@ -232,7 +232,7 @@ export interface SessionTierSettings {
     readonly database: number;
     /** It covers the keys that begin with one of these. Empty: all keys. */
     readonly prefixes: readonly string[];
-    /** What queries can ask for. */
+    /** The fields that queries can use. */
     readonly fields: readonly {
       /** Its name in queries. */
       readonly name: string;

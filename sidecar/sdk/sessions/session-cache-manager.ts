@@ -241,7 +241,9 @@ export class SessionCacheManager {
 
   /**
    * Finds or counts the sessions that match a query, in a SessionTier with `redis`. The result is
-   * complete, or the call rejects. An unknown index or a wrong query gives `INVALID_OPTION`.
+   * complete, or the call rejects.
+   * @throws {SdkError} `INVALID_OPTION` for an unknown index or a wrong query, `SEARCH_TOO_LARGE`,
+   *   `SESSIONS_AWAY`.
    */
   async search(options: SearchOptions): Promise<SearchResults> {
     const sessions = await this.#opened();

@@ -45,7 +45,7 @@ const valueProperties = {
   values: { type: "boolean", description: "Whether results include all of each session." },
   fields: list({ type: "string" }, "Instead of `values`: the fields or paths to include."),
   groupBy: list({ type: "string" }, "Returns groups with equal values in these fields."),
-  reducers: list(reducerSchema, "What is computed for each group of `groupBy`."),
+  reducers: list(reducerSchema, "The aggregate functions for each group of `groupBy`."),
 } as const;
 
 const resultsSchema = {

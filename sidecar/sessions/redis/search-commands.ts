@@ -2,9 +2,11 @@
 import type { Refusal, Result } from "../../http/refusal.ts";
 import { textOf } from "../search/documents.ts";
 import { type Field, formatNumber } from "../search/engine/index.ts";
+import { indexExists } from "../search/index-catalog.ts";
 import type { Found, NamedValue } from "../search/run-search.ts";
 import type { TierSearch } from "../search/tier-search.ts";
 import type { Command, Commands } from "./command.ts";
+import { handlePrefix } from "./keyspace.ts";
 import { ok, type Protocol, type Reply } from "./resp.ts";
 
 /** One command on one connection. */
@@ -122,7 +124,7 @@ function attributeOf(field: Field, protocol: Protocol): Reply {
 
 function foundInResp2({ total, rows }: Found): Reply {
   const items = rows.flatMap(({ handle, values }) => [
-    ...(handle === undefined ? [] : [`handle:${handle}`]),
+    ...(handle === undefined ? [] : [handlePrefix + handle]),
     ...(values === undefined ? [] : [valuesOf(values)]),
   ]);
   return [total, ...items];
@@ -131,7 +133,7 @@ function foundInResp2({ total, rows }: Found): Reply {
 function foundInResp3({ total, rows }: Found): Reply {
   const results = rows.map(({ handle, values }) =>
     record({
-      ...(handle !== undefined && { id: `handle:${handle}` }),
+      ...(handle !== undefined && { id: handlePrefix + handle }),
       ...(values !== undefined && { extra_attributes: valuesOf(values) }),
       values: [],
     }),
@@ -151,5 +153,5 @@ function replyOf<T>(result: Result<T>, reply: (value: T) => Reply, unknownIndex:
   if (result.ok) return reply(result.value);
   const { code, detail }: Refusal = result.refusal;
   if (code === "UNKNOWN_INDEX") return { error: unknownIndex };
-  return { error: detail === "Index already exists" ? detail : `ERR ${detail}` };
+  return { error: result === indexExists ? detail : `ERR ${detail}` };
 }

@@ -28,7 +28,7 @@ const namePattern = /^[!-~]{1,128}$/;
 
 const invalid = (detail: string) => refusal("INVALID_ARGUMENT", detail);
 /** Clients know this refusal by its text. */
-const exists = invalid("Index already exists");
+export const indexExists = invalid("Index already exists");
 const unknownIndex = refusal(
   "UNKNOWN_INDEX",
   "The SessionTier has no index of this name. Add it to spec.indexes, or send FT.CREATE.",
@@ -77,7 +77,7 @@ export class IndexCatalog {
     const schema = schemaOf(index, this.#tier);
     if (!schema.ok) return invalid(schema.problem);
     return this.#change((indexes) => {
-      if (indexes.has(name) || this.#declared.has(name)) return exists;
+      if (indexes.has(name) || this.#declared.has(name)) return indexExists;
       if (indexes.set(name, index).size <= searchLimits.indexes) return undefined;
       return invalid(`FT.CREATE may make ${searchLimits.indexes} indexes. Drop one first.`);
     });

@@ -34,7 +34,7 @@ export interface SearchOptions {
   readonly fields?: readonly string[];
   /** Returns the groups with equal values in these fields, instead of sessions. */
   readonly groupBy?: readonly string[];
-  /** What is computed for each group. */
+  /** The aggregate functions for each group. */
   readonly reducers?: readonly SearchReducer[];
 }
 

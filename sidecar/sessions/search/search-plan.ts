@@ -14,7 +14,7 @@ import {
   type Schema,
 } from "./engine/index.ts";
 
-/** What a search needs to know of its tier. Both are fixed when the tier is made. */
+/** The key derivation and the tag paths of a tier. Both are immutable. */
 export interface SearchTier {
   readonly keys: SessionKeys;
   /** `redis.tags`. */

@@ -4,7 +4,7 @@ import { sessionTierSpec } from "../../../resources/session-tier.ts";
 import { noAbsoluteTimeoutMs, readTierSettings } from "../../../resources/settings/index.ts";
 import { tierManifest } from "../../support/manifests.ts";
 
-/** What a sidecar makes of a manifest. */
+/** The settings that a sidecar reads from a manifest with these fields. */
 function settingsOf(fields: object) {
   const spec = sessionTierSpec.parse({ front: tierManifest().spec.front, relief: {}, ...fields });
   const message = sidecarResource({ kind: "SessionTier", spec }, { name: "web" });

@@ -525,7 +525,7 @@ spec:
                         minItems: 1
                         maxItems: 32
                         type: array
-                        description: What queries can ask for.
+                        description: The fields that queries can use.
                         x-kubernetes-validations:
                           - rule: self.all(a, self.exists_one(b, b.name == a.name))
                             message: has a name twice. Give each its own name.

@@ -27,7 +27,7 @@ export interface ScanPage {
   readonly generations: ReadonlyMap<NodeId, number>;
 }
 
-/** What an owner is still to scan. */
+/** The remaining partitions of one owner, and its cursor. */
 export interface Assignment {
   readonly pod: NodeId;
   /** In ascending order. */
