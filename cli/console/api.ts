@@ -1,0 +1,282 @@
+/**
+ * The JSON that the console's server and its page exchange. Both import these types, so this file
+ * imports nothing.
+ *
+ * A name that ends in `AtMs` is a time in milliseconds since 1970. `null` means unknown, and the
+ * page never shows it as 0.
+ */
+
+/** The routes that read: `GET /api/NAME`, with the fields of `query` in the query string. */
+export interface Reads {
+  readonly target: { query: Record<string, never>; response: TargetView };
+  readonly overview: { query: Record<string, never>; response: Overview };
+  readonly demand: { query: { readonly name: string }; response: DemandDetail };
+  readonly items: { query: ItemFilter & { readonly cursor?: string }; response: ItemList };
+  /** Says whether the text of the search box is a ticket. It asks no pod. */
+  readonly search: { query: { readonly text: string }; response: { readonly isTicket: boolean } };
+  readonly item: { query: { readonly ticket: string }; response: ItemDetail };
+  readonly payloads: { query: { readonly ticket: string }; response: Payloads };
+  readonly workers: { query: Record<string, never>; response: WorkerList };
+  readonly tiers: { query: Record<string, never>; response: TierList };
+  readonly sessions: { query: SessionFilter; response: SessionList };
+}
+
+/** The routes that change something: `POST /api/NAME`, with a JSON body. */
+export interface Changes {
+  readonly "change-items": {
+    readonly action: ItemAction;
+    /** At most 100. */
+    readonly tickets: readonly string[];
+  };
+  readonly "redrive-code": {
+    readonly demand: string;
+    readonly code: string;
+    /** The count that the person has agreed to. No more items are touched. */
+    readonly limit: number;
+  };
+  /** Without `handle`, it ends all sessions that match. */
+  readonly "end-sessions": SessionFilter & { readonly handle?: string };
+}
+
+export type ItemAction = "cancel" | "redrive" | "discard";
+
+/** The response to every change. */
+export interface ChangeResult {
+  readonly changed: number;
+  /** Sentences that say why others were not changed. */
+  readonly problems: readonly string[];
+}
+
+/** The body of every response whose status is not 200. */
+export interface Failure {
+  readonly kind:
+    | "unauthorized" // The console's own token is missing or wrong.
+    | "forbidden" // The person lacks a right in the cluster, or the console is read-only.
+    | "unreachable" // The cluster or the folder does not respond. It may recover.
+    | "not-found"
+    | "invalid";
+  /** What has happened and what to do, in full sentences. */
+  readonly message: string;
+}
+
+export interface TargetView {
+  readonly kind: "folder" | "node" | "cluster";
+  /** The folder, the node's file or the namespace. */
+  readonly name: string;
+  /** The context of the kubeconfig. */
+  readonly context?: string;
+  readonly isReadOnly: boolean;
+}
+
+/** When the numbers of a response were read, and whose are missing. */
+export interface Coverage {
+  readonly readAtMs: number;
+  readonly silent: readonly { readonly pod: string; readonly reason: string }[];
+}
+
+export interface ProblemView {
+  readonly code: string;
+  readonly text: string;
+}
+
+export interface Overview extends Coverage {
+  readonly problems: readonly ProblemView[];
+  readonly demands: readonly DemandRow[];
+}
+
+export interface DemandNumbers {
+  readonly waiting: number | null;
+  readonly delayed: number | null;
+  readonly running: number | null;
+  readonly dead: number | null;
+  readonly oldestWaitSeconds: number | null;
+}
+
+export interface DemandRow extends DemandNumbers {
+  readonly name: string;
+  readonly isPaused: boolean;
+  /** Some of its pods gave no numbers, so the sums are lower bounds. */
+  readonly isPartial: boolean;
+  /** Over about the last minute. */
+  readonly donePerSecond: number | null;
+  readonly failedPerSecond: number | null;
+  readonly workers: number | null;
+  readonly desiredWorkers: number;
+  /** Finished attempts in each of the last steps, the oldest first. At most 30. */
+  readonly trend: readonly (number | null)[];
+}
+
+export interface DemandDetail extends Coverage {
+  readonly demand: DemandRow;
+  /** The full names of its messages. Empty if unknown. */
+  readonly request: string;
+  readonly response: string;
+  /** The problems of the overview that concern this Demand. */
+  readonly problems: readonly ProblemView[];
+  /** The steps of the last hour, the oldest first, from the first one that any pod knows. */
+  readonly history: readonly HistoryPoint[];
+  /** Dead items by code, the most frequent first. */
+  readonly failures: readonly FailureGroup[];
+  readonly queues: readonly QueueRow[];
+  readonly workers: readonly WorkerRow[];
+  /** The command that pauses it, or resumes it. For a folder, a sentence about the manifest. */
+  readonly pauseHint: { readonly text: string; readonly command?: string };
+}
+
+export interface HistoryPoint {
+  readonly startAtMs: number;
+  readonly waiting: number | null;
+  readonly running: number | null;
+  readonly addedPerSecond: number | null;
+  readonly donePerSecond: number | null;
+  readonly failedPerSecond: number | null;
+  readonly waitP50Ms: number | null;
+  readonly waitP99Ms: number | null;
+  readonly runP50Ms: number | null;
+  readonly runP99Ms: number | null;
+}
+
+export interface FailureGroup {
+  readonly code: string;
+  readonly count: number;
+  readonly lastAtMs: number;
+}
+
+/** The queue of one pod. A silent pod has a row too, with unknown numbers. */
+export interface QueueRow extends DemandNumbers {
+  readonly pod: string;
+  readonly workers: number | null;
+  readonly isStopping: boolean;
+  readonly backup?: { readonly pod: string; readonly items: number };
+}
+
+export interface WorkerList extends Coverage {
+  /** Sorted by failures, the most first. */
+  readonly workers: readonly WorkerRow[];
+}
+
+/** One pod as a worker for one Demand. */
+export interface WorkerRow {
+  /** The name of its pod, or its node id if the pod has gone. `ItemFilter.worker` takes it. */
+  readonly name: string;
+  readonly capability?: string;
+  /** Absent for a worker that has never served a Demand. */
+  readonly demand?: string;
+  readonly isGone: boolean;
+  readonly running: number | null;
+  readonly slots: number | null;
+  readonly attempts: number | null;
+  readonly failed: number | null;
+  readonly meanRunMs: number | null;
+  /** Why it gets no items, as a sentence. */
+  readonly idleReason?: string;
+}
+
+export type ItemState = "ready" | "delayed" | "leased" | "done" | "dead" | "cancelled" | "expired";
+
+export interface ItemFilter {
+  readonly demand?: string;
+  readonly state?: ItemState;
+  /** An idempotency key or an ordering key. */
+  readonly key?: string;
+  readonly code?: string;
+  /** A worker that has run one of the item's attempts. */
+  readonly worker?: string;
+  /** A key or an error code. */
+  readonly search?: string;
+}
+
+export interface ItemList extends Coverage {
+  /** At most 100, the newest first. There may be fewer, or none, although `next` is set. */
+  readonly items: readonly ItemRow[];
+  /** The cursor of the next page. */
+  readonly next?: string;
+}
+
+export interface ItemRow {
+  readonly ticket: string;
+  readonly demand: string;
+  /** The pod whose queue has it. */
+  readonly pod: string;
+  readonly state: ItemState;
+  readonly createdAtMs: number;
+  readonly priority: number;
+  /** The number of attempts that have begun. */
+  readonly attemptCount: number;
+  readonly idempotencyKey?: string;
+  readonly orderingKey?: string;
+  /** The worker of the last attempt. */
+  readonly worker?: string;
+  /** The code and the message of the last failure. */
+  readonly code?: string;
+  readonly message?: string;
+}
+
+export interface ItemDetail extends Coverage {
+  readonly ticket: string;
+  readonly state: ItemState;
+  readonly pod: string;
+  /** The reasons of `spillway explain`. */
+  readonly reasons: readonly ProblemView[];
+  /** Absent if `withheld` is set. */
+  readonly item?: ItemRow & { readonly attempts: readonly Attempt[] };
+  /** Says which right the person lacks to see more than the reasons. */
+  readonly withheld?: string;
+}
+
+/** One of the last 10 attempts, the oldest first. */
+export interface Attempt {
+  readonly worker: string;
+  readonly startAtMs: number;
+  /** So far, if it is running. */
+  readonly durationMs: number;
+  readonly end: "running" | "done" | "failed";
+  readonly code?: string;
+  readonly message?: string;
+}
+
+/** Indented JSON or base64, ready to be shown as text. Absent if the queue does not have it. */
+export interface Payloads {
+  readonly request?: string;
+  readonly result?: string;
+}
+
+export interface TierList extends Coverage {
+  readonly tiers: readonly TierRow[];
+}
+
+export interface TierRow {
+  readonly name: string;
+  /** If true, the tables are caches, and an eviction signs nobody out. */
+  readonly isShared: boolean;
+  readonly fronts: number | null;
+  readonly entries: number | null;
+  readonly capacity: number | null;
+  readonly hits: number | null;
+  readonly misses: number | null;
+  readonly evictions: number | null;
+  /** The names of its search indexes. */
+  readonly indexes: readonly string[];
+}
+
+/** It has either `tag`, or `index` and `query`. */
+export interface SessionFilter {
+  readonly tier: string;
+  readonly tag?: string;
+  readonly index?: string;
+  readonly query?: string;
+}
+
+/** It never has an id, a value or an indexed field. */
+export interface SessionList extends Coverage {
+  readonly total: number;
+  /** At most 100. */
+  readonly sessions: readonly {
+    readonly handle: string;
+    readonly createdAtMs: number | null;
+    readonly lastUsedAtMs: number | null;
+    readonly expiresAtMs: number | null;
+    /** Absent if the sessions are shared. */
+    readonly pod?: string;
+  }[];
+}
