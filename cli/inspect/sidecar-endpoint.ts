@@ -20,6 +20,8 @@ export interface OpsRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** JSON. */
   readonly body?: string;
+  /** The endpoint then gets a token and sends it. In a cluster that needs `pods/exec`. */
+  readonly needsToken?: true;
   /** Covers the whole response. */
   readonly timeoutMs: number;
 }

@@ -18,9 +18,12 @@ import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-route
 import type { SessionContext } from "../sessions/session-service.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
 import type { WorkContext } from "../work/http/work-context.ts";
+import { opsTokenRoute, type OpsTokens } from "./ops-tokens.ts";
 
 /** Registers the routes in one Fastify scope for each way of parsing a body. */
-export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
+export function appRoutes(
+  components: WorkContext & SessionContext & { readonly opsTokens: OpsTokens },
+): AppRoutes {
   return async (app, streams) => {
     const context = { ...components, streams };
     const presences = new PresenceRegistry(context.node);
@@ -61,6 +64,7 @@ export function appRoutes(components: WorkContext & SessionContext): AppRoutes {
       eventsRoute(others, context);
       listSessionsRoute(others, context, true);
       searchRoute(others, context, true);
+      opsTokenRoute(others, context.opsTokens);
     });
   };
 }

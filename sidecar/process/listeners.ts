@@ -1,5 +1,6 @@
 /** The HTTP listeners of a sidecar: what each serves, where it is bound, and how it is closed. */
 import { OpsServer } from "./ops-server.ts";
+import { OpsTokens } from "./ops-tokens.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import { AppServer } from "../http/app-server.ts";
 import { appRoutes } from "./app-routes.ts";
@@ -50,6 +51,7 @@ export class Listeners {
       metrics: apiMetrics,
       timers: realTimers,
       budget: createProgramBudget(),
+      opsTokens: new OpsTokens(realClock),
     };
     this.#streamRoutes = appStreams({ node, timers: realTimers, logger });
   }

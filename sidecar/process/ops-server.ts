@@ -15,12 +15,14 @@ import { explainSessionRoute } from "../sessions/http/explain-session-route.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
 import { searchRoute } from "../sessions/http/search-route.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
+import { type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/unix-socket.ts";
 import { refuseWebPages } from "../http/web-pages.ts";
 
 export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly node: NodeService;
+  readonly opsTokens: OpsTokens;
   /** The version of the sidecar program. */
   readonly version: string;
 }
@@ -31,8 +33,9 @@ export interface OpsComponents extends ServerComponents, BudgetContext {
  * waits, redrives dead items, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
- * `spillway up` it is a unix socket. It therefore cannot list or read other clients' items, read
- * sessions, or cancel, discard or settle items. Only the application's listener can.
+ * `spillway up` it is a unix socket. Items and search results therefore need a token from the
+ * application's listener (`ops-tokens.ts`). Even with it, nobody can pull or settle items here, or
+ * read sessions.
  */
 export class OpsServer {
   /** For tests that inject calls. */
@@ -69,6 +72,11 @@ export class OpsServer {
       searchRoute(items, components, false);
       explainSessionRoute(items, components);
       ringRoutes(items, components.node);
+    });
+    void this.app.register(async (guarded) => {
+      requireOpsToken(guarded, components.opsTokens);
+      refuseUnconfigured(guarded, components.node);
+      acceptJson(guarded, components);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);

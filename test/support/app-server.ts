@@ -7,12 +7,13 @@ import {
 import { createProgramBudget } from "../../sidecar/http/program-budget.ts";
 import { appRoutes } from "../../sidecar/process/app-routes.ts";
 import { appStreams } from "../../sidecar/process/app-streams.ts";
+import { OpsTokens } from "../../sidecar/process/ops-tokens.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../runtime/index.ts";
 
 /** What a test replaces of the server's surroundings. */
 export type ServerSurroundings = Partial<
-  Omit<AppServerComponents, "node" | "routes" | "streamRoutes">
+  Omit<AppServerComponents, "node" | "routes" | "streamRoutes"> & { opsTokens: OpsTokens }
 >;
 
 /** The application interface in front of a node; nothing listens yet. */
@@ -28,6 +29,7 @@ export function appServerOf(
     clock: realClock,
     timers: realTimers,
     budget: createProgramBudget(),
+    opsTokens: new OpsTokens(realClock),
     ...over,
   };
   return AppServer.create(

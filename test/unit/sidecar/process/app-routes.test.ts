@@ -39,6 +39,7 @@ const routes = [
   ["GET", "/v1/tiers/web/events", "/v1/tiers/:tier/events"],
   ["GET", "/v1/tiers", "/v1/tiers"],
   ["GET", "/v1/tiers/web", "/v1/tiers/:tier"],
+  ["POST", "/v1/ops-tokens", "/v1/ops-tokens"],
   ["GET", "/v1/openapi.json", "/v1/openapi.json"],
 ] as const;
 

@@ -2,8 +2,9 @@ import { statSync } from "node:fs";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
+import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
-import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
+import { createMetrics, realClock, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { memoryNode } from "../../../support/api-fixture.ts";
 import { opsRoutes } from "../../../../tools/pages/http-api-page.ts";
 import { socketCall } from "../../../support/socket-client.ts";
@@ -13,9 +14,11 @@ function opsServer() {
   const node = memoryNode();
   const metrics = createMetrics().register(apiMetrics);
   const shared = { metrics, logger: silentLogger, timers: realTimers };
+  const opsTokens = new OpsTokens(realClock);
   const server = new OpsServer({
     ...shared,
     node,
+    opsTokens,
     budget: createProgramBudget(),
     version: "1.2.3",
   });
@@ -28,7 +31,7 @@ function opsServer() {
       headers: { host: "127.0.0.1:17080", ...headers },
       ...(payload === undefined ? {} : { payload }),
     });
-  return { node, server, call, app };
+  return { node, server, call, app, withToken: { authorization: `Bearer ${opsTokens.issue()}` } };
 }
 
 describe("the ops listener", () => {
