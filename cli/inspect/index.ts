@@ -28,6 +28,24 @@ export {
   toProblemLists,
 } from "./problem.ts";
 export {
+  changeItems,
+  fetchActivity,
+  type Fetched,
+  fetchItem,
+  fetchItems,
+  fetchPayloads,
+  type QueueItemsQuery,
+  type ReportedActivity,
+  type ReportedAttempt,
+  type ReportedChanges,
+  type ReportedItem,
+  type ReportedItemDetail,
+  type ReportedItemPage,
+  type ReportedPayloads,
+  type ReportedQueueActivity,
+  type ReportedStep,
+} from "./queue-reports.ts";
+export {
   maxRedrive,
   type RedriveResult,
   redriveItems,

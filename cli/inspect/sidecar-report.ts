@@ -49,6 +49,18 @@ const demand = z.object({
   isEnding: z.boolean().default(false),
   usesKeys: z.boolean().optional(),
   paused: z.boolean().default(false),
+  /** Absent at an older sidecar. */
+  recent: z
+    .object({
+      /** Over the last 30 to 60 s. */
+      donePerSecond: z.number(),
+      failedPerSecond: z.number(),
+      /** Finished attempts in up to 30 steps of 30 s, the oldest first. The last still runs. */
+      trend: z.array(z.number()),
+      /** When the last step began: a multiple of 30 s since 1970. */
+      lastStepAtMs: z.number(),
+    })
+    .optional(),
 });
 
 const link = z.object({

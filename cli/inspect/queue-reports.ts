@@ -1,0 +1,214 @@
+/**
+ * Reads and changes the queues of one sidecar: their activity and their items. A sidecar responds
+ * only for its own queues, including those that it has taken over. Workers are named by node id. A
+ * name that ends in `AtMs` is a time on the sidecar's wall clock, in milliseconds since 1970.
+ *
+ * The functions reject only if `SidecarEndpoint.request` does.
+ */
+import { z } from "zod";
+import type { OpsRequest, SidecarEndpoint } from "./sidecar-endpoint.ts";
+import { describeFailure, parseProblem } from "./sidecar-problem.ts";
+import type { NoResponse } from "./sidecar-report.ts";
+
+const step = z.object({
+  /** A multiple of `stepMs`, so that the steps of all pods line up. */
+  startAtMs: z.number(),
+  /** How much of the step the queue has seen. Less than `stepMs` in its first and last step. */
+  durationMs: z.number(),
+  added: z.number(),
+  done: z.number(),
+  /** Failed attempts. */
+  failed: z.number(),
+  /** Ready items and leased items at the end of the step. */
+  waiting: z.number(),
+  running: z.number(),
+  /** Histograms: a count for each of `bucketsMs`, and one for all above. Empty without samples. */
+  waited: z.array(z.number()),
+  ran: z.array(z.number()),
+});
+
+const queueActivity = z.object({
+  demand: z.string(),
+  /** Without gaps, the oldest first. The last one is still running. */
+  steps: z.array(step),
+  /** Dead items by code, the most frequent first. At most 100. */
+  failures: z.array(z.object({ code: z.string(), count: z.number(), lastAtMs: z.number() })),
+  /** Finished attempts since the queue started, the most failures first. At most 100. */
+  workers: z.array(
+    z.object({
+      id: z.string(),
+      capability: z.string(),
+      attempts: z.number(),
+      failed: z.number(),
+      /** The sum of the durations of `attempts`. */
+      runMs: z.number(),
+    }),
+  ),
+});
+
+const activity = z.object({
+  stepMs: z.number(),
+  /** The inclusive upper bounds of the histograms' buckets. */
+  bucketsMs: z.array(z.number()),
+  queues: z.array(queueActivity),
+});
+
+const item = z.object({
+  ticket: z.string(),
+  demand: z.string(),
+  state: z.enum(["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"]),
+  createdAtMs: z.number(),
+  priority: z.number(),
+  /** The attempts of this run that have begun. */
+  attemptCount: z.number(),
+  idempotencyKey: z.string().optional(),
+  orderingKey: z.string().optional(),
+  /** The worker of the last attempt. */
+  worker: z.string().optional(),
+  /** The last failure. A done item has none. */
+  code: z.string().optional(),
+  message: z.string().optional(),
+});
+
+const listedItem = item.extend({
+  /** Continues the list after this item. */
+  cursor: z.string(),
+});
+
+const itemPage = z.object({
+  /** The newest first. There may be fewer than the limit, or none, although `next` is set. */
+  items: z.array(listedItem),
+  /** Where the call has stopped. All further items were created at or before `createdAtMs`. */
+  next: z.object({ cursor: z.string(), createdAtMs: z.number() }).optional(),
+});
+
+const attempt = z.object({
+  worker: z.string(),
+  startAtMs: z.number(),
+  /** So far, if it is running. */
+  durationMs: z.number(),
+  end: z.enum(["running", "done", "failed"]),
+  code: z.string().optional(),
+  message: z.string().optional(),
+});
+
+/** The last 10 attempts of all runs, the oldest first. */
+const itemDetail = item.extend({ attempts: z.array(attempt) });
+
+/** `text` is compact JSON, or base64 if the contract cannot decode it. It is cut at 1 MiB. */
+const payload = z.object({
+  encoding: z.enum(["json", "base64"]),
+  text: z.string(),
+  isTruncated: z.boolean(),
+});
+
+/** A queue has the request of an open or dead item, and the result of a done one. */
+const payloads = z.object({ request: payload.optional(), result: payload.optional() });
+
+/** A ticket whose item the sidecar does not have is in neither list. */
+const itemChanges = z.object({
+  changed: z.array(z.string()),
+  refused: z.array(z.object({ ticket: z.string(), code: z.string(), detail: z.string() })),
+});
+
+export type ReportedStep = z.output<typeof step>;
+export type ReportedQueueActivity = z.output<typeof queueActivity>;
+export type ReportedActivity = z.output<typeof activity>;
+export type ReportedItem = z.output<typeof listedItem>;
+export type ReportedItemPage = z.output<typeof itemPage>;
+export type ReportedAttempt = z.output<typeof attempt>;
+export type ReportedItemDetail = z.output<typeof itemDetail>;
+export type ReportedPayloads = z.output<typeof payloads>;
+export type ReportedChanges = z.output<typeof itemChanges>;
+
+/** An item is listed if it matches all given fields. Texts must be equal, not just similar. */
+export interface QueueItemsQuery {
+  readonly demand?: string | undefined;
+  readonly state?: ReportedItem["state"] | undefined;
+  /** An idempotency key or an ordering key. */
+  readonly key?: string | undefined;
+  readonly code?: string | undefined;
+  /** The node id of a worker that has run one of the last attempts. */
+  readonly worker?: string | undefined;
+  /** A key or a code. */
+  readonly search?: string | undefined;
+  /** From an earlier response. A sidecar that has restarted refuses it with INVALID_ARGUMENT. */
+  readonly cursor?: string | undefined;
+  /** 1 to 1,000. @default 100 */
+  readonly limit?: number | undefined;
+}
+
+/** A response, or why there is none. `code` is set if the sidecar has refused the call. */
+export type Fetched<T> =
+  | { readonly ok: true; readonly value: T }
+  | (NoResponse & { readonly code?: string | undefined });
+
+type Endpoint = Pick<SidecarEndpoint, "request">;
+
+const timeoutMs = 5_000;
+
+/**
+ * The activity of all queues, or of one Demand. Only one Demand can have its `steps`: those of the
+ * last hour. `queues` is empty if the sidecar does not have the Demand. It needs no token.
+ */
+export function fetchActivity(
+  endpoint: Endpoint,
+  query: { readonly demand?: string } | { readonly demand: string; readonly steps: boolean } = {},
+): Promise<Fetched<ReportedActivity>> {
+  const path = `/v1/queues/activity${queryString(query)}`;
+  return fetchParsed(endpoint, { method: "GET", path }, activity);
+}
+
+/** One page of items. The sidecar looks at 10,000 items at most. */
+export function fetchItems(
+  endpoint: Endpoint,
+  query: QueueItemsQuery,
+): Promise<Fetched<ReportedItemPage>> {
+  const path = `/v1/queues/items${queryString(query)}`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, itemPage);
+}
+
+/** Ask the sidecar that the item's explanation names. Others refuse with QUEUE_LOST. */
+export function fetchItem(
+  endpoint: Endpoint,
+  ticket: string,
+): Promise<Fetched<ReportedItemDetail>> {
+  const path = `/v1/queues/items/${encodeURIComponent(ticket)}`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, itemDetail);
+}
+
+/** The refusals are those of `fetchItem`. */
+export function fetchPayloads(
+  endpoint: Endpoint,
+  ticket: string,
+): Promise<Fetched<ReportedPayloads>> {
+  const path = `/v1/queues/items/${encodeURIComponent(ticket)}/payloads`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, payloads);
+}
+
+/** Changes those of up to 100 items that this sidecar has. They may be of several Demands. */
+export function changeItems(
+  endpoint: Endpoint,
+  action: "cancel" | "redrive" | "discard",
+  tickets: readonly string[],
+): Promise<Fetched<ReportedChanges>> {
+  const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, tickets })];
+  return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, itemChanges);
+}
+
+function queryString(query: object): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined);
+  return given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
+}
+
+async function fetchParsed<T>(
+  endpoint: Endpoint,
+  call: Omit<OpsRequest, "timeoutMs"> & { readonly needsToken?: true },
+  schema: z.ZodType<T>,
+): Promise<Fetched<T>> {
+  const response = await endpoint.request({ ...call, timeoutMs });
+  if (!response.ok) return response;
+  const parsed = response.status === 200 ? schema.safeParse(response.body) : undefined;
+  if (parsed?.success === true) return { ok: true, value: parsed.data };
+  return { ok: false, reason: describeFailure(response), code: parseProblem(response.body)?.code };
+}
