@@ -96,7 +96,8 @@ export function importRules(indexed: readonly string[]): readonly IForbiddenRule
       name: "only packages that ship",
       severity: "error",
       comment: "a devDependency is not there for users: make it a dependency",
-      from: { path: shipped },
+      // The console's page is bundled with its packages.
+      from: { path: shipped, pathNot: "^cli/console/page/" },
       // A peer is there for whoever asks for the part that needs it; our tests have it as well.
       to: {
         dependencyTypes: ["npm-dev", "npm-no-pkg", "npm-unknown"],

@@ -238,6 +238,7 @@ export const modules: readonly Module[] = [
   ...engines,
   ...sidecarModules,
   ...operatorModules,
+  ioModule("cli/console/page", ["cli/console/api.ts"], ["preact", "uplot"]),
   ioModule(
     "cli",
     [

@@ -29,6 +29,11 @@ describe("tools", () => {
     expect(exitCode, `a PURE module uses something of Node:\n${output}`).toBe(0);
   });
 
+  test("the console's page compiles for a browser", { timeout: wholeTreeMs }, async () => {
+    const { output, exitCode } = await runTool(compiler, ["-p", "cli/console/page"]);
+    expect(exitCode, output).toBe(0);
+  });
+
   test("the whole tree compiles", { timeout: wholeTreeMs }, async () => {
     const { output, exitCode } = await runTool(compiler, ["-p", "tsconfig.json"]);
     expect(exitCode, output).toBe(0);

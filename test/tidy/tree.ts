@@ -59,11 +59,11 @@ export function readFiles(pattern: RegExp): SourceFile[] {
 }
 
 /** TypeScript that ships. */
-export const shippedSource = /^(cli|operator|resources|runtime|sidecar)\/.*\.ts$/;
+export const shippedSource = /^(cli|operator|resources|runtime|sidecar)\/.*\.tsx?$/;
 
 /** TypeScript that is written by hand. */
 export const handWritten =
-  /^(cli|operator|resources|runtime|sidecar|test|tools|examples)\/(?!.*\/gen\/).*\.ts$/;
+  /^(cli|operator|resources|runtime|sidecar|test|tools|examples)\/(?!.*\/gen\/).*\.tsx?$/;
 
 /**
  * @returns the findings as lines `path:line: message. Remedy: …`, for a test to compare with [].

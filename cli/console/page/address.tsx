@@ -1,0 +1,53 @@
+/** Every view and filter is in the address, so that back, reload and bookmarks work. */
+import type { ComponentChildren, TargetedSubmitEvent } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { ItemFilter } from "../api.ts";
+import { queryString } from "./client.ts";
+
+export const paths = {
+  demand: (name: string) => `/demands/${encodeURIComponent(name)}`,
+  item: (ticket: string) => `/items/${encodeURIComponent(ticket)}`,
+  items: (filter: ItemFilter & { readonly cursor?: string }) => `/items${queryString(filter)}`,
+};
+
+export function navigate(address: string): void {
+  history.pushState(null, "", address);
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
+/** The current address. The component is rendered again when it changes. */
+export function useAddress(): URL {
+  const [href, setHref] = useState(location.href);
+  useEffect(() => {
+    const update = (): void => setHref(location.href);
+    addEventListener("popstate", update);
+    return () => removeEventListener("popstate", update);
+  }, []);
+  return new URL(href);
+}
+
+/** A link within the console. With a modifier key it opens a tab, as any link does. */
+export function Link(props: {
+  readonly href: string;
+  readonly children: ComponentChildren;
+  readonly class?: string;
+  readonly title?: string;
+  readonly "aria-label"?: string;
+  readonly "aria-current"?: "page" | undefined;
+}) {
+  const follow = (event: MouseEvent): void => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+    event.preventDefault();
+    navigate(props.href);
+  };
+  return <a {...props} onClick={follow} />;
+}
+
+/** Stops the submission of a form, and returns its fields without surrounding spaces. */
+export function takeFields(event: TargetedSubmitEvent<HTMLFormElement>): Record<string, string> {
+  event.preventDefault();
+  const fields = [...new FormData(event.currentTarget)];
+  return Object.fromEntries(
+    fields.map(([name, value]) => [name, typeof value === "string" ? value.trim() : ""]),
+  );
+}

@@ -1,0 +1,204 @@
+import type { DemandDetail, FailureGroup, QueueRow } from "../api.ts";
+import { ActionButton, describeItemAction } from "./actions.tsx";
+import { Link, paths } from "./address.tsx";
+import { Chart, type ChartSpec } from "./charts.tsx";
+import { change, useRead } from "./client.ts";
+import { demandNumbers, OldestWait } from "./demand-numbers.tsx";
+import { countOf, formatDuration, formatNumber, formatRate } from "./format.ts";
+import { Empty, Facts, Page, Section } from "./layout.tsx";
+import { Problems } from "./problems.tsx";
+import { type Column, Table } from "./table.tsx";
+import { Meter, None, Time, Value } from "./values.tsx";
+import { WorkerTable } from "./workers-page.tsx";
+
+const charts: readonly ChartSpec[] = [
+  {
+    title: "Items in the queue",
+    format: formatNumber,
+    series: [
+      { label: "Waiting", field: "waiting", colour: "amber" },
+      { label: "Running", field: "running", colour: "blue" },
+    ],
+  },
+  {
+    title: "Rates",
+    format: formatRate,
+    series: [
+      { label: "Added", field: "addedPerSecond", colour: "blue" },
+      { label: "Done", field: "donePerSecond", colour: "green" },
+      { label: "Failed", field: "failedPerSecond", colour: "red" },
+    ],
+  },
+  {
+    title: "Waiting time",
+    format: formatDuration,
+    series: [
+      { label: "p50", field: "waitP50Ms", colour: "blue" },
+      { label: "p99", field: "waitP99Ms", colour: "violet" },
+    ],
+  },
+  {
+    title: "Running time",
+    format: formatDuration,
+    series: [
+      { label: "p50", field: "runP50Ms", colour: "blue" },
+      { label: "p99", field: "runP99Ms", colour: "violet" },
+    ],
+  },
+];
+
+const queueColumns: readonly Column<QueueRow>[] = [
+  {
+    title: "Pod",
+    cell: ({ pod, isStopping }) => (
+      <>
+        <span class="name">{pod}</span> {isStopping && <span class="badge delayed">Stopping</span>}
+      </>
+    ),
+  },
+  { title: "Waiting", kind: "number", cell: (row) => <Value of={row.waiting} /> },
+  { title: "Delayed", kind: "number", cell: (row) => <Value of={row.delayed} /> },
+  { title: "Running", kind: "number", cell: (row) => <Value of={row.running} /> },
+  { title: "Dead", kind: "number", cell: (row) => <Value of={row.dead} isBad /> },
+  {
+    title: "Oldest wait",
+    kind: "number",
+    cell: (row) => <OldestWait seconds={row.oldestWaitSeconds} />,
+  },
+  { title: "Workers", kind: "number", cell: (row) => <Value of={row.workers} /> },
+  {
+    title: "Backup",
+    cell: ({ backup, waiting }) => {
+      if (backup !== undefined) return `${backup.pod}, ${countOf(backup.items, "item")}`;
+      return waiting === null ? <Value of={null} /> : <None />;
+    },
+  },
+];
+
+export function DemandPage({ name }: { readonly name: string }) {
+  const reading = useRead("demand", { name }, 2_000);
+  return (
+    <Page title={name} kind="Demand" reading={reading}>
+      {(detail) => (
+        <>
+          <Facts
+            isLarge
+            of={demandNumbers.map(({ title, cell }) => [title, cell(detail.demand)])}
+          />
+          <OtherProblems {...detail} />
+          <Section
+            title="Dead items by error"
+            aside={<Link href={paths.items({ demand: name })}>All items</Link>}
+          >
+            <Failures detail={detail} onChange={reading.reload} />
+          </Section>
+          <Section title="The last hour">
+            <History {...detail} />
+          </Section>
+          <Section title="Workers">
+            <WorkerTable workers={detail.workers} />
+          </Section>
+          <Section title="Queues">
+            {detail.queues.length === 0 ? (
+              <Empty title="It has no queue">No running pod matches its selector.</Empty>
+            ) : (
+              <Table label="Queues" columns={queueColumns} rows={detail.queues} keyOf={podOf} />
+            )}
+          </Section>
+          <Settings {...detail} />
+        </>
+      )}
+    </Page>
+  );
+}
+
+function podOf({ pod }: QueueRow): string {
+  return pod;
+}
+
+/** The table below says more about dead items than their sentence does. */
+function OtherProblems({ problems }: DemandDetail) {
+  const others = problems.filter(({ code }) => code !== "ITEMS_DEAD");
+  return others.length === 0 ? null : <Problems of={others} />;
+}
+
+function Failures(props: { readonly detail: DemandDetail; readonly onChange: () => void }) {
+  const { failures, readAtMs, demand: row } = props.detail;
+  const demand = row.name;
+  if (failures.length === 0) {
+    return row.dead === 0 && !row.isPartial ? (
+      <Empty title="No dead items">
+        Rejected items, and those without attempts left, show here.
+      </Empty>
+    ) : (
+      <Empty title="Unknown">Not all pods of this Demand have answered.</Empty>
+    );
+  }
+  const most = Math.max(...failures.map(({ count }) => count));
+  const retry = ({ code, count }: FailureGroup) => ({
+    ...describeItemAction("redrive", count, ` with the error ${code}`),
+    run: () => change("redrive-code", { demand, code, limit: count }),
+    onEnd: props.onChange,
+  });
+  const columns: readonly Column<FailureGroup>[] = [
+    {
+      title: "Error code",
+      cell: ({ code }) => (
+        <Link class="code" href={paths.items({ demand, state: "dead", code })}>
+          {code}
+        </Link>
+      ),
+    },
+    {
+      title: "Items",
+      kind: "number",
+      cell: ({ count }) => (
+        <>
+          {formatNumber(count)} <Meter share={count / most} tone="red" />
+        </>
+      ),
+    },
+    { title: "Last", kind: "number", cell: (it) => <Time atMs={it.lastAtMs} nowMs={readAtMs} /> },
+    {
+      title: <span class="hidden">Action</span>,
+      kind: "number",
+      cell: (group) => (
+        <ActionButton action={retry(group)} label={`Try these again: ${group.code}`}>
+          Try these again
+        </ActionButton>
+      ),
+    },
+  ];
+  return <Table label="Errors" columns={columns} rows={failures} keyOf={({ code }) => code} />;
+}
+
+function History({ history }: DemandDetail) {
+  if (history.length === 0) {
+    return (
+      <Empty title="No history yet">Each pod records it from its start, in steps of 30 s.</Empty>
+    );
+  }
+  return (
+    <div class="charts">
+      {charts.map((spec) => (
+        <Chart key={spec.title} spec={spec} of={history} />
+      ))}
+    </div>
+  );
+}
+
+function Settings({ request, response, pauseHint, demand }: DemandDetail) {
+  return (
+    <Section title={demand.isPaused ? "Resume" : "Pause"}>
+      <div class="card prose">
+        <p>{pauseHint.text}</p>
+        {pauseHint.command !== undefined && <pre class="command">{pauseHint.command}</pre>}
+      </div>
+      {request !== "" && (
+        <p class="footnote">
+          Contract: <code>{request === response ? request : `${request} → ${response}`}</code>
+        </p>
+      )}
+    </Section>
+  );
+}

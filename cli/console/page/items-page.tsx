@@ -1,0 +1,247 @@
+import { useEffect, useState } from "preact/hooks";
+import type { ItemFilter, ItemList, ItemRow, ItemState } from "../api.ts";
+import { ItemButtons } from "./actions.tsx";
+import { Link, navigate, paths, takeFields } from "./address.tsx";
+import { useRead } from "./client.ts";
+import { countOf } from "./format.ts";
+import { Empty, Field, Page } from "./layout.tsx";
+import { type Column, Table } from "./table.tsx";
+import { None, State, stateWords, Time } from "./values.tsx";
+
+const states: readonly ItemState[] = [
+  "ready",
+  "delayed",
+  "leased",
+  "dead",
+  "done",
+  "cancelled",
+  "expired",
+];
+
+const fieldLabels = {
+  demand: "Demand",
+  key: "Key",
+  code: "Error code",
+  worker: "Worker",
+  search: "Key or error code",
+} as const;
+
+const pageSize = 100;
+
+export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
+  const { demand, key, code, worker, search, cursor } = Object.fromEntries(query);
+  const state = states.find((it) => it === query.get("state"));
+  const filter: ItemFilter = { demand, state, key, code, worker, search };
+  const address = paths.items({ ...filter, cursor });
+  // Only the first page can get new rows.
+  const reading = useRead("items", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
+  // The rows never move by themselves. Later responses are only counted, until the person asks.
+  const [held, setHeld] = useState<{ readonly address?: string; readonly list?: ItemList }>({});
+  const latest = reading.value;
+  const isHeld = held.address === address && held.list?.items.length !== 0;
+  const list = isHeld ? held.list : latest;
+  useEffect(() => {
+    if (!isHeld && latest !== undefined) setHeld({ address, list: latest });
+  }, [latest]);
+  const refresh = (): void => {
+    setHeld({});
+    reading.reload();
+  };
+  return (
+    <Page
+      title="Items"
+      reading={{ ...reading, value: list }}
+      controls={<Filters filter={filter} />}
+    >
+      {(shown) => (
+        <>
+          {shown.items.length === 0 ? (
+            <NoItems filter={filter} hasMore={shown.next !== undefined} />
+          ) : (
+            <Rows key={address} list={shown} latest={latest ?? shown} refresh={refresh} />
+          )}
+          <div class="pager">
+            {cursor !== undefined && <Link href={paths.items(filter)}>Newest items</Link>}
+            {shown.next !== undefined && (
+              <Link href={paths.items({ ...filter, cursor: shown.next })}>Older items</Link>
+            )}
+          </div>
+        </>
+      )}
+    </Page>
+  );
+}
+
+function Filters({ filter }: { readonly filter: ItemFilter }) {
+  const tab = (state: ItemState | undefined) => (
+    <Link
+      href={paths.items({ ...filter, state })}
+      aria-current={state === filter.state ? "page" : undefined}
+    >
+      {state === undefined ? "All" : stateWords[state]}
+    </Link>
+  );
+  const field = (name: keyof typeof fieldLabels) => (
+    <Field key={name} label={fieldLabels[name]}>
+      <input key={filter[name]} name={name} defaultValue={filter[name] ?? ""} spellcheck={false} />
+    </Field>
+  );
+  return (
+    <>
+      <nav class="tabs" aria-label="States">
+        {[undefined, ...states].map(tab)}
+      </nav>
+      <form
+        class="filters"
+        onSubmit={(event) => navigate(paths.items({ ...takeFields(event), state: filter.state }))}
+      >
+        {filter.search !== undefined && field("search")}
+        {(["demand", "key", "code", "worker"] as const).map(field)}
+        <button type="submit">Filter</button>
+      </form>
+    </>
+  );
+}
+
+function NoItems({ filter, hasMore }: { readonly filter: ItemFilter; readonly hasMore: boolean }) {
+  if (hasMore) {
+    return (
+      <Empty title="No match so far">
+        Each pod looks at 10,000 items at a time. Older ones may still match.
+      </Empty>
+    );
+  }
+  if (Object.values(filter).every((value) => value === undefined)) {
+    return (
+      <Empty title="There are no items">
+        They appear when a program adds them. <code>spillway send</code> adds one by hand.
+      </Empty>
+    );
+  }
+  return (
+    <Empty title="No item matches">
+      Keys, codes and names must match exactly. <Link href="/items">Show all items</Link>
+    </Empty>
+  );
+}
+
+/** Says how the list would change if it were read again, or returns undefined if it would not. */
+function describeChanges(list: ItemList, latest: ItemList): string | undefined {
+  const shown = new Map(list.items.map(({ ticket, state }) => [ticket, state]));
+  // Older items that have moved up from the next page are not new.
+  const fromMs = list.next === undefined ? 0 : (list.items.at(-1)?.createdAtMs ?? 0);
+  const added = latest.items.filter((it) => !shown.has(it.ticket) && it.createdAtMs > fromMs);
+  if (added.length > 0) return `${added.length}${added.length === pageSize ? "+" : ""} new`;
+  const same = latest.items.filter(({ ticket, state }) => shown.get(ticket) === state);
+  return same.length === shown.size ? undefined : `${shown.size - same.length} changed`;
+}
+
+function Rows(props: {
+  readonly list: ItemList;
+  readonly latest: ItemList;
+  readonly refresh: () => void;
+}) {
+  const { items, readAtMs } = props.list;
+  const [tickets, setTickets] = useState<readonly string[]>([]);
+  const selected = items.filter(({ ticket }) => tickets.includes(ticket));
+  const isAll = selected.length === items.length;
+  const toggle = (ticket: string): void =>
+    setTickets(
+      tickets.includes(ticket) ? tickets.filter((it) => it !== ticket) : [...tickets, ticket],
+    );
+  const selection: Column<ItemRow> = {
+    kind: "narrow",
+    title: (
+      <label>
+        <span class="hidden">Select all items of this page</span>
+        <input
+          type="checkbox"
+          checked={isAll}
+          onChange={() => setTickets(isAll ? [] : items.map(({ ticket }) => ticket))}
+        />
+      </label>
+    ),
+    cell: ({ ticket }) => (
+      <input
+        type="checkbox"
+        aria-label={`Select ${shortTicket(ticket)}`}
+        checked={tickets.includes(ticket)}
+        onChange={() => toggle(ticket)}
+      />
+    ),
+  };
+  const changes = describeChanges(props.list, props.latest);
+  const onEnd = (): void => {
+    setTickets([]);
+    props.refresh();
+  };
+  return (
+    <>
+      <div class="toolbar">
+        <span class="muted">
+          {selected.length > 0 && `${selected.length} selected of `}
+          {countOf(items.length, "item")}
+          {props.list.next !== undefined && " on this page"}, the newest first
+        </span>
+        <ItemButtons items={selected} onEnd={onEnd} />
+        {changes !== undefined && (
+          <button type="button" class="news" onClick={props.refresh}>
+            {changes}: refresh
+          </button>
+        )}
+      </div>
+      <Table
+        label="Items"
+        columns={[selection, ...itemColumns(readAtMs)]}
+        rows={items}
+        keyOf={({ ticket }) => ticket}
+      />
+    </>
+  );
+}
+
+/** Tickets of one queue differ only at their ends. */
+export function shortTicket(ticket: string): string {
+  return `…${ticket.slice(-10)}`;
+}
+
+function itemColumns(nowMs: number): readonly Column<ItemRow>[] {
+  return [
+    {
+      title: "Ticket",
+      cell: ({ ticket }) => (
+        <Link class="code" href={paths.item(ticket)} title={ticket}>
+          {shortTicket(ticket)}
+        </Link>
+      ),
+    },
+    { title: "State", cell: ({ state }) => <State state={state} /> },
+    { title: "Demand", cell: ({ demand }) => demand },
+    {
+      title: "Key",
+      cell: ({ idempotencyKey, orderingKey }) => {
+        const key = idempotencyKey ?? orderingKey;
+        if (key === undefined) return <None />;
+        return (
+          <span class="clip short" title={key}>
+            {key}
+          </span>
+        );
+      },
+    },
+    { title: "Added", kind: "number", cell: (it) => <Time atMs={it.createdAtMs} nowMs={nowMs} /> },
+    { title: "Attempts", kind: "number", cell: ({ attemptCount }) => attemptCount },
+    { title: "Last worker", cell: ({ worker }) => worker ?? <None /> },
+    {
+      title: "Last error",
+      cell: ({ code, message }) =>
+        code === undefined && message === undefined ? (
+          <None />
+        ) : (
+          <span class="clip" title={message}>
+            <code>{code}</code> <span class="muted">{message}</span>
+          </span>
+        ),
+    },
+  ];
+}

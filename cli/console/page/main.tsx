@@ -1,0 +1,119 @@
+/**
+ * The page of the console. It shows what the server has merged (`../api.ts`), and decides nothing.
+ *
+ * Payloads, errors and keys are written by strangers. They reach the document only as text nodes
+ * and attribute values, and every link begins with a path of the console.
+ */
+import { render } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import type { TargetView } from "../api.ts";
+import { Actions } from "./actions.tsx";
+import { Link, navigate, paths, takeFields, useAddress } from "./address.tsx";
+import { read, takeToken, useRead } from "./client.ts";
+import { DemandPage } from "./demand-page.tsx";
+import { ItemPage } from "./item-page.tsx";
+import { ItemsPage } from "./items-page.tsx";
+import { OverviewPage } from "./overview-page.tsx";
+import { SessionsPage } from "./sessions-page.tsx";
+import { WorkersPage } from "./workers-page.tsx";
+
+const sections = [
+  ["", "Overview"],
+  ["items", "Items"],
+  ["workers", "Workers"],
+  ["sessions", "Sessions"],
+] as const;
+
+function Console() {
+  const { pathname, searchParams } = useAddress();
+  const [, section = "", name] = pathname.split("/").map(decodeURIComponent);
+  const target = useRead("target", {}).value;
+  const main = useRef<HTMLElement>(null);
+  // As after a page load, the keyboard and the screen start at the top of the new page.
+  useEffect(() => {
+    main.current?.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [pathname]);
+  return (
+    <>
+      <header>
+        <span class="brand">
+          <img src="/icon.svg" alt="" width={24} height={24} /> Spillway
+        </span>
+        <nav aria-label="Pages">
+          {sections.map(([path, title]) => {
+            const isCurrent = path === (section === "demands" ? "" : section);
+            return (
+              <Link href={`/${path}`} aria-current={isCurrent ? "page" : undefined}>
+                {title}
+              </Link>
+            );
+          })}
+        </nav>
+        <Search />
+        {target !== undefined && <Target {...target} />}
+      </header>
+      <main ref={main} tabIndex={-1}>
+        <Actions key={pathname} isReadOnly={target?.isReadOnly ?? true}>
+          {pageOf(section, name, searchParams)}
+        </Actions>
+      </main>
+    </>
+  );
+}
+
+function pageOf(section: string, name: string | undefined, query: URLSearchParams) {
+  switch (section) {
+    case "demands":
+      return <DemandPage name={name ?? ""} />;
+    case "items":
+      return name === undefined ? <ItemsPage query={query} /> : <ItemPage ticket={name} />;
+    case "workers":
+      return <WorkersPage />;
+    case "sessions":
+      return <SessionsPage query={query} />;
+    default:
+      return <OverviewPage />;
+  }
+}
+
+function Search() {
+  const search = async (text = ""): Promise<void> => {
+    const found = await read("search", { text });
+    navigate(found.ok && found.value.isTicket ? paths.item(text) : paths.items({ search: text }));
+  };
+  return (
+    <form role="search" onSubmit={(event) => void search(takeFields(event)["text"])}>
+      <input
+        type="search"
+        name="text"
+        required
+        aria-label="Search for a ticket, a key or an error code"
+        placeholder="Ticket, key or error code"
+        spellcheck={false}
+      />
+    </form>
+  );
+}
+
+const targetWords = { folder: "Folder", node: "Node", cluster: "Namespace" } as const;
+
+function Target({ kind, name, context, isReadOnly }: TargetView) {
+  const part = (label: string, value: string) => (
+    <span title={value}>
+      {label} <strong>{value}</strong>
+    </span>
+  );
+  return (
+    <p class="target">
+      {context !== undefined && part("Context", context)}
+      {part(targetWords[kind], name)}
+      {isReadOnly && <span class="badge">Read-only</span>}
+    </p>
+  );
+}
+
+takeToken();
+// Pasting a new run's address into an open tab changes only the fragment, which loads nothing.
+addEventListener("hashchange", () => location.reload());
+render(<Console />, document.body);

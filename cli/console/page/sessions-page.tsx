@@ -1,0 +1,201 @@
+import { useState } from "preact/hooks";
+import type { SessionFilter, SessionList, TierRow } from "../api.ts";
+import { ActionButton } from "./actions.tsx";
+import { navigate, takeFields } from "./address.tsx";
+import { change, queryString, useRead } from "./client.ts";
+import { countOf, formatNumber, formatShare } from "./format.ts";
+import { Empty, Field, Loaded, Page, Section } from "./layout.tsx";
+import { type Column, Table } from "./table.tsx";
+import { Meter, None, Time, Value } from "./values.tsx";
+
+function Fill({ entries, capacity }: TierRow) {
+  if (entries === null || capacity === null) return <Value of={null} />;
+  return (
+    <>
+      {formatNumber(entries)} of {formatNumber(capacity)}{" "}
+      <Meter share={entries / (capacity || 1)} />
+    </>
+  );
+}
+
+function HitShare({ hits, misses }: TierRow) {
+  if (hits === null || misses === null) return <Value of={null} />;
+  return hits + misses === 0 ? <None /> : <>{formatShare(hits / (hits + misses))}</>;
+}
+
+const tierColumns: readonly Column<TierRow>[] = [
+  {
+    title: "SessionTier",
+    cell: ({ name, isShared }) => (
+      <>
+        <span class="name">{name}</span> {isShared && <span class="badge leased">Shared</span>}
+      </>
+    ),
+  },
+  { title: "Pods", kind: "number", cell: (row) => <Value of={row.fronts} /> },
+  { title: "Entries in their tables", kind: "number", cell: (row) => <Fill {...row} /> },
+  { title: "Hits", kind: "number", cell: (row) => <Value of={row.hits} /> },
+  { title: "Misses", kind: "number", cell: (row) => <Value of={row.misses} /> },
+  { title: "Share of hits", kind: "number", cell: (row) => <HitShare {...row} /> },
+  {
+    title: "Evictions",
+    kind: "number",
+    cell: (row) => <Value of={row.evictions} isBad={!row.isShared} />,
+  },
+];
+
+export function SessionsPage({ query: address }: { readonly query: URLSearchParams }) {
+  const { tier, tag, index, query } = Object.fromEntries(address);
+  const filter = tier === undefined ? undefined : { tier, tag, index, query };
+  return (
+    <Page title="Sessions" reading={useRead("tiers", {}, 5_000)}>
+      {({ tiers }) =>
+        tiers.length === 0 ? (
+          <Empty title="There is no SessionTier">
+            With a SessionTier, all processes of a pod, or all pods, share their logins.
+          </Empty>
+        ) : (
+          <>
+            <Table label="Tiers" columns={tierColumns} rows={tiers} keyOf={({ name }) => name} />
+            {tiers.some(({ isShared }) => isShared) && (
+              <p class="footnote">
+                The tables of a shared tier are caches. An eviction there signs nobody out.
+              </p>
+            )}
+            <Section title="Find sessions">
+              <SearchForm tiers={tiers} filter={filter} />
+              {filter === undefined ? (
+                <Empty title="Look up the sessions of a user">
+                  Enter a tag that your program gives them. Ids and values are never shown.
+                </Empty>
+              ) : (
+                <Sessions filter={filter} />
+              )}
+            </Section>
+          </>
+        )
+      }
+    </Page>
+  );
+}
+
+function SearchForm(props: {
+  readonly tiers: readonly TierRow[];
+  readonly filter: SessionFilter | undefined;
+}) {
+  const { tiers, filter } = props;
+  const [tierName, setTierName] = useState(filter?.tier);
+  const [wantedIndex, setIndex] = useState(filter?.index);
+  const tier = tiers.find(({ name }) => name === tierName) ?? tiers[0];
+  const index = tier?.indexes.find((name) => name === wantedIndex);
+  const field = index === undefined ? "tag" : "query";
+  return (
+    <form
+      class="filters"
+      onSubmit={(event) => navigate(`/sessions${queryString(takeFields(event))}`)}
+    >
+      <Field label="SessionTier">
+        <select
+          name="tier"
+          value={tier?.name}
+          onChange={(it) => setTierName(it.currentTarget.value)}
+        >
+          {tiers.map(({ name }) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+      </Field>
+      <Field label="Search by">
+        <select
+          name="index"
+          value={index ?? ""}
+          onChange={(it) => setIndex(it.currentTarget.value)}
+        >
+          <option value="">a tag</option>
+          {tier?.indexes.map((name) => (
+            <option key={name} value={name}>
+              the index {name}
+            </option>
+          ))}
+        </select>
+      </Field>
+      <Field label={index === undefined ? "Tag" : "Query"}>
+        <input
+          key={field}
+          name={field}
+          required
+          defaultValue={filter?.[field] ?? ""}
+          placeholder={index === undefined ? "user ann" : "@country:{se}"}
+          spellcheck={false}
+        />
+      </Field>
+      <button type="submit">Find</button>
+    </form>
+  );
+}
+
+type Session = SessionList["sessions"][number];
+
+function Sessions({ filter }: { readonly filter: SessionFilter }) {
+  const reading = useRead("sessions", filter);
+  const end = (count: number, handle?: string) => ({
+    question: `End ${countOf(count, "session")}?`,
+    consequence:
+      handle === undefined
+        ? "Their users are signed out, also from matching sessions that began since this search."
+        : "Its user is signed out there. This cannot be undone.",
+    verb: `End ${countOf(count, "session")}`,
+    isFinal: true,
+    run: () => change("end-sessions", { ...filter, handle }),
+    report: (changed: number) => `Ended: ${countOf(changed, "session")}.`,
+    onEnd: reading.reload,
+  });
+  const columns = ({ readAtMs, sessions }: SessionList): readonly Column<Session>[] => {
+    const time = (title: string, field: "createdAtMs" | "lastUsedAtMs" | "expiresAtMs") => ({
+      title,
+      cell: (session: Session) => <Time atMs={session[field]} nowMs={readAtMs} />,
+    });
+    const hasPods = sessions.some(({ pod }) => pod !== undefined);
+    return [
+      { title: "Handle", cell: ({ handle }) => <code>{handle}</code> },
+      ...(hasPods ? [{ title: "Pod", cell: ({ pod }: Session) => pod }] : []),
+      time("Created", "createdAtMs"),
+      time("Last used", "lastUsedAtMs"),
+      time("Expires", "expiresAtMs"),
+      {
+        title: <span class="hidden">Action</span>,
+        kind: "number",
+        cell: ({ handle }) => (
+          <ActionButton action={end(1, handle)} label={`End ${handle}`}>
+            End
+          </ActionButton>
+        ),
+      },
+    ];
+  };
+  return (
+    <Loaded reading={reading}>
+      {(list) =>
+        list.total === 0 ? (
+          <Empty title="No session matches">A tag must match exactly.</Empty>
+        ) : (
+          <>
+            <div class="toolbar">
+              <span class="muted">
+                {countOf(list.total, "session")}
+                {list.total > list.sessions.length &&
+                  `, of which ${list.sessions.length} are listed`}
+              </span>
+              <ActionButton action={end(list.total)}>End all</ActionButton>
+            </div>
+            <Table label="Sessions" columns={columns(list)} rows={list.sessions} keyOf={keyOf} />
+          </>
+        )
+      }
+    </Loaded>
+  );
+}
+
+function keyOf({ handle, pod }: Session): string {
+  return [handle, pod].join();
+}

@@ -1,0 +1,58 @@
+/** Single values, as all pages show them. */
+import type { ItemState } from "../api.ts";
+import { formatNumber, formatRelative } from "./format.ts";
+
+/** The API's names of states are for programs. These are for people. */
+export const stateWords: Readonly<Record<ItemState, string>> = {
+  ready: "Waiting",
+  delayed: "Delayed",
+  leased: "Running",
+  done: "Done",
+  dead: "Dead",
+  cancelled: "Cancelled",
+  expired: "Expired",
+};
+
+export function State({ state }: { readonly state: ItemState }) {
+  return <span class={`badge ${state}`}>{stateWords[state]}</span>;
+}
+
+export interface ValueProps {
+  readonly of: number | null;
+  readonly format?: (value: number) => string;
+  /** Anything above 0 deserves attention. */
+  readonly isBad?: boolean;
+  /** Some pods are missing from the sum. */
+  readonly isPartial?: boolean;
+}
+
+export function Value({ of, format = formatNumber, isBad, isPartial }: ValueProps) {
+  if (of === null || (of === 0 && isPartial === true)) return <span class="unknown">unknown</span>;
+  const tone = of === 0 ? "muted" : isBad === true ? "bad" : undefined;
+  return <span class={tone}>{isPartial === true ? `≥ ${format(of)}` : format(of)}</span>;
+}
+
+/** A time relative to `nowMs`, with the exact one as its tooltip. */
+export function Time({ atMs, nowMs }: { readonly atMs: number | null; readonly nowMs: number }) {
+  if (atMs === null) return <Value of={null} />;
+  const date = new Date(atMs);
+  return (
+    <time dateTime={date.toISOString()} title={date.toLocaleString()}>
+      {formatRelative(atMs, nowMs)}
+    </time>
+  );
+}
+
+/** A share from 0 to 1 as a bar. It only repeats a number that stands beside it. */
+export function Meter({ share, tone = "" }: { readonly share: number; readonly tone?: string }) {
+  return (
+    <span class={`meter ${tone}`} aria-hidden="true">
+      <span style={{ width: `${Math.min(1, share) * 100}%` }} />
+    </span>
+  );
+}
+
+/** A cell that has nothing to show, unlike one whose value is unknown. */
+export function None() {
+  return <span class="muted">–</span>;
+}
