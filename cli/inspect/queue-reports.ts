@@ -203,7 +203,7 @@ function queryString(query: object): string {
 
 async function fetchParsed<T>(
   endpoint: Endpoint,
-  call: Omit<OpsRequest, "timeoutMs"> & { readonly needsToken?: true },
+  call: Omit<OpsRequest, "timeoutMs">,
   schema: z.ZodType<T>,
 ): Promise<Fetched<T>> {
   const response = await endpoint.request({ ...call, timeoutMs });

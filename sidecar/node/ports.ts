@@ -2,6 +2,7 @@
 import type { PeerView } from "../peers/peer-view.ts";
 import type { RingAdmin } from "../ring/ring-admin.ts";
 import type { SessionService } from "../sessions/session-service.ts";
+import type { OwnQueueService } from "../work/own-queue-service.ts";
 import type { WorkService } from "../work/work-service.ts";
 import type { TierResource, TierState } from "../sessions/tier-state.ts";
 import type { WorkResources } from "../work/work-resource.ts";
@@ -20,6 +21,8 @@ export interface NodeService {
   /** False until the first configuration. Until then the application API returns NOT_CONFIGURED. */
   readonly configured: boolean;
   readonly work: WorkService;
+  /** For the operations listener. Absent until the first configuration. */
+  readonly ownQueues?: OwnQueueService | undefined;
   readonly sessions: SessionService;
   peers(): readonly PeerView[];
   /** The rings without an operator of which this is a relief node. */

@@ -311,6 +311,7 @@ function serviceOf(
   return {
     configured: true,
     work: createWorkService(node),
+    ownQueues: node.ownQueues,
     sessions: rings ?? tiers,
     rings: () => rings?.rings() ?? [],
     peers: () => node.neighbourhood.views(),

@@ -5,6 +5,7 @@ import { redriveItemsRoute } from "../work/http/dead-item-routes.ts";
 import { listDemandsRoute } from "../work/http/demand-routes.ts";
 import { closeServer, createServer, listenOn, type ServerComponents } from "../http/http-server.ts";
 import { addRoute, explainRoute } from "../work/http/item-routes.ts";
+import { activityRoute, ownItemRoutes } from "../work/http/own-queue-routes.ts";
 import { refuseUnconfigured, sendProblem } from "../http/problem.ts";
 import type { BudgetContext } from "../http/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
@@ -63,6 +64,7 @@ export class OpsServer {
       refuseUnconfigured(items, components.node);
       explainRoute(items, components);
       listDemandsRoute(items, components);
+      activityRoute(items, components);
       listCapabilitiesRoute(items, components);
       listSessionsRoute(items, components, false);
       acceptJson(items, components);
@@ -77,12 +79,14 @@ export class OpsServer {
       requireOpsToken(guarded, components.opsTokens);
       refuseUnconfigured(guarded, components.node);
       acceptJson(guarded, components);
+      ownItemRoutes(guarded, components);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);
       acceptPayloads(payloads, components);
       refuseIdempotencyKeys(payloads);
-      addRoute(payloads, components);
+      // Attempts have the workers' error texts, which need a token.
+      addRoute(payloads, components, (item) => ({ ...item, lastAttempts: undefined }));
     });
   }
 

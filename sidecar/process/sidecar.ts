@@ -213,6 +213,9 @@ function nodeProxy(current: () => NodeService): NodeService {
     get work() {
       return current().work;
     },
+    get ownQueues() {
+      return current().ownQueues;
+    },
     get sessions() {
       return current().sessions;
     },

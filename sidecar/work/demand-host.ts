@@ -27,6 +27,7 @@ import {
   ReplicatedQueue,
   type OtherPod,
   type QueueExposure,
+  QueueHistory,
   type SystemCode,
   type TicketParts,
   type Tickets,
@@ -39,7 +40,7 @@ import type { BatchPump } from "../../runtime/batch-pump.ts";
 import { validatePayload, type NodeContract } from "./contracts.ts";
 import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, createHostPump } from "./host-components.ts";
-import { demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
+import { attemptViewOf, demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
 import type { ChannelId, ChannelHandler } from "../peers/channels.ts";
 import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
@@ -73,6 +74,7 @@ export class DemandHost implements ChannelHandler {
   readonly tickets: Tickets;
   readonly outcomes: OutcomeStreams;
   readonly backpressure: WorkerBackpressure;
+  readonly history: QueueHistory;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
   readonly #queue: DemandQueue;
@@ -115,7 +117,7 @@ export class DemandHost implements ChannelHandler {
       pods: () => events.knownPods(),
     });
     this.backpressure = new WorkerBackpressure(components, () => this.#replicated.uncommittedBytes);
-    const reportTimes = (): void => components.onItemTimes?.(this.name, this.#queue.takeTimes());
+    this.history = new QueueHistory(components.wallClock.nowEpochMs());
     this.#pump = createHostPump(this.#replicated, components, {
       perform: (effect) => {
         this.#perform(effect);
@@ -125,11 +127,16 @@ export class DemandHost implements ChannelHandler {
       },
       onRan: () => {
         this.backpressure.update();
-        reportTimes();
+        this.#recordActivity();
       },
     });
-    reportTimes();
+    this.#recordActivity();
     this.#restore();
+  }
+
+  /** Only for reading. All changes must go through this host. */
+  get queue(): DemandQueue {
+    return this.#queue;
   }
 
   /** The limits on pending items and bytes. */
@@ -221,7 +228,8 @@ export class DemandHost implements ChannelHandler {
   explain(sequence: number): ExplanationView | undefined {
     const { nowMs, nowEpochMs } = this.#clocks();
     const explanation = this.#queue.explain(sequence, nowMs);
-    return explanation === undefined ? undefined : explanationViewOf(explanation, nowEpochMs);
+    const { nodeId } = this.#components.self;
+    return explanation && { ...explanationViewOf(explanation, nowEpochMs), nodeId };
   }
 
   /** The queue as the API shows it. */
@@ -230,6 +238,7 @@ export class DemandHost implements ChannelHandler {
     const { backup, isRedundant, isStopping } = this.#replicated;
     return {
       ...demandViewOf(snapshot, this.contract.work),
+      recent: this.history.recent(this.#components.wallClock.nowEpochMs()),
       // `isRedundant` also covers a lost pod's replica that is still waiting here.
       ...(backup !== undefined && {
         copy: { nodeId: backup.nodeId, items: backup.items, isWhole: isRedundant },
@@ -465,10 +474,25 @@ export class DemandHost implements ChannelHandler {
     });
   }
 
-  /** The view with the details of a dead item, which lists and streams leave out. */
+  /** The view with the attempts and a dead item's request, which lists and streams leave out. */
   #fullViewOf(item: ItemSnapshot): ItemView {
-    const deadLetter = this.#queue.deadLetter(item.sequence);
-    return { ...this.viewOf(item), deadLetter };
+    const clocks = this.#clocks();
+    const details = this.#queue.details(item.sequence, clocks.nowMs);
+    const offsetMs = clocks.nowEpochMs - clocks.nowMs;
+    return {
+      ...itemViewOf(item, this.name, clocks),
+      request: item.state === "dead" ? details?.request : undefined,
+      lastAttempts: details?.attempts.map((attempt) => attemptViewOf(attempt, offsetMs)),
+    };
+  }
+
+  #recordActivity(): void {
+    const times = this.#queue.takeTimes();
+    const tally = this.#queue.tally();
+    // After a hand-over the other pod counts these items.
+    const own = this.isHandedOver ? { ...tally, waiting: 0, running: 0 } : tally;
+    this.history.record(own, times, this.#components.wallClock.nowEpochMs());
+    this.#components.onItemTimes?.(this.name, times);
   }
 
   readonly #abandon = (call: number): void => {

@@ -137,7 +137,7 @@ export class Demands {
 
   /** QUEUE_LOST, here and below, only means that this node does not have the item. */
   item(ticket: string): Result<ItemView> {
-    const found = this.#find(ticket);
+    const found = this.find(ticket);
     return found.ok ? { ok: true, value: found.value.item } : found;
   }
 
@@ -151,7 +151,7 @@ export class Demands {
   }
 
   explain(ticket: string): Result<ExplanationView> {
-    const found = this.#find(ticket);
+    const found = this.find(ticket);
     if (!found.ok) return found;
     const { host, sequence } = found.value;
     const explanation = host.explain(sequence);
@@ -177,13 +177,13 @@ export class Demands {
   }
 
   cancel(ticket: string): Promise<Result<ItemView>> {
-    const found = this.#find(ticket);
+    const found = this.find(ticket);
     if (!found.ok) return Promise.resolve(found);
     return found.value.host.cancel(found.value.sequence);
   }
 
   redrive(ticket: string): Promise<Result<ItemView>> {
-    const found = this.#find(ticket);
+    const found = this.find(ticket);
     if (!found.ok) return Promise.resolve(found);
     return found.value.host.redrive(found.value.sequence);
   }
@@ -326,7 +326,8 @@ export class Demands {
     );
   }
 
-  #find(
+  /** The refusals are those of `item`. */
+  find(
     ticket: string,
   ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly item: ItemView }> {
     const parts = parseUntrustedTicket(ticket);

@@ -13,7 +13,7 @@ type ReasonView = ExplanationView["reasons"][number];
 export function explanationViewOf(
   { state, reasons }: Explanation,
   nowEpochMs: number,
-): ExplanationView {
+): Omit<ExplanationView, "nodeId"> {
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 

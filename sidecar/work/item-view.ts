@@ -1,6 +1,7 @@
 /** Converts the snapshots of the engines into the views of the API. */
 import type { CapabilityView, DemandView, ItemView, ProgressView } from "./work-service.ts";
 import {
+  type Attempt,
   type CapabilitySnapshot,
   type DemandSnapshot,
   type ItemSnapshot,
@@ -32,6 +33,12 @@ export function itemViewOf(item: ItemSnapshot, demand: string, clocks: ClockRead
       : { progress: progressViewOf(progressAge(item.progress, clocks.nowMs)) }),
     outcome: item.outcome,
   };
+}
+
+/** @param offsetMs Unix time minus the time on the attempt's clock. */
+export function attemptViewOf(attempt: Attempt, offsetMs: number): Attempt {
+  const startedAtMs = Math.round(attempt.startedAtMs + offsetMs);
+  return { ...attempt, startedAtMs, durationMs: Math.round(attempt.durationMs) };
 }
 
 function progressViewOf({ text, ageMs }: ProgressAge): ProgressView {

@@ -19,6 +19,7 @@ import { type HostComponents, workService } from "./host-components.ts";
 import { IncomingChannel } from "./incoming-channel.ts";
 import type { ChannelId, ChannelHandler, ChannelPeer } from "../peers/channels.ts";
 import type { NamedPeer, Neighbourhood } from "../peers/neighbourhood.ts";
+import { OwnQueues } from "./own-queues.ts";
 import { OutcomeWaiters } from "./outcome-streams.ts";
 import { type AnnouncingNode, encodePeerAnnouncement } from "../peers/peer-announcement.ts";
 import { QueueSharing } from "./sharing/queue-sharing.ts";
@@ -52,6 +53,7 @@ const rttPeriodMs = 1_000;
  */
 export class Node {
   readonly demands: Demands;
+  readonly ownQueues: OwnQueues;
   readonly capabilities: Capabilities;
   readonly neighbourhood: Neighbourhood;
   /** The cooperation with other pods of the same Demands. */
@@ -113,6 +115,7 @@ export class Node {
       },
       knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods(demand)),
     });
+    this.ownQueues = new OwnQueues(this.demands, components);
     this.sharing = new QueueSharing(this.demands, {
       ...host,
       neighbourhood: this.neighbourhood,

@@ -3,7 +3,14 @@
  * routes convert them from and to JSON.
  */
 import type { ResolvedContract } from "../contract/contract.ts";
-import type { AddOrigin, ItemCounts, ItemState, NotReadyReason } from "./engine/index.ts";
+import type {
+  AddOrigin,
+  Attempt,
+  ItemCounts,
+  ItemState,
+  NotReadyReason,
+  RecentActivity,
+} from "./engine/index.ts";
 import type { ReasonCode } from "./http/reason-code.ts";
 import type { Result } from "../http/refusal.ts";
 
@@ -75,17 +82,9 @@ export interface ItemView {
   readonly progress?: ProgressView;
   readonly outcome?: OutcomeView;
   /** Only set for a dead item that is read by its ticket. */
-  readonly deadLetter?: DeadLetterView;
-}
-
-/** The details that help to find out why an item is dead. */
-export interface DeadLetterView {
-  readonly request: Uint8Array;
-  /**
-   * Why the last attempts of the run failed, oldest first. An entry has no code if the lease
-   * expired or the provider was lost.
-   */
-  readonly errors: readonly { readonly code: string | undefined; readonly message: string }[];
+  readonly request?: Uint8Array;
+  /** The last attempts, oldest first, in Unix time. Only set if the item is read by its ticket. */
+  readonly lastAttempts?: readonly Attempt[];
 }
 
 /** Selects the dead items of a Demand that match all given fields. */
@@ -134,6 +133,8 @@ export interface ItemsPage {
 /** Why an item is in its current state. */
 export interface ExplanationView {
   readonly state: ItemState;
+  /** The node whose queue has the item. */
+  readonly nodeId: string;
   /**
    * The most immediate reason comes first. The list can be empty between two ticks of the queue.
    */
@@ -189,6 +190,7 @@ export interface DemandView {
   readonly isEnding?: boolean;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
   readonly usesKeys?: boolean;
+  readonly recent?: RecentActivity;
   readonly paused: boolean;
 }
 

@@ -201,7 +201,7 @@ export class MemoryNode implements NodeService, WorkService {
     const found = await this.item(ticket);
     if (!found.ok) return found;
     const reasons = [{ code: "NO_PROVIDER", message: "no provider", facts: {} }] as const;
-    return { ok: true, value: { state: found.value.state, reasons } };
+    return { ok: true, value: { state: found.value.state, nodeId: "web-0", reasons } };
   }
 
   async waitForItem(
@@ -481,7 +481,7 @@ export class MemoryNode implements NodeService, WorkService {
       ...(item.state === "leased" &&
         item.progress !== undefined && { progress: { text: item.progress, ageSeconds: 0 } }),
       ...(item.outcome === undefined ? {} : { outcome: item.outcome }),
-      ...(item.state === "dead" && { deadLetter: { request: item.request, errors: [] } }),
+      ...(item.state === "dead" && { request: item.request, lastAttempts: [] }),
     };
   }
 

@@ -149,6 +149,31 @@ export const opsRoutes = [
     what: "tries dead items again, in this pod only",
   },
   { method: "GET", path: "/v1/demands", what: "lists Demands" },
+  {
+    method: "GET",
+    path: "/v1/queues/activity",
+    what: "counts this pod's dead items by code, and attempts by worker. With `demand` and `steps=true` also the last hour, in steps of 30 s",
+  },
+  {
+    method: "GET",
+    path: "/v1/queues/items",
+    what: "with a token: lists this pod's items, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key or a code. A call looks at 10,000 items at most, so go on with `next.cursor` even after an empty page",
+  },
+  {
+    method: "GET",
+    path: "/v1/queues/items/{ticket}",
+    what: "with a token: shows an item of this pod, and its last 10 attempts",
+  },
+  {
+    method: "GET",
+    path: "/v1/queues/items/{ticket}/payloads",
+    what: "with a token: shows the first MiB of its request or result",
+  },
+  {
+    method: "POST",
+    path: "/v1/queues/changes",
+    what: "with a token: cancels, redrives or discards (`action`) up to 100 `tickets` of this pod",
+  },
   { method: "GET", path: "/v1/capabilities", what: "lists Capabilities" },
   { method: "GET", path: "/v1/tiers", what: "lists SessionTiers" },
   {

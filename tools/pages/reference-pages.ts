@@ -125,7 +125,8 @@ ${table(
 
 ## Why an item is not moving
 
-\`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` return these reasons: \`{state, reasons: [{code, message, facts}]}\`.
+\`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
+\`nodeId\` is the node whose queue has the item.
 
 ${wordTable("sidecar/work/http/reason-code.ts", "reasonCodes")}
 

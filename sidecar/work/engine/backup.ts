@@ -14,7 +14,7 @@
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
-import { countErrorChars } from "./item-record.ts";
+import { countErrorChars } from "./item-attempts.ts";
 import type { SendRequest } from "./replication-events.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */

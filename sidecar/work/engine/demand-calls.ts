@@ -4,6 +4,7 @@ import type { DemandState } from "./demand-state.ts";
 import { formatUsage, memoryAdvice } from "./queue-full.ts";
 import { defaultPriority, validateItem } from "./item-validation.ts";
 import { EndedItem, type KnownItem, Item, type ItemInit } from "./item.ts";
+import { failureOf } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
@@ -313,10 +314,5 @@ export class DemandCalls {
 function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {
   return (item) =>
     (sequences === undefined || sequences.has(item.sequence)) &&
-    (code === undefined || code === codeOf(item));
-}
-
-function codeOf({ outcome }: Item): string | undefined {
-  if (outcome?.kind === "error") return outcome.error.code;
-  return outcome?.kind === "system" ? outcome.system.code : undefined;
+    (code === undefined || code === failureOf(item)?.code);
 }

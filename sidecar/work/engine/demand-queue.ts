@@ -72,6 +72,7 @@ import {
   sendLeaseDuration,
 } from "./provider-admission.ts";
 import { adoptItem, type AdoptableItem, runningLeases, sendMoved } from "./adoption.ts";
+import type { Age } from "./age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
 import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
@@ -80,21 +81,23 @@ import { handleMessage } from "./demand-protocol.ts";
 import { DemandState } from "./demand-state.ts";
 import { demandSnapshot } from "./demand-views.ts";
 import { explainItem, type Explanation } from "./explanation.ts";
+import type { DeadGroup, WorkerCount } from "./failure-counts.ts";
 import { grantReady } from "./granting.ts";
 import {
   type KnownItem,
-  type DeadLetter,
   Item,
+  type ItemDetails,
   type ItemSnapshot,
   type ItemState,
 } from "./item.ts";
 import { sameContract } from "./contract-cache.ts";
+import { failureOf, lastAttempts } from "./item-attempts.ts";
 import { toRecord } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
 import type { AddedTicket, AddId } from "./receipts.ts";
-import type { DemandSnapshot, ItemPage, OutcomeEntry, ItemTimes } from "./snapshot.ts";
+import type { DemandSnapshot, ItemPage, OutcomeEntry, ItemTimes, QueueTally } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
 
@@ -426,12 +429,38 @@ export class DemandQueue {
     return removed ? store.counts().leased : store.pendingItems;
   }
 
-  /** The request and errors of a dead item. Undefined for any other item. */
-  deadLetter(sequence: number): DeadLetter | undefined {
+  /** Undefined if the item is unknown. */
+  details(sequence: number, nowMs: number): ItemDetails | undefined {
     const item = this.#state.store.get(sequence);
-    return item instanceof Item && item.state === "dead"
-      ? { request: item.request, errors: item.errors }
-      : undefined;
+    if (item === undefined) return undefined;
+    return {
+      idempotencyKey: item.idempotencyKey,
+      orderingKey: item.orderingKey,
+      request: item instanceof Item ? item.request : undefined,
+      attempts: lastAttempts(item, nowMs),
+      failure: failureOf(item),
+    };
+  }
+
+  /** See `searchItems`. */
+  olderThan(state: ItemState, age: Age): Iterator<KnownItem, undefined> {
+    return this.#state.store.olderThan(state, age);
+  }
+
+  /** The codes with the most dead items, the most frequent first. */
+  deadGroups(): DeadGroup[] {
+    return this.#state.store.deadGroups();
+  }
+
+  /** The attempts by worker, the most failures first. */
+  workerCounts(): WorkerCount[] {
+    return this.#state.store.workers.rows();
+  }
+
+  tally(): QueueTally {
+    const { added, done, failed } = this.#state.counters;
+    const { ready: waiting, leased: running } = this.#state.store.counts();
+    return { added, done, failed, waiting, running };
   }
 
   /**

@@ -20,6 +20,7 @@ export interface DemandCounters {
   refused: number;
   refusedFull: number;
   granted: number;
+  done: number;
   failed: number;
   lapsed: number;
   dead: number;
@@ -52,6 +53,7 @@ export class DemandState {
     refused: 0,
     refusedFull: 0,
     granted: 0,
+    done: 0,
     failed: 0,
     lapsed: 0,
     dead: 0,
@@ -101,6 +103,7 @@ export class DemandState {
     this.tickets = components.tickets;
     this.settler = new Settler(this.store, components.random, {
       ended: (item) => {
+        if (item.state === "done") this.counters.done += 1;
         if (item.state === "dead") this.counters.dead += 1;
         this.emit({
           type: "outcome",

@@ -2,7 +2,8 @@
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { DemandProvider, Outcome } from "./item.ts";
+import type { DemandProvider } from "./item.ts";
+import { failureOf } from "./item-attempts.ts";
 import type { ItemStore } from "./item-store.ts";
 import { oneLine } from "./one-line.ts";
 import { formatFullRefusals } from "./queue-full.ts";
@@ -82,8 +83,8 @@ function longestProgress(state: DemandState, nowMs: number): ItemProgress | unde
 function lastDeadOf(store: ItemStore, nowMs: number): LastDead | undefined {
   const last = store.lastDead();
   if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
-  const { ticket, outcome } = last.item;
-  return { ticket, code: oneLine(codeOf(outcome), maxCodeLength), ageMs: nowMs - last.atMs };
+  const code = oneLine(failureOf(last.item)?.code ?? "", maxCodeLength);
+  return { ticket: last.item.ticket, code, ageMs: nowMs - last.atMs };
 }
 
 /** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */
@@ -95,9 +96,4 @@ function formatDeadDropped(store: ItemStore, nowMs: number): string | undefined 
     "Redrive dead items sooner, or raise deadLetter.maxItems of the Demand. If the items are " +
     "large, raise the annotation spillway.dev/memory-limit"
   );
-}
-
-function codeOf(outcome: Outcome | undefined): string {
-  if (outcome?.kind === "error") return outcome.error.code;
-  return outcome?.kind === "system" ? outcome.system.code : "";
 }

@@ -9,6 +9,7 @@
  * - replicated-queue.ts: replication, hand-over and failover
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
+export type { Age } from "./age-index.ts";
 export type { BackupState } from "./backup-manager.ts";
 export type { NotReadyReason } from "./not-ready-reason.ts";
 export type {
@@ -42,7 +43,8 @@ export { DemandQueue } from "./demand-queue.ts";
 export type { Explanation, Reason } from "./explanation.ts";
 export {
   type ApplicationErrorInfo,
-  type DeadLetter,
+  type Attempt,
+  type ItemDetails,
   type ItemSnapshot,
   type ItemState,
   itemStates,
@@ -64,7 +66,21 @@ export type {
 } from "./replication-events.ts";
 export { contractTagOf } from "./contract-cache.ts";
 export { ReplicatedQueue } from "./replicated-queue.ts";
-export { outcomeFromRecord, outcomeToRecord, countErrorChars } from "./item-record.ts";
+export {
+  attemptsFromRecord,
+  attemptsToRecord,
+  outcomeFromRecord,
+  outcomeToRecord,
+} from "./item-record.ts";
+export { countErrorChars } from "./item-attempts.ts";
+export { type ItemSearch, searchItems } from "./item-search.ts";
+export {
+  type HistoryStep,
+  historyLayout,
+  QueueHistory,
+  type RecentActivity,
+} from "./queue-history.ts";
+export type { DeadGroup, WorkerCount } from "./failure-counts.ts";
 export { oneLine } from "./one-line.ts";
 export { largestPayloadBytes, maxErrorChars } from "./limits.ts";
 export { type ProgressAge, progressAge } from "./progress.ts";

@@ -10,9 +10,9 @@ import {
   SystemErrorSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { DemandState } from "./demand-state.ts";
-import { Item, type KnownItem, type Outcome } from "./item.ts";
+import { type Attempt, type AttemptError, Item, type KnownItem, type Outcome } from "./item.ts";
 import { ticketOf } from "./item-snapshot.ts";
-import { truncateErrors } from "./item-errors.ts";
+import { endedAttempts, truncateAttempts } from "./item-attempts.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -24,6 +24,7 @@ export function toRecord(
 ): ItemRecord {
   const pending = item instanceof Item ? item : undefined;
   const receipt = store.receipts.at(item.sequence);
+  const attempts = attemptsToRecord(endedAttempts(item), nowMs);
   return {
     $typeName: "spillway.queues.v1.Item",
     ticket: ticketOf(item, tickets),
@@ -42,12 +43,13 @@ export function toRecord(
     traceparent: pending?.traceparent ?? "",
     delivery: pending?.delivery ?? 0,
     interrupted: pending?.interrupted ?? 0,
-    errors: (pending?.errors ?? []).map(({ code, message }) => {
-      return { $typeName: "spillway.queues.v1.AttemptError", code, message };
-    }),
+    errors: attempts.errors,
+    worker: attempts.worker,
+    startedMsAgo: attempts.startedMsAgo,
+    durationMs: attempts.durationMs,
     readyInMs: pending?.state === "delayed" ? pending.delayedUntilMs - nowMs : 0,
     readyMsAgo: pending === undefined || pending.order === 0 ? 0 : nowMs - pending.readySinceMs,
-    orderingKey: pending?.orderingKey,
+    orderingKey: item.orderingKey,
     deadlineInMs: pending && finite(pending.deadlineAtMs - nowMs),
     lifetimeMs: pending && finite(pending.lifetimeMs),
     producerId: receipt?.producerId ?? "",
@@ -59,15 +61,6 @@ export function toRecord(
 
 function finite(ms: number): number | undefined {
   return ms === Infinity ? undefined : ms;
-}
-
-/** The total number of characters in a record's attempt errors and in its error outcome. */
-export function countErrorChars({ errors, outcome }: ItemRecord): number {
-  const kind = outcome?.kind;
-  let length = kind?.case === "error" ? kind.value.details.length : 0;
-  const all = kind?.case === "error" || kind?.case === "system" ? [...errors, kind.value] : errors;
-  for (const { code = "", message } of all) length += code.length + message.length;
-  return length;
 }
 
 /**
@@ -120,8 +113,39 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
   item.failed = clampCount(record.failed);
   item.interrupted = clampCount(record.interrupted);
   item.delivery = clampCount(record.delivery) + adoptionDeliveryGap;
-  item.errors = truncateErrors(record.errors.map(({ code, message }) => ({ code, message })));
+  const ended = attemptsFromRecord(record, nowMs).filter(({ end }) => end !== "running");
+  if (ended.length > 0) item.attempts = truncateAttempts(ended);
   return item;
+}
+
+type AttemptFields = Pick<ItemRecord, "errors" | "worker" | "startedMsAgo" | "durationMs">;
+
+/** @param nowMs is on the same clock as the attempts. */
+export function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
+  const fields: AttemptFields = { errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
+  for (const { worker, startedAtMs, durationMs, end, code, message } of attempts) {
+    const attempt = { worker, startedMsAgo: nowMs - startedAtMs, durationMs };
+    if (end !== "failed") return { errors: fields.errors, ...attempt };
+    fields.errors.push({ $typeName: "spillway.queues.v1.AttemptError", code, message, ...attempt });
+  }
+  return fields;
+}
+
+export function attemptsFromRecord(record: ItemRecord, nowMs: number): Attempt[] {
+  const attemptOf = (
+    from: Omit<AttemptFields, "errors"> & Partial<AttemptError>,
+    end: Attempt["end"],
+  ): Attempt => ({
+    worker: from.worker,
+    startedAtMs: nowMs - clampMs(from.startedMsAgo),
+    durationMs: Math.max(0, clampMs(from.durationMs)),
+    end,
+    code: from.code,
+    message: from.message ?? "",
+  });
+  const failed = record.errors.map((error) => attemptOf(error, "failed"));
+  if (record.worker === "") return failed;
+  return [...failed, attemptOf(record, record.state === "done" ? "done" : "running")];
 }
 
 export function outcomeToRecord(outcome: Outcome): OutcomeRecord {

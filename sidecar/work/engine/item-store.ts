@@ -1,8 +1,11 @@
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import { type Age, AgeIndex } from "./age-index.ts";
 import type { DemandOptions } from "./demand-options.ts";
+import { DeadCounts, type DeadGroup, WorkerCounts } from "./failure-counts.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import {
+  type Attempt,
   type AttemptError,
   EndedItem,
   type FinalState,
@@ -12,7 +15,7 @@ import {
   type ItemState,
   type Outcome,
 } from "./item.ts";
-import { errorBytes, truncateErrors } from "./item-errors.ts";
+import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
@@ -22,8 +25,8 @@ import type { ItemCounts, ItemTimes } from "./snapshot.ts";
 /** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";
 
-/** Once the errors of all pending items exceed this, a failing item retains only its last error. */
-const maxErrorBytes = 16 * 1_048_576;
+/** Once the attempts of all pending items exceed this, an item retains only its last attempt. */
+const maxAttemptBytes = 16 * 1_048_576;
 
 const noChanges: ReadonlySet<number> = new Set();
 
@@ -35,6 +38,7 @@ const noChanges: ReadonlySet<number> = new Set();
 export class ItemStore {
   readonly ready = new ReadyQueue();
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
+  readonly workers = new WorkerCounts();
   /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
   readonly #items = new SequenceMap<KnownItem>();
@@ -48,14 +52,15 @@ export class ItemStore {
   });
   readonly #outcomes = new OutcomeLog();
   readonly #dead = new OutcomeLog();
-  readonly #counts: Record<ItemState, number> = {
-    ready: 0,
-    leased: 0,
-    delayed: 0,
-    done: 0,
-    dead: 0,
-    cancelled: 0,
-    expired: 0,
+  readonly #deadCounts = new DeadCounts();
+  readonly #byState: Readonly<Record<ItemState, AgeIndex<KnownItem>>> = {
+    ready: new AgeIndex(),
+    leased: new AgeIndex(),
+    delayed: new AgeIndex(),
+    done: new AgeIndex(),
+    dead: new AgeIndex(),
+    cancelled: new AgeIndex(),
+    expired: new AgeIndex(),
   };
   /** The sequences of adopted items, by ticket. */
   readonly #adopted = new Map<string, number>();
@@ -64,13 +69,14 @@ export class ItemStore {
   /** Undefined until the first `takeTimes`, so that unread samples cannot pile up. */
   #times: ItemTimes | undefined;
   #pendingBytes = 0;
-  #errorBytes = 0;
+  #attemptBytes = 0;
   #lastOrder = 0;
   #lastPosition = 0;
   #lastOutcome = 0;
 
   get pendingItems(): number {
-    return this.#counts.ready + this.#counts.leased + this.#counts.delayed;
+    const { ready, leased, delayed } = this.#byState;
+    return ready.size + leased.size + delayed.size;
   }
 
   /** The number of retained items, including ended ones. */
@@ -105,7 +111,26 @@ export class ItemStore {
   }
 
   counts(): ItemCounts {
-    return { ...this.#counts };
+    const { ready, leased, delayed, done, dead, cancelled, expired } = this.#byState;
+    return {
+      ready: ready.size,
+      leased: leased.size,
+      delayed: delayed.size,
+      done: done.size,
+      dead: dead.size,
+      cancelled: cancelled.size,
+      expired: expired.size,
+    };
+  }
+
+  /** The items in a state that are older than `age`, the newest first. */
+  olderThan(state: ItemState, age: Age): Iterator<KnownItem, undefined> {
+    return this.#byState[state].olderThan(age);
+  }
+
+  /** The codes with the most dead items. */
+  deadGroups(): DeadGroup[] {
+    return this.#deadCounts.largest(() => this.deadBefore(Infinity));
   }
 
   get(sequence: number): KnownItem | undefined {
@@ -151,7 +176,7 @@ export class ItemStore {
     if (item.isAdopted) this.#adopted.set(item.ticket, item.sequence);
     if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
     this.#countPending(item, 1);
-    this.#counts[item.state] += 1;
+    this.#byState[item.state].add(item);
     this.#append(item);
     if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
     else this.#makeReady(item, nowMs);
@@ -189,12 +214,17 @@ export class ItemStore {
     lease.provider.unstartedBytes -= item.request.length;
   }
 
-  /** Records the error of a failed attempt of a pending item. */
-  recordError(item: Item, error: AttemptError): void {
-    const isBrief = this.isShortOfMemory || this.#errorBytes > maxErrorBytes;
-    this.#countPending(item, -1);
-    item.errors = truncateErrors([...item.errors, error], isBrief);
-    this.#countPending(item, 1);
+  /** Records that the attempt at a leased item has failed. */
+  recordFailure(item: Item, { code, message }: AttemptError, nowMs: number): void {
+    const { provider, startedAtMs = nowMs } = item.lease ?? {};
+    const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
+    const durationMs = nowMs - startedAtMs;
+    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message }]);
+  }
+
+  /** Takes back the last failure of a pending item, because its result has come after all. */
+  retractFailure(item: Item): void {
+    this.#setAttempts(item, item.attempts.slice(0, -1));
   }
 
   /** leased → ready, or delayed until `readyAtMs`. */
@@ -220,17 +250,21 @@ export class ItemStore {
     this.ready.remove(item, true);
     this.#timers.remove(item);
     this.#countPending(item, -1);
-    this.#setState(item, state);
+    this.#byState[item.state].remove(item);
+    item.state = state;
     item.outcome = outcome;
     this.#lastOutcome += 1;
     item.outcomeNumber = this.#lastOutcome;
     if (state === "dead") {
       this.#dead.add(item, nowMs);
+      this.#deadCounts.add(item);
+      this.#byState.dead.add(item);
     } else {
       const ended = new EndedItem(item, nowMs);
       this.#items.set(item.sequence, ended);
       if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
       this.#outcomes.add(ended, nowMs);
+      this.#byState[state].add(ended);
     }
   }
 
@@ -277,8 +311,9 @@ export class ItemStore {
     expectState(item, item.state === "dead");
     this.#changed?.add(item.sequence);
     this.#dead.remove(item);
+    this.#deadCounts.remove(item);
     item.outcome = undefined;
-    item.errors = [];
+    item.attempts = this.#truncate(item.attempts);
     item.run += 1;
     item.acquired = 0;
     item.failed = 0;
@@ -354,7 +389,18 @@ export class ItemStore {
 
   #countPending(item: Item, change: 1 | -1): void {
     this.#pendingBytes += change * item.request.length;
-    if (item.errors.length > 0) this.#errorBytes += change * errorBytes(item);
+    if (item.attempts.length > 0) this.#attemptBytes += change * attemptBytes(item);
+  }
+
+  #setAttempts(item: Item, attempts: readonly Attempt[]): void {
+    const truncated = this.#truncate(attempts);
+    this.#countPending(item, -1);
+    item.attempts = truncated;
+    this.#countPending(item, 1);
+  }
+
+  #truncate(attempts: readonly Attempt[]): Attempt[] {
+    return truncateAttempts(attempts, this.isShortOfMemory || this.#attemptBytes > maxAttemptBytes);
   }
 
   /**
@@ -370,6 +416,7 @@ export class ItemStore {
   #endAttempt(item: Item, nowMs: number): void {
     const startedAtMs = item.lease?.startedAtMs;
     if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
+    if (item.lease !== undefined) this.workers.count(item.lease, nowMs);
     takeFromProvider(item);
   }
 
@@ -397,7 +444,8 @@ export class ItemStore {
     this.#changed?.add(known.sequence);
     const ticket = known instanceof Item ? known.ticket : known.adoptedTicket;
     if (ticket !== undefined) this.#adopted.delete(ticket);
-    this.#counts[known.state] -= 1;
+    this.#byState[known.state].remove(known);
+    if (known.state === "dead") this.#deadCounts.remove(known);
   }
 
   #ownsKey({ idempotencyKey, sequence }: KnownItem): boolean {
@@ -405,8 +453,9 @@ export class ItemStore {
   }
 
   #setState(item: Item, state: ItemState): void {
-    this.#counts[item.state] -= 1;
-    this.#counts[state] += 1;
+    if (state === item.state) return;
+    this.#byState[item.state].remove(item);
+    this.#byState[state].add(item);
     item.state = state;
   }
 }

@@ -47,18 +47,32 @@ export interface ApplicationErrorInfo {
   readonly details: string;
 }
 
-/** Why an attempt failed. A dead item lists these. */
+/** Why an attempt failed. */
 export interface AttemptError {
   /** The application's error code. Undefined if the lease lapsed. */
   readonly code: string | undefined;
   readonly message: string;
 }
 
-/** What a dead item retains in addition to its outcome, for diagnosis and for a redrive. */
-export interface DeadLetter {
-  readonly request: Uint8Array;
-  /** The errors of the latest attempts of this run, oldest first. */
-  readonly errors: readonly AttemptError[];
+/** One attempt at an item. Unless it has failed, it has no code and an empty message. */
+export interface Attempt extends AttemptError {
+  /** The provider's node id. */
+  readonly worker: string;
+  readonly startedAtMs: number;
+  /** So far, if it is running. */
+  readonly durationMs: number;
+  readonly end: "running" | "done" | "failed";
+}
+
+/** What lists and streams leave out of an item. */
+export interface ItemDetails {
+  readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
+  /** Undefined once the item is in a final state. */
+  readonly request: Uint8Array | undefined;
+  /** The last attempts of all runs, oldest first. */
+  readonly attempts: readonly Attempt[];
+  readonly failure: AttemptError | undefined;
 }
 
 /** The outcome of one run of an item: a result, an application error or a system error. */
@@ -170,7 +184,7 @@ export interface ItemInit {
   readonly isAdopted?: boolean;
 }
 
-const noErrors: readonly AttemptError[] = [];
+const noAttempts: readonly Attempt[] = [];
 
 /** An item that can be granted, now or after a redrive. Only `ItemStore` changes `state`. */
 export class Item implements ItemInit {
@@ -211,8 +225,8 @@ export class Item implements ItemInit {
   /** Meaningful while `delayed`. */
   delayedUntilMs = 0;
   outcome: Outcome | undefined;
-  /** Why the latest attempts of this run failed, oldest first. */
-  errors = noErrors;
+  /** The attempts that it stores, oldest first. See item-attempts.ts. */
+  attempts = noAttempts;
   /** The number of its outcome in the queue's outcome log. 0 before the first outcome. */
   outcomeNumber = 0;
   /** The item's indexes in the three heaps, or -1 while it is not in that heap. */
@@ -258,6 +272,7 @@ export class EndedItem {
   readonly priority: number;
   readonly createdAtMs: number;
   readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
   readonly digest: string;
   submitter: string | undefined;
   /** Undefined if the ticket can be computed from the sequence. */
@@ -268,6 +283,9 @@ export class EndedItem {
   readonly atMs: number;
   /** The provider of the last delivery. Undefined if the item was never granted. */
   readonly provider: DemandProvider | undefined;
+  /** When the last delivery was started, rounded. */
+  readonly startedAtMs: number;
+  readonly attempts: readonly Attempt[];
   readonly #delivery: number;
   readonly #end: LeaseEnd | undefined;
   readonly #previous: ItemLease | undefined;
@@ -287,6 +305,7 @@ export class EndedItem {
     this.priority = item.priority;
     this.createdAtMs = item.createdAtMs;
     this.idempotencyKey = item.idempotencyKey;
+    this.orderingKey = item.orderingKey;
     this.digest = item.digest;
     this.submitter = item.submitter;
     this.adoptedTicket = item.isAdopted ? item.ticket : undefined;
@@ -294,6 +313,8 @@ export class EndedItem {
     this.outcomeNumber = item.outcomeNumber;
     this.atMs = Math.ceil(nowMs);
     this.provider = lease?.provider;
+    this.startedAtMs = Math.round(lease?.startedAtMs ?? nowMs);
+    this.attempts = item.attempts;
     this.#delivery = lease?.wire.delivery ?? 0;
     this.#end = lease?.end;
     this.#previous = lease?.previous;

@@ -10,5 +10,5 @@ export const maxLeaseMs = 3_600_000;
  */
 export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
-/** The limit on the total characters in an item's attempt errors and its error outcome. */
+/** The limit on the total characters in an item's attempts and its error outcome. */
 export const maxErrorChars = 32_768;

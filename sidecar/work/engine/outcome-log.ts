@@ -1,7 +1,7 @@
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { DemandSettings } from "../../../resources/settings/index.ts";
 import { EndedItem, type KnownItem, type Item, type Outcome } from "./item.ts";
-import { errorBytes } from "./item-errors.ts";
+import { attemptBytes } from "./item-attempts.ts";
 
 /** The memory of an entry without its payloads: the item and its map entries. */
 const entryOverheadBytes = 512;
@@ -184,8 +184,11 @@ function isDead(entry: Entry | undefined): entry is DeadEntry {
 }
 
 function sizeOf(known: KnownItem): number {
-  const ownBytes = known instanceof EndedItem ? 0 : known.request.length + errorBytes(known);
-  return entryOverheadBytes + ownBytes + outcomeBytes(known.outcome);
+  const ownBytes = known instanceof EndedItem ? 0 : known.request.length;
+  const keyBytes = 2 * (known.orderingKey?.length ?? 0);
+  return (
+    entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
+  );
 }
 
 function outcomeBytes(outcome: Outcome | undefined): number {

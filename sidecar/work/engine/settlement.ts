@@ -39,6 +39,7 @@ export class Settler {
 
   /** Records the result. The lease may have lapsed, as long as no other provider holds the item. */
   complete(item: Item, lease: ItemLease, result: Uint8Array, nowMs: number): void {
+    if (lease.end === "lapsed" && lease.startedAtMs !== undefined) this.#store.retractFailure(item);
     lease.end = "complete";
     // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
     const copy = this.#results.copy(result, 0, result.length);
@@ -49,7 +50,7 @@ export class Settler {
   reject(item: Item, lease: ItemLease, error: ApplicationErrorInfo, nowMs: number): void {
     lease.end = "reject";
     item.failed += 1;
-    this.#store.recordError(item, error);
+    this.#store.recordFailure(item, error, nowMs);
     this.#listener.attemptFailed(false);
     this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
   }
@@ -73,7 +74,8 @@ export class Settler {
   ): void {
     if (item.lease !== undefined) item.lease.end = end;
     item.failed += 1;
-    this.#store.recordError(item, attempt.error ?? { code: undefined, message: attempt.reason });
+    const error = attempt.error ?? { code: undefined, message: attempt.reason };
+    this.#store.recordFailure(item, error, at.nowMs);
     this.#listener.attemptFailed(end === "lapsed");
     const { retry } = at.options;
     const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
@@ -114,7 +116,9 @@ export class Settler {
     system: { readonly code: SystemCode; readonly message: string },
     nowMs: number,
   ): void {
-    if (item.state === "leased" && item.lease !== undefined) item.lease.end = "withdrawn";
+    const lease = item.state === "leased" ? item.lease : undefined;
+    if (lease !== undefined) lease.end = "withdrawn";
+    if (lease?.startedAtMs !== undefined) this.#store.recordFailure(item, system, nowMs);
     this.#endWithSystemError(item, state, system, nowMs);
   }
 

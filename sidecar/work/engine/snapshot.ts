@@ -39,6 +39,8 @@ export interface DemandTotals {
   /** The refusals that were caused by a full queue, or by too many waiting adds. */
   readonly refusedFull: number;
   readonly granted: number;
+  /** Items that got their result. */
+  readonly done: number;
   /** Failed attempts, including lapsed leases. */
   readonly failed: number;
   /** Attempts that failed because their lease lapsed. */
@@ -119,6 +121,14 @@ export interface ItemTimes {
    * queue learns of them.
    */
   readonly ranMs: number[];
+}
+
+/** The numbers that the history of a queue records after each tick. */
+export interface QueueTally extends Pick<DemandTotals, "added" | "done" | "failed"> {
+  /** The number of ready items. */
+  readonly waiting: number;
+  /** The number of leased items. */
+  readonly running: number;
 }
 
 export interface ItemPage {

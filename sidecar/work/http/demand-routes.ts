@@ -82,6 +82,19 @@ const demandSchema = {
       description:
         "Items with an idempotency key or ordering key were added in the last 5 minutes.",
     },
+    recent: {
+      type: "object",
+      description:
+        "Done items and failed attempts per second, over the last 30 to 60 s. `trend` has their " +
+        "sum in up to 30 steps of 30 s. The last step began at `lastStepAtMs`, in Unix time.",
+      required: ["donePerSecond", "failedPerSecond", "trend", "lastStepAtMs"],
+      properties: {
+        donePerSecond: number,
+        failedPerSecond: number,
+        trend: { type: "array", items: { type: "integer" } },
+        lastStepAtMs: number,
+      },
+    },
     paused: { type: "boolean" },
   },
 } as const;

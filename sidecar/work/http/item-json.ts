@@ -3,9 +3,9 @@ import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { encodeJson } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
+import type { Attempt } from "../engine/index.ts";
 import type {
   ApplicationErrorView,
-  DeadLetterView,
   ItemView,
   OutcomeView,
   ProgressView,
@@ -35,13 +35,21 @@ export interface ItemJson {
   readonly outcome?: OutcomeJson;
   /** For a dead item: a `POST` to this path starts its next run. */
   readonly redrive?: string;
-  /** This field and the next two are only set for a dead item that is read by its ticket. */
+  /** This field and the next are only set for a dead item that is read by its ticket. */
   readonly request?: Uint8Array;
   /**
    * The request in base64, if the contract is no longer configured or the JSON would be too long.
    */
   readonly requestProtobuf?: string;
-  readonly errors?: DeadLetterView["errors"];
+  /** Only set for an item that is read by its ticket. */
+  readonly lastAttempts?: readonly AttemptJson[];
+}
+
+/** Only a failed attempt has a message. */
+interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message"> {
+  /** RFC 3339. */
+  readonly startedAt: string;
+  readonly message?: string;
 }
 
 /** The outcome of a run. Exactly one of the optional fields is set. */
@@ -84,15 +92,15 @@ function encodeUncached(item: ItemView, contracts: Contracts): Buffer {
 }
 
 /** The size of the item's binary payloads, which is an estimate of its size in JSON. */
-export function payloadBytesOf({ outcome, deadLetter }: ItemView): number {
+export function payloadBytesOf({ outcome, request }: ItemView): number {
   const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
-  return resultBytes + (deadLetter?.request.length ?? 0);
+  return resultBytes + (request?.length ?? 0);
 }
 
 /** Expensive, because it decodes the result, or the request of a dead item. */
 function itemJson(item: ItemView, contracts: Contracts): ItemJson {
   const { ticket, demand, state, attempts, priority, provider, progress, outcome } = item;
-  const { deadLetter } = item;
+  const { request, lastAttempts } = item;
   return {
     ticket,
     demand,
@@ -104,19 +112,25 @@ function itemJson(item: ItemView, contracts: Contracts): ItemJson {
     progress,
     ...(outcome === undefined ? {} : { outcome: outcomeJson(outcome, demand, contracts) }),
     ...(state === "dead" ? { redrive: `/v1/items/${ticket}/redrive` } : {}),
-    ...(deadLetter === undefined ? {} : deadLetterJson(deadLetter, demand, contracts)),
+    ...(request === undefined ? {} : requestJson(request, demand, contracts)),
+    lastAttempts: lastAttempts?.map(attemptJson),
   };
 }
 
-function deadLetterJson(
-  { request, errors }: DeadLetterView,
+function attemptJson({ startedAtMs, message, ...attempt }: Attempt): AttemptJson {
+  const startedAt = new Date(startedAtMs).toISOString();
+  return { ...attempt, startedAt, ...(attempt.end === "failed" && { message }) };
+}
+
+function requestJson(
+  request: Uint8Array,
   demand: string,
   contracts: Contracts,
-): Pick<ItemJson, "request" | "requestProtobuf" | "errors"> {
+): Pick<ItemJson, "request" | "requestProtobuf"> {
   const decoded = contracts.contractOf("demand", demand)?.request.decodeToJson(request);
   return decoded?.ok === true
-    ? { request: decoded.value, errors }
-    : { requestProtobuf: Buffer.from(request).toString("base64"), errors };
+    ? { request: decoded.value }
+    : { requestProtobuf: Buffer.from(request).toString("base64") };
 }
 
 function outcomeJson(outcome: OutcomeView, demand: string, contracts: Contracts): OutcomeJson {

@@ -73,8 +73,27 @@ function waitForOutcome(
 /** If an add returns any other state, its idempotency key belongs to an item that has ended. */
 const pendingStates: ReadonlySet<ItemState> = new Set(["ready", "leased", "delayed"]);
 
-/** Adds one item. Register it among the routes whose bodies are payloads. */
-export function addRoute(app: FastifyInstance, context: WorkContext): void {
+const addRefusals = problemResponses(
+  "UNKNOWN_DEMAND",
+  "REQUEST_TIMEOUT",
+  "IDEMPOTENCY_CONFLICT",
+  "PAYLOAD_TOO_LARGE",
+  "UNSUPPORTED_MEDIA_TYPE",
+  "INVALID_PAYLOAD",
+  "QUEUE_FULL",
+  "TOO_MANY_WAITERS",
+  "DRAINING",
+);
+
+/**
+ * Adds one item. Register it among the routes whose bodies are payloads.
+ * @param shown removes from an ended item what the caller may not read.
+ */
+export function addRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  shown = (item: ItemView) => item,
+): void {
   app.route<{ Params: { demand: string }; Headers: AddHeaders }>({
     method: "POST",
     url: "/v1/demands/:demand/items",
@@ -97,17 +116,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
           responseObject({ ticket: { type: "string" }, state: itemStateSchema }),
           { Location: { type: "string", description: "/v1/items/{ticket}" } },
         ),
-        ...problemResponses(
-          "UNKNOWN_DEMAND",
-          "REQUEST_TIMEOUT",
-          "IDEMPOTENCY_CONFLICT",
-          "PAYLOAD_TOO_LARGE",
-          "UNSUPPORTED_MEDIA_TYPE",
-          "INVALID_PAYLOAD",
-          "QUEUE_FULL",
-          "TOO_MANY_WAITERS",
-          "DRAINING",
-        ),
+        ...addRefusals,
       },
     },
     handler: async (request, reply) => {
@@ -137,7 +146,7 @@ export function addRoute(app: FastifyInstance, context: WorkContext): void {
           if (wait.value !== undefined) {
             void reply.header("preference-applied", `wait=${String(wait.value / 1_000)}`);
           }
-          return sendItem(context, request, reply, item.value);
+          return sendItem(context, request, reply, shown(item.value));
         }
       }
       return reply.code(202).send({ ticket, state });

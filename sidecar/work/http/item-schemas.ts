@@ -65,6 +65,22 @@ const progressSchema = {
   properties: { text: { type: "string" }, ageSeconds: { type: "number" } },
 } as const;
 
+const attemptSchema = {
+  type: "object",
+  required: ["worker", "startedAt", "durationMs", "end"],
+  properties: {
+    worker: { type: "string", description: "The node id of the provider." },
+    startedAt: { type: "string", format: "date-time" },
+    durationMs: { ...count, description: "So far, if it is running." },
+    end: { type: "string", enum: ["running", "done", "failed"] },
+    code: {
+      type: "string",
+      description: "The code of its error. Absent if the lease ended or the worker was lost.",
+    },
+    message: { type: "string", description: "Why it failed." },
+  },
+} as const;
+
 export const itemSchema = {
   type: "object",
   required: ["ticket", "demand", "state", "attempts", "priority", "createdAt"],
@@ -94,30 +110,26 @@ export const itemSchema = {
       description:
         "The request in base64. Used instead of `request` if the contract is no longer known.",
     },
-    errors: {
+    lastAttempts: {
       type: "array",
       description:
-        "Only for a dead item that is read by its ticket: why its last 10 attempts failed.",
-      items: {
-        type: "object",
-        required: ["message"],
-        properties: {
-          code: {
-            type: "string",
-            description: "Absent if the lease ended or the worker was lost.",
-          },
-          message: { type: "string" },
-        },
-      },
+        "Only for an item that is read by its ticket: its last 10 attempts, the oldest first. " +
+        "They include those before a redrive.",
+      items: attemptSchema,
     },
   },
 } as const;
 
 export const explanationSchema = {
   type: "object",
-  required: ["state", "reasons"],
+  required: ["state", "nodeId", "reasons"],
   properties: {
     state: itemStateSchema,
+    nodeId: {
+      type: "string",
+      description:
+        "The node whose queue has the item. In a cluster it is the pod's `metadata.uid`.",
+    },
     reasons: {
       type: "array",
       items: {

@@ -1,14 +1,21 @@
 /** Converts item views to and from the messages in which one pod returns them to another. */
 import { create } from "@bufbuild/protobuf";
 import { type Item, ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { itemStates, outcomeFromRecord, outcomeToRecord } from "../engine/index.ts";
+import {
+  attemptsFromRecord,
+  attemptsToRecord,
+  itemStates,
+  outcomeFromRecord,
+  outcomeToRecord,
+} from "../engine/index.ts";
+import { attemptViewOf } from "../item-view.ts";
 import type { ItemView } from "../work-service.ts";
 
 const noBytes: Uint8Array = new Uint8Array();
 
 /** @param nowEpochMs the time of this node's wall clock. */
 export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
-  const { attempts, progress, outcome, deadLetter } = item;
+  const { attempts, progress, outcome, request, lastAttempts = [] } = item;
   return create(ItemSchema, {
     ticket: item.ticket,
     state: item.state,
@@ -19,8 +26,8 @@ export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
     provider: item.provider,
     progress: progress && { text: progress.text, saidMsAgo: progress.ageSeconds * 1_000 },
     outcome: outcome && outcomeToRecord(outcome),
-    request: deadLetter?.request ?? noBytes,
-    errors: deadLetter?.errors.map(({ code, message }) => ({ code, message })) ?? [],
+    request: request ?? noBytes,
+    ...attemptsToRecord(lastAttempts, nowEpochMs),
   });
 }
 
@@ -30,7 +37,7 @@ export function itemViewOfMessage(
   demand: string,
   nowEpochMs: number,
 ): ItemView | undefined {
-  const { progress, request, errors } = item;
+  const { progress, request } = item;
   const outcome = outcomeFromRecord(item.outcome);
   const state = itemStates.find((known) => known === item.state);
   if (state === undefined) return undefined;
@@ -46,8 +53,7 @@ export function itemViewOfMessage(
       progress: { text: progress.text, ageSeconds: progress.saidMsAgo / 1_000 },
     }),
     ...(outcome !== undefined && { outcome }),
-    ...(state === "dead" && {
-      deadLetter: { request, errors: errors.map(({ code, message }) => ({ code, message })) },
-    }),
+    ...(state === "dead" && { request }),
+    lastAttempts: attemptsFromRecord(item, nowEpochMs).map((it) => attemptViewOf(it, 0)),
   };
 }

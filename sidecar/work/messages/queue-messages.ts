@@ -75,6 +75,10 @@ function isValidLease({ nodeId, incarnation, capability, runningMs = 0 }: Runnin
   return isShort && isSafeInteger(incarnation) && isTime(runningMs);
 }
 
+function hasValidTimes(attempt: Pick<Item, "startedMsAgo" | "durationMs">): boolean {
+  return isTime(attempt.startedMsAgo) && isTime(attempt.durationMs);
+}
+
 function isValidReceipt({ number, ticket }: Receipt): boolean {
   return Number.isSafeInteger(number) && isTicket(ticket);
 }
@@ -89,7 +93,7 @@ function isValidRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeForwarded(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const strings = [state, digest, traceparent, item.producerId];
+  const strings = [state, digest, traceparent, item.producerId, item.worker];
   const keys = [submitter, orderingKey, idempotencyKey];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
@@ -114,6 +118,8 @@ function isValidItem(item: Item): boolean {
   const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
   const areNumbersValid =
     times.every(isTime) &&
+    hasValidTimes(item) &&
+    item.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
     Number.isSafeInteger(item.position) &&
     Number.isSafeInteger(item.addNumber);
@@ -143,15 +149,21 @@ export function explanationResponse({ state, reasons }: ExplanationView): QueueR
   return { case: "explained", value: { state, reasons: encoded } };
 }
 
-/** @returns undefined if this version does not know the state. Unknown reasons are left out. */
-export function explanationOf({ state, reasons }: Explained): ExplanationView | undefined {
+/**
+ * @param nodeId the pod that has sent the explanation.
+ * @returns undefined if this version does not know the state. Unknown reasons are left out.
+ */
+export function explanationOf(
+  { state, reasons }: Explained,
+  nodeId: string,
+): ExplanationView | undefined {
   const known = itemStates.find((it) => it === state);
   if (known === undefined) return undefined;
   const decoded = reasons.flatMap(({ code, message, facts = {} }) => {
     const knownCode = reasonCodes.find((it) => it === code);
     return knownCode === undefined ? [] : [{ code: knownCode, message, facts: scalarFacts(facts) }];
   });
-  return { state: known, reasons: decoded };
+  return { state: known, nodeId, reasons: decoded };
 }
 
 function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["facts"] {

@@ -49,6 +49,9 @@ const itemTag = {
   addNumber: 0xd1,
   receiptFor: 0xda,
   contractTag: 0xe0,
+  worker: 0xea,
+  startedMsAgo: 0xf1,
+  durationMs: 0xf9,
 } as const;
 
 type Fields = Omit<FieldWriter, "bytes" | "oneofChunk">;
@@ -166,6 +169,9 @@ function writeItem(to: Fields, item: Item): void {
   to.double(itemTag.addNumber, item.addNumber);
   to.ascii(itemTag.receiptFor, item.receiptFor);
   to.number(itemTag.contractTag, item.contractTag);
+  to.ascii(itemTag.worker, item.worker);
+  to.double(itemTag.startedMsAgo, item.startedMsAgo);
+  to.double(itemTag.durationMs, item.durationMs);
 }
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
@@ -248,6 +254,9 @@ function readItem(reader: FieldReader): Item {
     addNumber: reader.double(itemTag.addNumber),
     receiptFor: reader.ascii(itemTag.receiptFor),
     contractTag: reader.number(itemTag.contractTag),
+    worker: reader.ascii(itemTag.worker),
+    startedMsAgo: reader.double(itemTag.startedMsAgo),
+    durationMs: reader.double(itemTag.durationMs),
   };
 }
 

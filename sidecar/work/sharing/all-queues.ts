@@ -93,8 +93,8 @@ export class AllQueues {
     const nowEpochMs = wallClock.nowEpochMs();
     const items = response.value.items.flatMap((message) => {
       const item = itemViewOfMessage(message, queue.demand, nowEpochMs);
-      // Lists do not have the request and the errors of a dead item.
-      return item === undefined ? [] : [{ ...item, deadLetter: undefined }];
+      // Lists do not have the request and the attempts of an item.
+      return item === undefined ? [] : [{ ...item, request: undefined, lastAttempts: undefined }];
     });
     return { items, more: response.value.more };
   }

@@ -108,8 +108,8 @@ export class ItemsByTicket implements ByTicket {
   async explain(ticket: string): Promise<Result<ExplanationView>> {
     return this.#localOrSearch(ticket, this.#local.explain(ticket), {
       verb: ItemVerb.EXPLAIN,
-      read: (response) =>
-        response?.case === "explained" ? explanationOf(response.value) : undefined,
+      read: (response, { nodeId }) =>
+        response?.case === "explained" ? explanationOf(response.value, nodeId) : undefined,
     });
   }
 

@@ -109,6 +109,7 @@ describe("the ops listener", () => {
     expect(added.json()).toEqual({ ticket: "t1", state: "ready" });
     expect((await call("/v1/items/t1/explain")).json()).toEqual({
       state: "ready",
+      nodeId: "web-0",
       reasons: [{ code: "NO_PROVIDER", message: "no provider", facts: {} }],
     });
     const wrong = await call("/v1/demands/pictures/items", {}, "POST", { url: 1 });

@@ -35,6 +35,7 @@ describe("explain", () => {
     const until = new Date(cluster.nowEpochMs() + 50_000).toISOString();
     expect(explain(producer, ticket)).toEqual({
       state: "delayed",
+      nodeId: "producer",
       reasons: [
         {
           code: "DELAYED",

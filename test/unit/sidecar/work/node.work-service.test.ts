@@ -66,9 +66,13 @@ test("dead items are read with their request and errors, and redriven by ticket"
   });
   await cluster.time.elapse(1_000);
   await settled;
-  const deadLetter = { request, errors: [{ code: "BAD", message: "not a question" }] };
-  expect(await waiting).toMatchObject({ value: { state: "dead", deadLetter } });
-  expect(await work.item(ticket)).toMatchObject({ value: { state: "dead", deadLetter } });
+  const dead = {
+    state: "dead",
+    request,
+    lastAttempts: [{ code: "BAD", message: "not a question" }],
+  };
+  expect(await waiting).toMatchObject({ value: dead });
+  expect(await work.item(ticket)).toMatchObject({ value: dead });
 
   const foreign = await cluster.add(other, "ask");
   const query = { limit: 10, tickets: [ticket, foreign] };

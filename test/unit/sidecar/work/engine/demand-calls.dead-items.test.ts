@@ -72,7 +72,6 @@ describe("a dead item", () => {
     });
     const worker = rig.provider("worker-0", 20);
     const sequence = rig.add({}, new Uint8Array([7, 8]));
-    expect(rig.queue.deadLetter(sequence)).toBeUndefined();
     worker.started();
     rig.pass(1_000);
     for (let attempt = 2; attempt <= 12; attempt++) {
@@ -82,12 +81,12 @@ describe("a dead item", () => {
       worker.say({ case: "fail", value: { lease: worker.lease(), error } });
       rig.pass(0);
     }
-    const letter = rig.queue.deadLetter(sequence);
+    const letter = rig.queue.details(sequence, rig.nowMs);
     expect(letter?.request).toEqual(new Uint8Array([7, 8]));
-    expect(letter?.errors.map(({ code }) => code)).toEqual(
+    expect(letter?.attempts.map(({ code }) => code)).toEqual(
       Array.from({ length: 10 }, (_, index) => `E${String(index + 3)}`),
     );
-    for (const { message } of letter?.errors ?? []) expect(message).toHaveLength(960);
+    for (const { message } of letter?.attempts ?? []) expect(message).toHaveLength(960);
   });
 
   test("tells of an attempt that ended by time without a code", () => {
@@ -96,7 +95,7 @@ describe("a dead item", () => {
     const sequence = rig.add();
     worker.started();
     rig.pass(1_000);
-    expect(rig.queue.deadLetter(sequence)?.errors).toEqual([
+    expect(rig.queue.details(sequence, rig.nowMs)?.attempts).toMatchObject([
       { code: undefined, message: "its lease ran out" },
     ]);
   });

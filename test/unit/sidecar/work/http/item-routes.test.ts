@@ -450,7 +450,11 @@ describe("a dead item", () => {
     await add(fixture, { body: { url: "a", width: 3 } });
     await rejectOnce(fixture);
     const dead = (await fixture.app.inject("/v1/items/t1")).json<Record<string, string>>();
-    expect(dead).toMatchObject({ state: "dead", request: { url: "a", width: 3 }, errors: [] });
+    expect(dead).toMatchObject({
+      state: "dead",
+      request: { url: "a", width: 3 },
+      lastAttempts: [],
+    });
     const call = { method: "POST", url: dead["redrive"] ?? "" } as const;
     const redriven = await fixture.app.inject(call);
     expect(redriven.statusCode).toBe(200);

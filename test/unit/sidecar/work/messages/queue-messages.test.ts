@@ -35,6 +35,10 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { ticket: "no ticket" },
   { traceparent: "x".repeat(257) },
   { errors: [{ message: "x".repeat(32_769) }] },
+  { errors: [{ worker: "x".repeat(32_769) }] },
+  { errors: [{ startedMsAgo: Number.NaN }] },
+  { worker: "x".repeat(257) },
+  { durationMs: Infinity },
   { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
 ])("an item of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();

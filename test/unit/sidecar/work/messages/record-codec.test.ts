@@ -40,6 +40,9 @@ const ordinary = {
   addNumber: time,
   receiptFor: text,
   contractTag: count,
+  worker: text,
+  startedMsAgo: time,
+  durationMs: time,
   request: bytes,
   outcome: fc.record({ run: count, kind: result }),
 };

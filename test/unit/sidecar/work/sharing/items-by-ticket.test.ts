@@ -56,8 +56,8 @@ describe("an item of another pod of the Demand", () => {
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
     const item = await cluster.pull(worker, "echo");
     await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
-    const deadLetter = { request: new Uint8Array(), errors: [{ code: "BAD" }] };
-    expect(await at(items.item(ticket))).toMatchObject({ value: { state: "dead", deadLetter } });
+    const dead = { state: "dead", request: new Uint8Array(), lastAttempts: [{ code: "BAD" }] };
+    expect(await at(items.item(ticket))).toMatchObject({ value: dead });
     expect(await at(items.redrive(ticket))).toMatchObject({ value: { state: "ready" } });
     expect(await at(items.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
   });

@@ -54,7 +54,7 @@ describe("the queue of a pod that ends", () => {
 
     const { items } = third.node.sharing;
     expect(await at(items.item(ended))).toMatchObject({ value: { outcome: { result } } });
-    expect(await at(items.item(dead))).toMatchObject({ value: { deadLetter: { request } } });
+    expect(await at(items.item(dead))).toMatchObject({ value: { request } });
     expect(await at(items.item(running))).toMatchObject({
       value: { state: "leased", provider: "worker", attempts: { acquired: 1, failed: 0 } },
     });
