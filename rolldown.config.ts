@@ -21,6 +21,7 @@ export default defineConfig([
   bundle("sidecar", [
     "sidecar/main.ts",
     "sidecar/pre-stop.ts",
+    "sidecar/ops-token.ts",
     "sidecar/self-test.ts",
     "sidecar/discovery-agent.ts",
   ]),

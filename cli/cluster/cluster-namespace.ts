@@ -1,4 +1,4 @@
-import { fetchReport, type SidecarEndpoint } from "../inspect/index.ts";
+import { fetchReport, type OpsEndpoint, type SidecarEndpoint } from "../inspect/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import {
@@ -11,10 +11,15 @@ import {
   type StoredSessionTier,
   storedKinds,
 } from "../../resources/index.ts";
-import { queryPods, maxQueriedPods } from "./query-pods.ts";
+import { queryPods } from "./query-pods.ts";
 import { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
-import { canRespond, clusterStatus, type ClusterStatus } from "./cluster-status.ts";
+import {
+  canRespond,
+  clusterStatus,
+  type ClusterStatus,
+  type ObservedNamespace,
+} from "./cluster-status.ts";
 import { assertNamespaceExists } from "./namespace-exists.ts";
 import { podEndpoint } from "./pod-endpoint.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
@@ -26,6 +31,12 @@ export interface NamespaceOptions {
   readonly namespace: string;
   /** @default as kubectl finds it */
   readonly kubeconfig: KubeconfigOptions;
+}
+
+/** What the API server says about a namespace. */
+export interface ListedNamespace
+  extends Omit<ObservedNamespace, "pods" | "queryError" | "nowEpochMs"> {
+  readonly pods: readonly Pod[];
 }
 
 /** The sidecars and the status of one namespace. Expected failures are ClusterErrors. */
@@ -41,6 +52,11 @@ export class ClusterNamespace {
   /** @throws {ClusterError} `NO_KUBECONFIG`, `KUBECONFIG_INVALID`. */
   static async open(options: NamespaceOptions): Promise<ClusterNamespace> {
     return new ClusterNamespace(await ClusterAccess.open(options.kubeconfig), options.namespace);
+  }
+
+  /** The name of the kubeconfig's context. */
+  get context(): string | undefined {
+    return this.#access.credentials.context;
   }
 
   close(): Promise<void> {
@@ -76,6 +92,19 @@ export class ClusterNamespace {
    * @throws {ClusterError} `NOT_INSTALLED` or `NO_NAMESPACE`, among others.
    */
   async status(nowEpochMs: number): Promise<ClusterStatus> {
+    const { pods, ...listed } = await this.list();
+    const { results, queryError } = await queryPods(pods.filter(canRespond), (pod) =>
+      fetchReport(this.endpointOf(pod)),
+    );
+    const observed = pods.map((pod) => ({ pod, report: results.get(pod) }));
+    return clusterStatus({ ...listed, pods: observed, queryError, nowEpochMs });
+  }
+
+  /**
+   * Reads pods and resources, and asks no sidecar.
+   * @throws {ClusterError} `NOT_INSTALLED` or `NO_NAMESPACE`, among others.
+   */
+  async list(): Promise<ListedNamespace> {
     const demands = await this.#demands();
     const [capabilities, tiers, pods] = await Promise.all([
       this.#capabilities(),
@@ -84,21 +113,19 @@ export class ClusterNamespace {
     ]);
     const found = [demands, capabilities, tiers, pods];
     if (found.every(({ length }) => length === 0)) await this.#assertExists();
-    const running = pods.filter(canRespond).slice(0, maxQueriedPods);
-    const { results, queryError } = await queryPods(running, (pod) =>
-      fetchReport(this.#endpointOf(pod)),
-    );
-    return clusterStatus({
+    return {
       namespace: this.#namespace,
-      pods: pods.map((pod) => ({ pod, report: results.get(pod) })),
+      pods,
       demands,
       capabilities,
       tiers,
       stranded: await strandedClaims(this.#access, { namespace: this.#namespace, demands, pods }),
-      queryError,
       sharedNodes: await needlesslySharedNodes(this.#access, pods),
-      nowEpochMs,
-    });
+    };
+  }
+
+  endpointOf(pod: Pod): OpsEndpoint {
+    return podEndpoint(this.#access.credentials, pod);
   }
 
   #assertExists(): Promise<void> {
@@ -106,14 +133,10 @@ export class ClusterNamespace {
   }
 
   #endpointsOf(pods: readonly Pod[], none: string): SidecarEndpoint[] {
-    const endpoints = pods.filter(isRunning).map((pod) => this.#endpointOf(pod));
+    const endpoints = pods.filter(isRunning).map((pod) => this.endpointOf(pod));
     if (endpoints.length > 0) return endpoints;
     const remedy = `To see pods without a sidecar: spillway check -n ${this.#namespace}`;
     throw new ClusterError("NO_PODS", { text: none, remedy });
-  }
-
-  #endpointOf(pod: Pod): SidecarEndpoint {
-    return podEndpoint(this.#access.credentials, pod);
   }
 
   /** The pods with the `injected` label, sorted by name. */

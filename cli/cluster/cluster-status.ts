@@ -125,6 +125,12 @@ export function canRespond(pod: Pod): boolean {
   return isRunning(pod) && !isOnLostNode(pod);
 }
 
+/** A clause, or undefined if it is worth querying the pod's sidecar. */
+export function whyUnreachable(pod: Pod): string | undefined {
+  if (canRespond(pod)) return undefined;
+  return isOnLostNode(pod) ? "its node is not ready" : `it is ${phaseOf(pod)}`;
+}
+
 /** The names of the resources whose pods have all finished, as those of a Job do. */
 function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
   const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(

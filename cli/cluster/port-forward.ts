@@ -1,21 +1,31 @@
-/** Opens connections to a port of a pod, with the user's own permissions. */
+/** Opens connections to a port of a pod, and runs programs in its sidecar, with the user's own permissions. */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";
 import { sidecarName } from "../../operator/injection/index.ts";
 import type { Credentials } from "../../operator/kubernetes/index.ts";
-import { ClusterError, forbiddenError, unauthorized } from "./cluster-error.ts";
+import { ClusterError, forbiddenError, toClusterError, unauthorized } from "./cluster-error.ts";
 import { openTunnel } from "./proxy-tunnel.ts";
 import { ForwardStream, forwardProtocols, type MessageSocket } from "./forward-stream.ts";
 
-export interface ForwardTarget {
+interface PodName {
   readonly namespace: string;
   readonly pod: string;
+}
+
+/** A subresource of a pod that is used through a WebSocket. */
+interface Upgrade extends PodName {
+  readonly subresource: "portforward" | "exec";
+  readonly query: string;
+}
+
+export interface ForwardTarget extends PodName {
   /** On the pod's loopback. */
   readonly port: number;
 }
 
 const openTimeoutMs = 10_000;
+const execTimeoutMs = 10_000;
 
 /** How much of an error response is read. */
 const maxErrorBodyBytes = 64 * 1024;
@@ -25,12 +35,59 @@ const maxErrorBodyBytes = 64 * 1024;
  * `FORWARD_REFUSED`.
  * @throws {ClusterError} `FORBIDDEN`, `UNAUTHORIZED`, `POD_GONE`, `FORWARD_FAILED`, `UNREACHABLE`.
  */
-export async function openForward(
+export function openForward(credentials: Credentials, target: ForwardTarget): Promise<Duplex> {
+  const query = `ports=${String(target.port)}`;
+  return upgrade(
+    credentials,
+    { ...target, subresource: "portforward", query },
+    (socket) => new ForwardStream(messageSocketOf(socket), (text) => streamError(text, target)),
+  );
+}
+
+export interface ExecOutput {
+  readonly stdout: string;
+  /** Its standard error, or else the kubelet's message about a failure. */
+  readonly failure: string;
+}
+
+/**
+ * Runs a short program in the sidecar's container. Each message begins with its channel: 1 is
+ * standard output, 2 is standard error, and 3 is a Status object (v4.channel.k8s.io).
+ * @throws like `openForward`.
+ */
+export function execInSidecar(
   credentials: Credentials,
-  target: ForwardTarget,
-): Promise<Duplex> {
-  const { headers, tls } = await credentials.resolve();
+  target: PodName,
+  command: readonly string[],
+): Promise<ExecOutput> {
+  const query = new URLSearchParams({ container: sidecarName, stdout: "true", stderr: "true" });
+  for (const word of command) query.append("command", word);
+  const asked = { ...target, subresource: "exec", query: String(query) } as const;
+  return upgrade(credentials, asked, async (socket) => {
+    const channels = ["", "", "", ""];
+    socket.on("message", (data) => {
+      if (!(data instanceof Buffer) || data[0] === undefined) return;
+      const text = `${channels[data[0]] ?? ""}${data.toString("utf8", 1)}`;
+      channels[data[0]] = text.slice(0, maxErrorBodyBytes);
+    });
+    const timer = setTimeout(() => socket.terminate(), execTimeoutMs);
+    await new Promise((resolve) => socket.once("close", resolve));
+    clearTimeout(timer);
+    const [, stdout = "", stderr = "", status = ""] = channels;
+    return { stdout, failure: stderr.trim() || messageOf(status) };
+  });
+}
+
+/** @param adopt Gets the socket before its first message. */
+async function upgrade<T>(
+  credentials: Credentials,
+  target: Upgrade,
+  adopt: (socket: WebSocket) => T | Promise<T>,
+): Promise<T> {
   const { proxy, server } = credentials;
+  const { headers, tls } = await credentials.resolve().catch((error: unknown) => {
+    throw toClusterError(error, server);
+  });
   const tunnel =
     proxy === undefined
       ? undefined
@@ -42,12 +99,7 @@ export async function openForward(
     perMessageDeflate: false,
   });
   return new Promise((resolve, reject) => {
-    socket.once("open", () => {
-      const stream = new ForwardStream(messageSocketOf(socket), (message) =>
-        streamError(message, target),
-      );
-      resolve(stream);
-    });
+    socket.once("open", () => resolve(adopt(socket)));
     socket.on("error", (cause) => {
       const text = `the API server ${server} does not answer: ${cause.message}`;
       const remedy = "Check that the cluster runs, and that the kubeconfig has its address.";
@@ -62,10 +114,10 @@ export async function openForward(
   });
 }
 
-function addressOf(server: string, { namespace, pod, port }: ForwardTarget): string {
+function addressOf(server: string, { namespace, pod, subresource, query }: Upgrade): string {
   const base = server.replace(/^http/, "ws").replace(/\/+$/, "");
   const path = `api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}`;
-  return `${base}/${path}/portforward?ports=${String(port)}`;
+  return `${base}/${path}/${subresource}?${query}`;
 }
 
 function messageSocketOf(socket: WebSocket): MessageSocket {
@@ -114,9 +166,8 @@ function streamError(message: string, { namespace, pod, port }: ForwardTarget): 
 /** Converts the API server's response to an upgrade request that it refused. */
 async function upgradeError(
   response: IncomingMessage,
-  target: ForwardTarget,
+  { namespace, pod, subresource }: Upgrade,
 ): Promise<ClusterError> {
-  const { namespace, pod } = target;
   const message = await readErrorMessage(response);
   switch (response.statusCode) {
     case 401:
@@ -126,7 +177,7 @@ async function upgradeError(
       return forbiddenError(message, {
         user: "you",
         verb: "create",
-        resource: "pods/portforward",
+        resource: `pods/${subresource}`,
         group: "",
         namespace,
       });
@@ -136,13 +187,13 @@ async function upgradeError(
     }
     default: {
       const remedy = `To see its state: kubectl describe pod ${pod} -n ${namespace}`;
-      const text = `the port forward to pod ${pod} failed: ${message}`;
+      const what = subresource === "exec" ? "the exec in" : "the port forward to";
+      const text = `${what} pod ${pod} failed: ${message}`;
       return new ClusterError("FORWARD_FAILED", { text, remedy });
     }
   }
 }
 
-/** The message of a Status object, or else the beginning of the body. */
 async function readErrorMessage(response: IncomingMessage): Promise<string> {
   let text = "";
   try {
@@ -153,6 +204,11 @@ async function readErrorMessage(response: IncomingMessage): Promise<string> {
   } catch {
     // Quote what was read before the connection closed.
   }
+  return messageOf(text) || `status ${String(response.statusCode)}`;
+}
+
+/** The message of a Status object, or else the beginning of the text. */
+function messageOf(text: string): string {
   try {
     const status: unknown = JSON.parse(text);
     if (typeof status === "object" && status !== null && "message" in status) {
@@ -161,5 +217,5 @@ async function readErrorMessage(response: IncomingMessage): Promise<string> {
   } catch {
     // Kubelets and proxies respond with plain text.
   }
-  return text.slice(0, 300).trim() || `status ${String(response.statusCode)}`;
+  return text.slice(0, 300).trim();
 }

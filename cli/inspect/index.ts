@@ -17,7 +17,8 @@ export {
   type SidecarEndpoint,
   withNames,
 } from "./sidecar-endpoint.ts";
-export { type OpenConnection, sendOpsRequest } from "./ops-client.ts";
+export { OpsClient, parseBody } from "./ops-client.ts";
+export { type OpsEndpoint, opsEndpoint } from "./ops-endpoint.ts";
 export {
   type Problem,
   problem,

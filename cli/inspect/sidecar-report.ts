@@ -143,15 +143,19 @@ const maxPages = 100;
 export async function fetchReport(
   endpoint: Pick<SidecarEndpoint, "request">,
 ): Promise<SidecarReport> {
-  const [demands, capabilities, tiers, peers] = await Promise.all([
-    fetchDemands(endpoint),
-    readPages(endpoint, "/v1/capabilities", pages.capabilities, (page) => page.capabilities),
-    fetchTiers(endpoint),
-    readPages(endpoint, "/v1/peers", pages.peers, (page) => page.peers),
-  ]);
+  // One after the other, so that one connection is enough.
+  const demands = await fetchDemands(endpoint);
   if (!demands.ok) return demands;
+  const capabilities = await readPages(
+    endpoint,
+    "/v1/capabilities",
+    pages.capabilities,
+    (page) => page.capabilities,
+  );
   if (!capabilities.ok) return capabilities;
+  const tiers = await fetchTiers(endpoint);
   if (!tiers.ok) return tiers;
+  const peers = await readPages(endpoint, "/v1/peers", pages.peers, (page) => page.peers);
   if (!peers.ok) return peers;
   return {
     ok: true,

@@ -4,16 +4,18 @@ import { lossShownMs } from "../../resources/index.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
   fetchReport,
+  type OpsEndpoint,
   type Problem,
   problem,
   type ProblemLists,
   type SidecarEndpoint,
+  type SidecarReport,
   type StatusSections,
   toProblemLists,
   type WorkStatus,
   workStatus,
 } from "../inspect/index.ts";
-import { callOps, LocalError } from "../up/index.ts";
+import { LocalError, socketEndpoint } from "../up/index.ts";
 import { readNodeFile } from "./node-file.ts";
 import { fetchRings, type Ring } from "./ring.ts";
 
@@ -27,11 +29,11 @@ const timeoutMs = 5_000;
 const readiness = z.object({ reasons: z.array(z.string()) });
 
 /** @throws {LocalError} `NODE_FILE_INVALID`, `NOT_RUNNING`. */
-export async function nodeEndpoint(file: string, ownCommand: string): Promise<SidecarEndpoint> {
+export async function nodeEndpoint(file: string, ownCommand: string): Promise<OpsEndpoint> {
   const { name, folder } = readNodeFile(file).node;
-  const request: SidecarEndpoint["request"] = (it) => callOps(standaloneSockets(folder).ops, it);
-  const probe = await request({ method: "GET", path: "/v1/version", timeoutMs });
-  if (probe.ok) return { name, nodeId: name, request };
+  const endpoint = socketEndpoint({ name, nodeId: name }, standaloneSockets(folder));
+  const probe = await endpoint.request({ method: "GET", path: "/v1/version", timeoutMs });
+  if (probe.ok) return endpoint;
   const text = `the node ${name} does not answer (${probe.reason})`;
   const remedy = `Run this as its user, or start it: ${ownCommand} run ${file}`;
   throw new LocalError("NOT_RUNNING", [{ text, remedy }]);
@@ -40,8 +42,16 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Si
 /** @throws like `nodeEndpoint`. */
 export async function nodeStatus(file: string, ownCommand: string): Promise<NodeStatus> {
   const endpoint = await nodeEndpoint(file, ownCommand);
+  return reportedNodeStatus(file, endpoint, await fetchReport(endpoint));
+}
+
+/** The status of a node whose report has been fetched. */
+export async function reportedNodeStatus(
+  file: string,
+  endpoint: SidecarEndpoint,
+  report: SidecarReport,
+): Promise<NodeStatus> {
   const { name } = endpoint;
-  const report = await fetchReport(endpoint);
   const ready = await endpoint.request({ method: "GET", path: "/v1/readiness", timeoutMs });
   const reasons = readiness.safeParse(ready.ok && ready.body).data?.reasons ?? [];
   const rings = await fetchRings(endpoint);

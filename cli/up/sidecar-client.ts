@@ -1,35 +1,40 @@
 /** Requests to local sidecars, over their operations socket or their admin port. */
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import {
   type OpsResult,
   type OpsRequest,
-  sendOpsRequest,
+  OpsClient,
+  type OpsEndpoint,
+  opsEndpoint,
   type SidecarEndpoint,
 } from "../inspect/index.ts";
 import type { RecordedProgram } from "./run-record.ts";
 
 const readyPollMs = 50;
 const reasonsTimeoutMs = 5_000;
+const tokenTimeoutMs = 5_000;
 const readiness = z.object({ reasons: z.array(z.string()) });
 
 /** A sidecar of the run record as an endpoint for `cli/inspect`. */
-export function localEndpoint({
-  name,
-  replica,
-  nodeId,
-  sidecar,
-}: RecordedProgram): SidecarEndpoint {
-  const { opsSocketPath } = sidecar;
-  const notReady: OpsResult = { ok: false, reason: "it is not ready yet" };
-  return {
-    name: `${name}-${replica}`,
-    nodeId,
-    request: async (call) =>
-      opsSocketPath === undefined ? notReady : await callOps(opsSocketPath, call),
-  };
+export function localEndpoint({ name, replica, nodeId, sidecar }: RecordedProgram): OpsEndpoint {
+  const sockets = { ops: sidecar.opsSocketPath, app: sidecar.socketPath };
+  return socketEndpoint({ name: `${name}-${replica}`, nodeId }, sockets);
+}
+
+/** A sidecar of this machine. It has no `ops` socket until it is ready. */
+export function socketEndpoint(
+  names: Omit<SidecarEndpoint, "request">,
+  sockets: { readonly ops: string | undefined; readonly app: string },
+): OpsEndpoint {
+  const forToken = { method: "POST", path: "/v1/ops-tokens", timeoutMs: tokenTimeoutMs } as const;
+  return opsEndpoint({
+    ...names,
+    open: () => openSocket(sockets.ops),
+    issueToken: () => post(sockets.app, forToken),
+  });
 }
 
 /**
@@ -37,7 +42,7 @@ export function localEndpoint({
  * it next anyway.
  */
 export async function drainSidecar(opsSocketPath: string, timeoutMs: number): Promise<void> {
-  await callOps(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs });
+  await post(opsSocketPath, { method: "POST", path: "/v1/drain", timeoutMs });
 }
 
 /** Waits until a sidecar reports that it is ready, or until the timeout. */
@@ -69,10 +74,13 @@ export async function unreadyReasons({ sidecar }: RecordedProgram): Promise<read
   }
 }
 
-export function callOps(socketPath: string, call: OpsRequest): Promise<OpsResult> {
-  return sendOpsRequest(async () => {
-    const socket = connect(socketPath);
-    await once(socket, "connect");
-    return socket;
-  }, call);
+function post(socketPath: string, call: OpsRequest & { method: "POST" }): Promise<OpsResult> {
+  return new OpsClient({ open: () => openSocket(socketPath) }).send(call);
+}
+
+async function openSocket(path: string | undefined): Promise<Socket> {
+  if (path === undefined) throw new Error("it is not ready yet");
+  const socket = connect(path);
+  await once(socket, "connect");
+  return socket;
 }

@@ -1,12 +1,12 @@
 /** Finds the run of a folder and queries its sidecars. */
 import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
-import { fetchReport, type SidecarEndpoint } from "../inspect/index.ts";
+import { fetchReport, type SidecarEndpoint, type SidecarReport } from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
 import { bootId, isAlive } from "./leftovers.ts";
 import { isCrashLooping } from "./restart-policy.ts";
-import { readRunRecord, type RunRecord } from "./run-record.ts";
+import { readRunRecord, type RecordedProgram, type RunRecord } from "./run-record.ts";
 import { LocalError } from "./local-error.ts";
 import { localEndpoint, unreadyReasons } from "./sidecar-client.ts";
 import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state-folder.ts";
@@ -44,13 +44,19 @@ export async function statusOf(
 ): Promise<FolderStatus | undefined> {
   const record = findRun(shownFolder, roots);
   if (record === undefined) return undefined;
+  return runStatus({ ...record, folder: shownFolder }, (it) => fetchReport(localEndpoint(it)));
+}
+
+/** @param record Its `folder` is the path as the user gave it. */
+export async function runStatus(
+  record: RunRecord,
+  reportOf: (program: RecordedProgram) => SidecarReport | Promise<SidecarReport>,
+): Promise<FolderStatus> {
   const observed = await Promise.all(
     record.programs.map(async (recorded) => {
-      const [report, unready] = await Promise.all([
-        fetchReport(localEndpoint(recorded)),
-        // For other sidecars, the problems of their tiers and capabilities give the reasons.
-        recorded.role === "relief" ? unreadyReasons(recorded) : [],
-      ]);
+      const report = await reportOf(recorded);
+      // For other sidecars, the problems of their tiers and capabilities give the reasons.
+      const unready = report.ok && recorded.role === "relief" ? await unreadyReasons(recorded) : [];
       return {
         recorded,
         programAlive: recorded.process !== undefined && isAlive(recorded.process),
@@ -62,20 +68,24 @@ export async function statusOf(
       };
     }),
   );
-  return folderStatus({ ...record, folder: shownFolder }, observed);
+  return folderStatus(record, observed);
 }
 
-/**
- * The sidecars of a running folder.
- * @param ownCommand How the user invokes this command.
- * @throws {LocalError} `NOT_RUNNING`, `FOLDER_UNREADABLE`.
- */
-export function folderEndpoints(
-  shownFolder: string,
-  { stateRoots, ownCommand }: { readonly stateRoots: StateRoots; readonly ownCommand: string },
-): SidecarEndpoint[] {
+interface Host {
+  readonly stateRoots: StateRoots;
+  /** How the user invokes this command. */
+  readonly ownCommand: string;
+}
+
+/** The sidecars of a running folder. @throws like `requireRun`. */
+export function folderEndpoints(shownFolder: string, host: Host): SidecarEndpoint[] {
+  return requireRun(shownFolder, host).programs.map(localEndpoint);
+}
+
+/** @throws {LocalError} `NOT_RUNNING`, `FOLDER_UNREADABLE`. */
+export function requireRun(shownFolder: string, { stateRoots, ownCommand }: Host): RunRecord {
   const record = findRun(shownFolder, stateRoots);
-  if (record !== undefined) return record.programs.map(localEndpoint);
+  if (record !== undefined) return record;
   throw new LocalError("NOT_RUNNING", [notRunning(shownFolder, ownCommand)]);
 }
 

@@ -25,6 +25,8 @@ export interface Credentials {
   readonly server: string;
   /** The HTTP proxy to use, if any. */
   readonly proxy?: string | undefined;
+  /** The name of the kubeconfig's context. */
+  readonly context?: string;
   /** Namespace of the pod or of the kubeconfig's context. */
   readonly namespace: string | undefined;
   /**

@@ -75,11 +75,14 @@ export async function kubeconfigCredentials(options: KubeconfigOptions = {}): Pr
     throw refuse(`no context ${name} with a cluster; there is: ${known.join(", ") || "none"}`);
   }
   checkProxy(cluster.proxyUrl);
+  // Many port forwards open at once, and each would otherwise start the exec plugin.
+  let resolving: Promise<ResolvedCredentials> | undefined;
   return {
+    context: context.name,
     server: cluster.server,
     proxy: cluster.proxyUrl,
     namespace: context.namespace,
-    resolve: () => resolve(config),
+    resolve: () => (resolving ??= resolve(config).finally(() => (resolving = undefined))),
   };
 }
 

@@ -2,8 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { callPod } from "../../../../cli/cluster/pod-endpoint.ts";
-import { openForward } from "../../../../cli/cluster/port-forward.ts";
+import { podEndpoint } from "../../../../cli/cluster/pod-endpoint.ts";
 import type { OpsResult, OpsRequest } from "../../../../cli/inspect/index.ts";
 import type { Credentials } from "../../../../operator/kubernetes/index.ts";
 import { FakeKubelet } from "../../../support/fake-kubelet.ts";
@@ -24,8 +23,9 @@ function credentialsOf(server: string): Credentials {
 
 function call(asked: OpsRequest = get, port = kubelet.port): Promise<OpsResult> {
   const credentials = credentialsOf(`http://127.0.0.1:${port}`);
-  const target = { namespace: "shop", pod: "web-0", port: 17_080 };
-  return callPod(() => openForward(credentials, target), asked);
+  return podEndpoint(credentials, { metadata: { namespace: "shop", name: "web-0" } }).request(
+    asked,
+  );
 }
 
 /** An operations listener; what it got is told by its answer. */

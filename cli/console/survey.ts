@@ -1,0 +1,130 @@
+/** Finds the sidecars of a folder, a node or a namespace, without asking them for reports. */
+import { basename, resolve } from "node:path";
+import { selects } from "../../resources/index.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
+import {
+  type ClusterError,
+  ClusterNamespace,
+  clusterStatus,
+  type ListedNamespace,
+  whyUnreachable,
+  hasFinished,
+} from "../cluster/index.ts";
+import type { HostEnvironment } from "../host-environment.ts";
+import type { OpsEndpoint, ProblemLists, SidecarReport, WorkStatus } from "../inspect/index.ts";
+import { nodeEndpoint, reportedNodeStatus } from "../run/node-status.ts";
+import type { Target } from "../target.ts";
+import { localEndpoint, requireRun, runStatus } from "../up/index.ts";
+import type { TargetView } from "./api.ts";
+
+export interface Surveyor {
+  readonly target: Omit<TargetView, "isReadOnly">;
+  /** @throws {ClusterError | LocalError} */
+  survey(): Promise<Survey>;
+  close(): Promise<void>;
+}
+
+export interface Survey {
+  readonly sidecars: readonly FoundSidecar[];
+  /** By name. Only a cluster has resources to read them from. */
+  readonly demands?: ReadonlyMap<string, DeclaredDemand>;
+  /** What `spillway status` makes of the reports, which are by the names of their pods. */
+  status(
+    reports: ReadonlyMap<string, SidecarReport>,
+    queryError: ClusterError | undefined,
+  ): Promise<Omit<WorkStatus, "problems"> & ProblemLists>;
+}
+
+export interface FoundSidecar {
+  readonly endpoint: OpsEndpoint;
+  /** While it is the same, the endpoint of an earlier survey is as good as this one. */
+  readonly address: string;
+  /** Why it cannot respond, as a clause. */
+  readonly obstacle?: string;
+}
+
+export interface DeclaredDemand {
+  readonly pods: readonly string[];
+  /** Whether the operator has written counts into its status. */
+  readonly hasCounts: boolean;
+  readonly isPaused: boolean;
+  readonly request: string;
+  readonly response: string;
+}
+
+export const noResponseYet: SidecarReport & { ok: false } = {
+  ok: false,
+  reason: "there is no response yet",
+};
+
+/** @throws {ClusterError} `NO_KUBECONFIG`, `KUBECONFIG_INVALID`. */
+export async function openSurveyor(target: Target, host: HostEnvironment): Promise<Surveyor> {
+  if (target.kind === "cluster") {
+    const namespace = await ClusterNamespace.open(target);
+    return {
+      target: { kind: "cluster", name: target.namespace, context: namespace.context },
+      survey: async () => namespaceSurvey(namespace, await namespace.list()),
+      close: () => namespace.close(),
+    };
+  }
+  const path = target.kind === "folder" ? target.folder : target.file;
+  const survey = target.kind === "folder" ? folderSurvey : nodeSurvey;
+  return {
+    target: { kind: target.kind, name: /^[./]*$/.test(path) ? basename(resolve(path)) : path },
+    survey: () => survey(path, host),
+    close: async () => undefined,
+  };
+}
+
+async function folderSurvey(folder: string, host: HostEnvironment): Promise<Survey> {
+  const record = { ...requireRun(folder, host), folder };
+  return {
+    sidecars: record.programs.map((program) => ({
+      endpoint: localEndpoint(program),
+      address: `${record.runId} ${program.nodeId} ${program.sidecar.opsSocketPath ?? ""}`,
+    })),
+    status: (reports) =>
+      runStatus(record, ({ name, replica }) => reports.get(`${name}-${replica}`) ?? noResponseYet),
+  };
+}
+
+async function nodeSurvey(file: string, host: HostEnvironment): Promise<Survey> {
+  const endpoint = await nodeEndpoint(file, host.ownCommand);
+  return {
+    sidecars: [{ endpoint, address: file }],
+    status: (reports) =>
+      reportedNodeStatus(file, endpoint, reports.get(endpoint.name) ?? noResponseYet),
+  };
+}
+
+function namespaceSurvey(namespace: ClusterNamespace, listed: ListedNamespace): Survey {
+  const pods = listed.pods.filter((pod) => !hasFinished(pod));
+  const demands = listed.demands.map((read): [string, DeclaredDemand] => {
+    const spec = read.ok ? read.resource.spec : undefined;
+    const { request = "", response = "" } = spec === undefined ? {} : contractNames(spec.contract);
+    // The sidecars still run the last valid spec, whose selector is unknown.
+    const own = pods.filter(
+      ({ metadata }) => spec === undefined || selects(spec.selector, metadata.labels ?? {}),
+    );
+    const declared = {
+      pods: own.map(({ metadata }) => metadata.name),
+      hasCounts: read.resource.status?.items !== undefined,
+      isPaused: spec?.paused === true,
+      request,
+      response,
+    };
+    return [read.resource.metadata.name, declared];
+  });
+  return {
+    sidecars: pods.map((pod) => ({
+      endpoint: namespace.endpointOf(pod),
+      address: pod.metadata.uid ?? "",
+      obstacle: whyUnreachable(pod),
+    })),
+    demands: new Map(demands),
+    status: async (reports, queryError) => {
+      const observed = listed.pods.map((pod) => ({ pod, report: reports.get(pod.metadata.name) }));
+      return clusterStatus({ ...listed, pods: observed, queryError, nowEpochMs: Date.now() });
+    },
+  };
+}
