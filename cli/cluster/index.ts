@@ -7,8 +7,17 @@
  */
 export { type CheckLine, formatCheckLines } from "./check-line.ts";
 export { ClusterError, type ClusterErrorCode } from "./cluster-error.ts";
-export { ClusterNamespace, type ListedNamespace, type NamespaceOptions } from "./cluster-namespace.ts";
-export { clusterSections, clusterStatus, type ClusterStatus, whyUnreachable } from "./cluster-status.ts";
+export {
+  ClusterNamespace,
+  type ListedNamespace,
+  type NamespaceOptions,
+} from "./cluster-namespace.ts";
+export {
+  clusterSections,
+  clusterStatus,
+  type ClusterStatus,
+  whyUnreachable,
+} from "./cluster-status.ts";
 export { readInjectionSettings } from "./injection-settings.ts";
 export { maxQueriedPods } from "./query-pods.ts";
 export { hasFinished } from "./resources.ts";

@@ -21,7 +21,13 @@ import {
 } from "../inspect/index.ts";
 import type { Target } from "../target.ts";
 import type { Coverage, TargetView } from "./api.ts";
-import { type FoundSidecar, noResponseYet, openSurveyor, type Survey, type Surveyor } from "./survey.ts";
+import {
+  type FoundSidecar,
+  noResponseYet,
+  openSurveyor,
+  type Survey,
+  type Surveyor,
+} from "./survey.ts";
 
 /**
  * Its methods may be called as often as requests come. They throw a ClusterError or a LocalError
@@ -117,7 +123,9 @@ class CachingSource implements ConsoleSource {
   readonly #surveyor: Surveyor;
   readonly #nowMs: () => number;
   readonly #pace: (typeof pace)[keyof typeof pace];
-  #survey: { readonly atMs: number; readonly found: Promise<Survey>; isPending: boolean } | undefined;
+  #survey:
+    | { readonly atMs: number; readonly found: Promise<Survey>; isPending: boolean }
+    | undefined;
   #tracked = new Map<string, Tracked>();
   /** Why no pod can be asked. While it is set, only one pod is tried. */
   #refusal: Error | undefined;
@@ -230,7 +238,8 @@ class CachingSource implements ConsoleSource {
   /** Resolves when the report is there, or has been waited for long enough by anybody. */
   #refresh(tracked: Tracked, maxAgeMs: number): Promise<unknown> {
     const last = tracked.asked;
-    if (last !== undefined && (last.isPending || this.#isYounger(last, maxAgeMs))) return last.waited;
+    if (last !== undefined && (last.isPending || this.#isYounger(last, maxAgeMs)))
+      return last.waited;
     const asking = fetchReport(tracked.endpoint)
       .then(
         (report) => {
@@ -251,7 +260,9 @@ class CachingSource implements ConsoleSource {
   }
 
   #recentReport({ latest }: Tracked): SidecarReport | undefined {
-    return latest !== undefined && this.#isYounger(latest, maxReportAgeMs) ? latest.report : undefined;
+    return latest !== undefined && this.#isYounger(latest, maxReportAgeMs)
+      ? latest.report
+      : undefined;
   }
 
   /** The clock may have been set back. */
@@ -272,7 +283,9 @@ function nameOf({ tracked }: Seen): string {
 }
 
 function silentOf(seen: readonly Seen[]): Coverage["silent"] {
-  return seen.flatMap((it) => (it.reason === undefined ? [] : { pod: nameOf(it), reason: it.reason }));
+  return seen.flatMap((it) =>
+    it.reason === undefined ? [] : { pod: nameOf(it), reason: it.reason },
+  );
 }
 
 /** A sidecar of a folder that has never responded may have any queue. */
@@ -309,8 +322,11 @@ function sourceDemands(
   const queues = remembered.flatMap(({ report }) => report.demands);
   return workStatus(remembered, "").demands.map((last) => {
     const { name } = last;
-    const { paused = false, request = "", response = "" } =
-      [...reported, ...queues].find((it) => it.name === name) ?? {};
+    const {
+      paused = false,
+      request = "",
+      response = "",
+    } = [...reported, ...queues].find((it) => it.name === name) ?? {};
     return {
       ...(summed.find((it) => it.name === name) ?? last),
       numbers: live.has(name) ? "live" : "unknown",

@@ -25,6 +25,7 @@ export interface QueryResult {
 const found = z.object({ total: z.number(), results: z.array(z.object({ handle: z.string() })) });
 /** The sidecar gives up first, with a reason. */
 const timeoutMs = searchLimits.timeoutMs + 5_000;
+const probeTimeoutMs = 5_000;
 
 /** @throws {InspectError} `INPUT_REFUSED`, `UNKNOWN_TIER`, `UNKNOWN_SESSION`, `NOTHING_ANSWERS`. */
 export async function searchSessions(
@@ -70,11 +71,20 @@ export async function searchSessions(
 
 /** Any front searches the whole tier, so the first one that responds is enough. */
 async function search(endpoints: readonly SidecarEndpoint[], { tier, index, query }: QueryRequest) {
-  const path = `/v1/tiers/${encodeURIComponent(tier)}/search`;
+  const path = `/v1/tiers/${encodeURIComponent(tier)}`;
   const body = JSON.stringify({ index, query, limit: searchLimits.results });
+  const call = {
+    method: "POST",
+    path: `${path}/search`,
+    body,
+    timeoutMs,
+    needsToken: true,
+  } as const;
   let problem: string | undefined;
   for (const endpoint of endpoints) {
-    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    // A token takes an exec in a cluster, so it is fetched only from a pod that has the tier.
+    const probe = await endpoint.request({ method: "GET", path, timeoutMs: probeTimeoutMs });
+    const response = probe.ok && probe.status === 200 ? await endpoint.request(call) : probe;
     if (response.ok) {
       const parsed = found.safeParse(response.body);
       if (parsed.success) return { endpoint, ...parsed.data };

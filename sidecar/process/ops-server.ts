@@ -71,7 +71,6 @@ export class OpsServer {
       // `spillway redrive` calls each pod itself, and adds up what they report.
       redriveItemsRoute(items, components, "pod");
       tierRoutes(items, components);
-      searchRoute(items, components, false);
       explainSessionRoute(items, components);
       ringRoutes(items, components.node);
     });
@@ -80,6 +79,7 @@ export class OpsServer {
       refuseUnconfigured(guarded, components.node);
       acceptJson(guarded, components);
       ownItemRoutes(guarded, components);
+      searchRoute(guarded, components, false);
     });
     void this.app.register(async (payloads) => {
       refuseUnconfigured(payloads, components.node);
