@@ -5,6 +5,7 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import type { Duplex } from "node:stream";
 
 /** An object as it is stored. */
 export interface StoredObject {
@@ -99,9 +100,17 @@ export class FakeApiServer {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** The next requests that match are answered so. */
-  fail(fault: Fault): void {
-    this.#faults.push({ times: 1, ...fault });
+  /** The next requests that match are answered so. @returns a function that ends the fault early. */
+  fail(fault: Fault): () => void {
+    const active = { times: 1, ...fault };
+    this.#faults.push(active);
+    return () => {
+      if (this.#faults.includes(active)) this.#faults.splice(this.#faults.indexOf(active), 1);
+    };
+  }
+
+  onUpgrade(listener: (request: IncomingMessage, socket: Duplex, head: Buffer) => void): void {
+    this.#server.on("upgrade", listener);
   }
 
   /** Creates or replaces an object: `put("/api/v1/namespaces/a/pods", { metadata: { name } })`. */

@@ -47,7 +47,7 @@ export class FakeKubelet {
   private constructor(server: Server) {
     this.#server = server;
     server.on("upgrade", (request, socket, head) => {
-      this.#upgrade(request, socket, head);
+      this.upgrade(request, socket, head);
     });
   }
 
@@ -71,7 +71,8 @@ export class FakeKubelet {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  /** Also for the server of a `FakeApiServer`. */
+  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const [, namespace = "", pod = "", port = ""] =
       paths.map((it) => it.exec(request.url ?? "")).find((it) => it !== null) ?? [];
     const name = `${namespace}/${pod}`;

@@ -1,0 +1,99 @@
+import { expect, onTestFinished, test } from "vitest";
+import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
+import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
+import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
+import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
+import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
+import { opsRoutes } from "../../../../tools/pages/http-api-page.ts";
+import { memoryNode } from "../../../support/api-fixture.ts";
+import { appServerOf } from "../../../support/app-server.ts";
+import { FakeClock } from "../../../support/fake-clock.ts";
+
+async function sidecar(clock = new FakeClock()) {
+  const [node, opsTokens] = [memoryNode(), new OpsTokens(clock)];
+  const application = await appServerOf(node, { opsTokens });
+  const ops = new OpsServer({
+    node,
+    opsTokens,
+    metrics: createMetrics().register(apiMetrics),
+    logger: silentLogger,
+    timers: realTimers,
+    budget: createProgramBudget(),
+    version: "1",
+  });
+  onTestFinished(async () => void (await Promise.all([application.close(0), ops.close()])));
+  const issued = await application.app.inject({ method: "POST", url: "/v1/ops-tokens" });
+  const { token } = issued.json<{ token: string }>();
+  /** @returns the code of the problem, or undefined. */
+  const call = async (line: string, shown?: string, payload: object = {}) => {
+    const [method, url] = line.split(" ") as ["GET" | "POST", string];
+    const headers = { host: "127.0.0.1", ...(shown && { authorization: `Bearer ${shown}` }) };
+    const response = await ops.app.inject({
+      method,
+      url,
+      headers,
+      ...(method === "POST" && { payload }),
+    });
+    return response.json<{ code?: string }>().code;
+  };
+  return { token, call };
+}
+
+const search = "POST /v1/tiers/web/search";
+
+test("exactly the routes of items and of search refuse a call without a token", async () => {
+  const { token, call } = await sidecar();
+  const lines = opsRoutes.map(
+    ({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, "x")}`,
+  );
+  const refusedWith = async (shown?: string): Promise<string[]> => {
+    const codes = await Promise.all(lines.map((line) => call(line, shown)));
+    return lines.filter((_, index) => codes[index] === "UNAUTHENTICATED");
+  };
+  expect(await refusedWith()).toEqual(["POST /v1/tiers/x/search"]);
+  expect(await refusedWith(token)).toEqual([]);
+});
+
+test("a token is refused after 15 minutes", async () => {
+  const clock = new FakeClock();
+  const { token, call } = await sidecar(clock);
+  clock.advance(15 * 60_000 - 1);
+  expect(await call(search, token)).not.toBe("UNAUTHENTICATED");
+  clock.advance(1);
+  expect(await call(search, token)).toBe("UNAUTHENTICATED");
+});
+
+test("the token of another sidecar is refused, although it has the same expiry", async () => {
+  const [own, other] = [await sidecar(), await sidecar()];
+  expect(await own.call(search, other.token)).toBe("UNAUTHENTICATED");
+});
+
+test("a token cannot be prolonged or made up", async () => {
+  const { token, call } = await sidecar();
+  const [expiry = "", signature = ""] = token.split(".");
+  const forged = [
+    `9${token}`,
+    `0${token}`,
+    `${expiry}.`,
+    signature,
+    `NaN.${signature}`,
+    `${token}x`,
+  ];
+  for (const shown of forged) expect(await call(search, shown), shown).toBe("UNAUTHENTICATED");
+});
+
+test("a token does not open pulls, settlements, sessions or further tokens", async () => {
+  const { token, call } = await sidecar();
+  for (const line of [
+    "POST /v1/capabilities/resizer/pull",
+    "POST /v1/leases/settle",
+    "POST /v1/leases/l1/complete",
+    "GET /v1/tiers/web/sessions/s1",
+    "GET /v1/tiers/web/events",
+    "POST /v1/ops-tokens",
+  ]) {
+    expect(await call(line, token), line).toBe("UNKNOWN_ROUTE");
+  }
+  const list = "GET /v1/tiers/web/sessions?tag=ann&values=true";
+  expect(await call(list, token)).toBe("INVALID_ARGUMENT");
+});
