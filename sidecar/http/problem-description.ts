@@ -21,8 +21,10 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   UNAUTHENTICATED: {
     title: "Unauthenticated",
-    meaning: "A call to the sidecar's port has no token, or the wrong one.",
-    remedy: "Send the header `Authorization: Bearer TOKEN` with the content of the token file.",
+    meaning:
+      "A call to the sidecar's port, or for items or a search on its operations listener, has no valid token.",
+    remedy:
+      "Send the header `Authorization: Bearer TOKEN` with the content of the token file. For the operations listener, get a token with `POST /v1/ops-tokens`.",
   },
   FORBIDDEN: {
     title: "Forbidden",

@@ -35,7 +35,13 @@ export async function fakeNamespace(user: object = { token: "t" }) {
     const manifest = demandManifest((it) => {
       it.metadata = { name, generation: 1 };
       it.spec.selector.matchLabels.app = app;
-      const ready = { type: "Accepted", status: "True", reason: "Valid", message: "Ready.", observedGeneration: 1 };
+      const ready = {
+        type: "Accepted",
+        status: "True",
+        reason: "Valid",
+        message: "Ready.",
+        observedGeneration: 1,
+      };
       const conditions = [{ ...ready, lastTransitionTime: "2026-01-01T00:00:00Z" }];
       it.status = { conditions, items: { ready: 7 } };
     });

@@ -190,7 +190,7 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/tiers/{tier}/search",
-    what: "finds or counts sessions by a query, without `fields` and `values`",
+    what: "with a token: finds or counts sessions by a query, without `fields` and `values`",
   },
   {
     method: "POST",
@@ -257,7 +257,8 @@ function opsSection(): string {
 The commands \`spillway status\`, \`send\`, \`explain\`, \`redrive\` and \`sessions\` use this second listener. In a cluster it listens on
 127.0.0.1, port 17080, and \`spillway\` uses a port forward. So everybody who may forward ports of the pod can call it. It refuses calls
 with the header \`Origin\`, and calls whose \`Host\` is not an IP address. With \`spillway up\` it is a unix socket, which only the user
-who runs \`up\` can open. It cannot list items or read their content. Use the application's socket for that.
+who runs \`up\` can open. Some calls need a token from \`POST /v1/ops-tokens\` on the application's socket of the same sidecar,
+as \`Authorization: Bearer\`. No call pulls or settles items, or reads sessions.
 
 ${["| call | what |", "|---|---|", ...rows].join("\n")}
 `;

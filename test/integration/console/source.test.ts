@@ -131,8 +131,9 @@ describe("a namespace", () => {
     const [web] = (await source.endpoints("thumbs")).endpoints;
     const call = { method: "GET", path: "/", timeoutMs: 1_000 } as const;
     await expect(web?.request(call)).rejects.toMatchObject({ message: named });
-    await soon(() => source.status().then(() => expect(kubelet.asked.length).toBeGreaterThan(4)));
-    expect(kubelet.asked.filter((it) => it.includes("web-0"))).toHaveLength(1);
+    await soon(() => source.status().then(() => expect(kubelet.asked.length).toBeGreaterThan(7)));
+    // At the start, and as the first pod of `thumbs`.
+    expect(kubelet.asked.filter((it) => it.includes("web-0")).length).toBeLessThanOrEqual(2);
     kubelet.refused.clear();
     await soon(async () => expect(await rowsOf(source)).toEqual(["mail live 3", "thumbs live 3"]));
   });

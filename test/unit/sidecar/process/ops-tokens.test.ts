@@ -50,7 +50,13 @@ test("exactly the routes of items and of search refuse a call without a token", 
     const codes = await Promise.all(lines.map((line) => call(line, shown)));
     return lines.filter((_, index) => codes[index] === "UNAUTHENTICATED");
   };
-  expect(await refusedWith()).toEqual(["POST /v1/tiers/x/search"]);
+  expect((await refusedWith()).toSorted()).toEqual([
+    "GET /v1/queues/items",
+    "GET /v1/queues/items/x",
+    "GET /v1/queues/items/x/payloads",
+    "POST /v1/queues/changes",
+    "POST /v1/tiers/x/search",
+  ]);
   expect(await refusedWith(token)).toEqual([]);
 });
 
