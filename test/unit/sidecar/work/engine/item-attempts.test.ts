@@ -1,9 +1,9 @@
-/** A worker fails every item with the longest error, as often as it may. */
 import { expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 const error = { code: "€".repeat(512), message: "€".repeat(4_096), retryable: true };
 
+/** A worker fails every item with the longest error, as often as it may. */
 function rig() {
   const demand = new DemandRig({ retry: { maxAttempts: 100 } });
   const provider = demand.provider("worker");
@@ -36,4 +36,75 @@ test("while memory is short, an item keeps its last error only", () => {
   const { demand, failOne, errorsOf } = rig();
   demand.handle({ type: "memory", isShort: true, dropBytes: 0 });
   expect(errorsOf(failOne())).toHaveLength(1);
+});
+
+function attemptsOf({ queue, nowMs }: DemandRig, sequence: number) {
+  return queue.details(sequence, nowMs)?.attempts;
+}
+
+test("an item shows who ran it when and for how long, also after a redrive and when done", () => {
+  const demand = new DemandRig();
+  const [sequence, first, second] = [demand.add(), demand.provider("a", 1), demand.provider("b")];
+  first.started();
+  demand.pass(30);
+  first.reject();
+  demand.redrive(sequence);
+  second.credit(1);
+  demand.pass(5);
+  expect(attemptsOf(demand, sequence)).toHaveLength(1);
+  second.started();
+  demand.pass(20);
+  const failed = { worker: "a", startedAtMs: 1_000, durationMs: 30, end: "failed", code: "BAD" };
+  const last = { worker: "b", startedAtMs: 1_035, durationMs: 20, code: undefined };
+  expect(attemptsOf(demand, sequence)).toMatchObject([failed, { ...last, end: "running" }]);
+  second.complete();
+  demand.pass(1_000);
+  expect(attemptsOf(demand, sequence)).toMatchObject([failed, { ...last, end: "done" }]);
+});
+
+test("the attempt that gives the result is one of the ten", () => {
+  const { demand, failOne } = rig();
+  const sequence = failOne();
+  demand.pass(60_000);
+  demand.provider("last", 1).complete();
+  expect(attemptsOf(demand, sequence)).toHaveLength(10);
+  expect(attemptsOf(demand, sequence)?.at(-1)).toMatchObject({ worker: "last", end: "done" });
+});
+
+test("a late result turns its lapsed attempt into a done one", () => {
+  const demand = new DemandRig({ lease: { durationMs: 1_000 } });
+  const [sequence, worker] = [demand.add(), demand.provider("a", 1)];
+  worker.started();
+  demand.pass(1_200);
+  expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", durationMs: 1_000 }]);
+  worker.complete();
+  expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "done", durationMs: 1_200 }]);
+});
+
+test("an attempt that was cancelled is shown, and one that was released is not", () => {
+  const demand = new DemandRig();
+  const [sequence, worker] = [demand.add(), demand.provider("a", 2)];
+  worker.started();
+  worker.release();
+  worker.started();
+  demand.cancel(sequence);
+  expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", code: "CANCELLED" }]);
+});
+
+test("the attempts of an ended item count towards the retention's bytes until it is dropped", () => {
+  const { demand, failOne } = rig();
+  demand.cancel(failOne());
+  expect(demand.queue.bytes.ended).toBeGreaterThan(10 * 2 * 1_024);
+  demand.pass(86_400_000);
+  expect(demand.queue.bytes.ended).toBe(0);
+});
+
+test("a redrive while memory is short retains only the last attempt", () => {
+  const { demand, failOne } = rig();
+  const sequence = failOne();
+  demand.pass(60_000);
+  demand.provider("last", 1).reject();
+  demand.handle({ type: "memory", isShort: true, dropBytes: 0 });
+  demand.redrive(sequence);
+  expect(attemptsOf(demand, sequence)).toMatchObject([{ worker: "last" }]);
 });
