@@ -3,10 +3,12 @@ import { configMapYaml, loadManifests } from "./up/index.ts";
 import { certsCommand } from "./certs-command.ts";
 import { checkCommand } from "./check-command.ts";
 import type { CommandContext } from "./command-context.ts";
+import { consoleCommand } from "./console-command.ts";
 import { reportingErrors, exitCode, exitCodeHelp } from "./exit-code.ts";
 import { printable } from "./printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
+import { itemsCommand } from "./items-command.ts";
 import { ringCommand, runCommand } from "./run-command.ts";
 import { tableCommand } from "./table-command.ts";
 import { folderHelp } from "./target.ts";
@@ -24,6 +26,8 @@ export function createCommands(context: CommandContext): Command {
   initCommand(program, context);
   upCommand(program, context);
   workCommands(program, context);
+  itemsCommand(program, context);
+  consoleCommand(program, context);
   contractCommand(program, context);
   certsCommand(program, context);
   runCommand(program, context);
@@ -40,6 +44,7 @@ function upCommand(program: Command, { host, onDone }: CommandContext): void {
     .description("Run the programs of a folder, each with a sidecar. Ctrl-C stops them.")
     .argument("<folder>", folderHelp)
     .option("--json", "print one JSON object per line, also all logs of the sidecars")
+    .option("--console", "also serve the console, and print its address")
     .option(
       "--relief <count>",
       "number of sidecars that keep shared sessions: 1, or 3 to 9",

@@ -9,6 +9,8 @@ export interface HostEnvironment {
   readonly stateRoots: StateRoots;
   /** Whether to use colours on standard output. */
   readonly colour: boolean;
+  /** Whether standard output is a terminal, so that a person is watching. */
+  readonly isTerminal: boolean;
   /** How the user invokes this command from the current folder. */
   readonly ownCommand: string;
 }
@@ -43,6 +45,7 @@ export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView)
         stateHome === undefined || stateHome === "" ? `${HOME}/.local/state` : stateHome,
     },
     colour: isTerminal && (env["NO_COLOR"] ?? "") === "",
+    isTerminal,
     ownCommand: ownCommand(argv[1] ?? "", cwd),
   };
 }

@@ -8,11 +8,14 @@ import {
   startFolder,
   type UpOptions,
 } from "./up/index.ts";
+import type { ConsoleServer } from "./console/server.ts";
+import { startConsole } from "./console/start-console.ts";
 import { type ExitCode, exitCode, formatFailure, isRefusal } from "./exit-code.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 
 export interface UpFlags {
   readonly json?: true;
+  readonly console?: true;
   readonly relief: number;
 }
 
@@ -51,6 +54,11 @@ export async function runUp(
   let running: RunningFolder | undefined;
   const stopRequested = stopRequest(() => running?.kill());
   void stopRequested.then(() => starting.abort());
+  let server: ConsoleServer | undefined;
+  const serveConsole = async (): Promise<string> => {
+    server = await startConsole({ kind: "folder", folder }, host, false);
+    return server.url;
+  };
   try {
     running = await startFolder({
       folder,
@@ -61,6 +69,7 @@ export async function runUp(
       reliefs: flags.relief,
       signal: starting.signal,
       nowEpochMs: Date.now,
+      ...(flags.console && { serveConsole }),
       ...overrides,
     });
     const reason = await stopRequested;
@@ -75,6 +84,8 @@ export async function runUp(
     if (error instanceof LocalError && error.code === "STOPPED") return exitCode.done;
     process.stderr.write(`spillway: ${formatFailure(error)}\n`);
     return isRefusal(error) ? exitCode.refused : exitCode.bad;
+  } finally {
+    await server?.close();
   }
 }
 
@@ -82,7 +93,7 @@ export async function runUp(
  * Resolves with the reason for stopping.
  * @param again Called for a second request to stop.
  */
-async function stopRequest(again: () => void): Promise<string> {
+export async function stopRequest(again: () => void): Promise<string> {
   return new Promise((resolve) => {
     let firstAtMs: number | undefined;
     const requestStop = (reason: string): void => {

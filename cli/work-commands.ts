@@ -142,14 +142,16 @@ function sendCommand(program: Command, { host, onDone }: CommandContext): void {
 function explainCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("explain")
-    .description("Say why an item is not moving, or whether a session exists.")
+    .description(
+      "Say why an item is not moving, with its pod and attempts, or whether a session exists.",
+    )
     .usage("[options] FOLDER TICKET | -n NAMESPACE TICKET")
     .argument(
       "[words...]",
       "the folder, and the ticket that `spillway send` printed, or the id of a session",
     )
     .option("--session <tier>", "look for a session of this SessionTier, by its id")
-    .option("--json", "print the sidecar's answer as one JSON object");
+    .option("--json", "print the explanation as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: ExplainFlags) => {
     const { session: tier } = flags;
     const { target, args } = takeTarget(command, given, [tier === undefined ? "TICKET" : "ID"]);

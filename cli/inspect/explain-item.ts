@@ -1,11 +1,22 @@
 /** `spillway explain`: asks the sidecar with the item's queue why the item is not moving. */
 import { z } from "zod";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
 import { seeStatus, InspectError } from "./inspect-error.ts";
+import { sentence } from "./problem.ts";
+import {
+  fetchItem,
+  itemStates,
+  type ReportedAttempt,
+  type ReportedItemDetail,
+} from "./queue-reports.ts";
 import { type OpsResult, type SidecarEndpoint, withNames } from "./sidecar-endpoint.ts";
 import { parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
+import { oneLine } from "./status-text.ts";
 
 const explanation = z.object({
-  state: z.string(),
+  state: z.enum(itemStates),
+  /** The node whose queue has the item. Absent at an older sidecar. */
+  nodeId: z.string().optional(),
   reasons: z.array(
     z.object({
       code: z.string(),
@@ -15,7 +26,21 @@ const explanation = z.object({
   ),
 });
 
+/** What is known about an item, with the names of pods in place of node ids. */
+interface FoundItem {
+  readonly state: ReportedItemDetail["state"];
+  /** The pod whose queue has it. */
+  readonly pod: string;
+  readonly reasons: readonly { readonly code: string; readonly text: string }[];
+  readonly item?: ReportedItemDetail;
+  /** Why `item` is absent, as a sentence. */
+  readonly withheld?: string;
+}
+
+type Pods = readonly Pick<SidecarEndpoint, "name" | "nodeId">[];
+
 export interface ExplainResult {
+  readonly found?: FoundItem;
   /** The output of `spillway explain --json`. */
   readonly body: unknown;
   /** The text output, ending in a newline. */
@@ -35,11 +60,13 @@ const maxQueried = 20;
 /**
  * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
  * Demand can find the item.
+ * @param pods All pods that the explanation may name.
  * @throws {InspectError} `NOTHING_ANSWERS`, `ARGUMENT_INVALID`, `INPUT_REFUSED`.
  */
 export async function explainItem(
   endpoints: readonly SidecarEndpoint[],
   ticket: string,
+  pods: Pods = endpoints,
 ): Promise<ExplainResult> {
   if (!/^[A-Za-z0-9_-]{1,256}$/.test(ticket)) {
     const text = `"${ticket.slice(0, maxQuotedTicket)}" is not a ticket`;
@@ -50,7 +77,63 @@ export async function explainItem(
     );
   }
   const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
-  return toExplainResult(reply, ticket, endpoints);
+  const explained = explanation.safeParse(reply.response.body).data;
+  if (explained === undefined) return toRefusal(reply, ticket);
+  const { state, nodeId: node = reply.endpoint.nodeId } = explained;
+  const owner = endpoints.find(({ nodeId }) => nodeId === node);
+  const found: FoundItem = {
+    state,
+    pod: owner?.name ?? withNames(node, pods),
+    reasons: explained.reasons.map(({ code, message }) => ({
+      code,
+      text: withNames(message, pods),
+    })),
+    ...(await fetchDetails(owner, ticket, pods)),
+  };
+  const { pod, item, withheld } = found;
+  const body = { ...explained, pod, attempts: item?.attempts, withheld };
+  return { found, body, text: formatFound(ticket, found), good: true };
+}
+
+/** The explanation needs only a port forward, so a missing right is not an error here. */
+async function fetchDetails(
+  owner: SidecarEndpoint | undefined,
+  ticket: string,
+  pods: Pods,
+): Promise<Pick<FoundItem, "item" | "withheld">> {
+  const fetched = await (owner && fetchItem(owner, ticket))?.catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error;
+    return { ok: false, reason: error.message } as const;
+  });
+  if (fetched?.ok !== true) {
+    const reason = fetched?.reason ?? "its pod cannot be asked";
+    return { withheld: sentence(`Its attempts cannot be shown: ${reason}`) };
+  }
+  const named = <T extends { worker?: string | undefined; message?: string | undefined }>(
+    it: T,
+  ) => ({
+    ...it,
+    ...(it.worker !== undefined && { worker: withNames(it.worker, pods) }),
+    ...(it.message !== undefined && { message: withNames(it.message, pods) }),
+  });
+  return { item: { ...named(fetched.value), attempts: fetched.value.attempts.map(named) } };
+}
+
+function formatFound(ticket: string, { state, pod, reasons, item, withheld }: FoundItem): string {
+  const attempts = item?.attempts.map(formatAttempt) ?? [];
+  const lines = [
+    `${ticket} is ${state}, in the queue of ${pod}`,
+    ...reasons.map(({ text }) => `  ${text}`),
+    ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),
+    ...(withheld === undefined ? [] : [withheld]),
+  ];
+  return `${lines.map(oneLine).join("\n")}\n`;
+}
+
+function formatAttempt({ worker, startAtMs, durationMs, end, ...error }: ReportedAttempt): string {
+  const time = `${end === "running" ? "for" : "after"} ${Math.round(durationMs)} ms`;
+  const outcome = [`${end} ${time}`, error.code, error.message].filter(Boolean).join(": ");
+  return `  ${new Date(startAtMs).toISOString()}  ${worker}  ${outcome}`;
 }
 
 interface Reply {
@@ -119,19 +202,8 @@ function pathOf(ticket: string): string {
   return `/v1/items/${ticket}/explain`;
 }
 
-function toExplainResult(
-  { endpoint, response }: Reply,
-  ticket: string,
-  endpoints: readonly SidecarEndpoint[],
-): ExplainResult {
+function toRefusal({ endpoint, response }: Reply, ticket: string): ExplainResult {
   const { body } = response;
-  const explained = explanation.safeParse(body);
-  if (explained.success) {
-    const { state, reasons } = explained.data;
-    const head = `${ticket} is ${state}, says the sidecar of ${endpoint.name}`;
-    const lines = reasons.map(({ message }) => `  ${withNames(message, endpoints)}`);
-    return { body, text: `${[head, ...lines].join("\n")}\n`, good: true };
-  }
   const problem = parseProblem(body);
   if (problem === undefined)
     throw noResponseError(endpoint, { reason: `it answered ${String(response.status)}` });

@@ -10,7 +10,7 @@ export { type ExplainResult, explainItem } from "./explain-item.ts";
 export { type ExplainedSession, explainSession } from "./explain-session.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
 export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
-export { searchSessions } from "./search-sessions.ts";
+export { fetchIndexes, searchSessions } from "./search-sessions.ts";
 export {
   type OpsResult,
   type OpsRequest,
@@ -35,6 +35,7 @@ export {
   fetchItem,
   fetchItems,
   fetchPayloads,
+  itemStates,
   type QueueItemsQuery,
   type ReportedActivity,
   type ReportedAttempt,
@@ -59,9 +60,9 @@ export {
   sendItem,
   type SendRequest,
 } from "./send-item.ts";
-export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
+export { fetchReport, type ReportedDemand, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
-export { type StatusSections, formatSection, formatStatus } from "./status-text.ts";
+export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";
 export type { TierStatus } from "./tier-status.ts";
 export {
   type CapabilityStatus,

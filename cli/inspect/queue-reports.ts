@@ -53,10 +53,20 @@ const activity = z.object({
   queues: z.array(queueActivity),
 });
 
+export const itemStates = [
+  "ready",
+  "delayed",
+  "leased",
+  "done",
+  "dead",
+  "cancelled",
+  "expired",
+] as const;
+
 const item = z.object({
   ticket: z.string(),
   demand: z.string(),
-  state: z.enum(["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"]),
+  state: z.enum(itemStates),
   createdAtMs: z.number(),
   priority: z.number(),
   /** The attempts of this run that have begun. */
@@ -132,7 +142,7 @@ export interface QueueItemsQuery {
   readonly worker?: string | undefined;
   /** A key or a code. */
   readonly search?: string | undefined;
-  /** From an earlier response. A sidecar that has restarted refuses it with INVALID_ARGUMENT. */
+  /** From an earlier response. After a restart or an adoption: INVALID_ARGUMENT. */
   readonly cursor?: string | undefined;
   /** 1 to 1,000. @default 100 */
   readonly limit?: number | undefined;

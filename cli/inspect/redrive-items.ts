@@ -1,7 +1,7 @@
 /** `spillway redrive`: retries the dead items of a Demand, in all its queues. */
 import { z } from "zod";
 import { seeStatus, InspectError } from "./inspect-error.ts";
-import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
+import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
 export interface RedriveRequest {
@@ -29,7 +29,7 @@ export interface RedriveResult {
   readonly good: boolean;
 }
 
-/** The maximum number of items for one command. */
+/** The maximum number of items for one call to a sidecar, and for one command. */
 export const maxRedrive = 1_000;
 
 const timeoutMs = 10_000;
@@ -46,24 +46,19 @@ export async function redriveItems(
   endpoints: readonly SidecarEndpoint[],
   request: RedriveRequest,
 ): Promise<RedriveResult> {
-  const { demand, code, olderThan, limit } = request;
+  const { demand, limit } = request;
   if (/[A-Z]/.test(demand)) {
     const remedy = "Name the Demand, not a ticket. Choose items with --code and --older-than.";
     throw new InspectError("UNKNOWN_DEMAND", `"${demand}" is not the name of a Demand`, remedy);
   }
-  const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
   const problems: string[] = [];
   let [queues, redriven, left] = [0, 0, 0];
   for (const endpoint of endpoints) {
-    const body = JSON.stringify({ code, olderThan, limit: limit - redriven });
-    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
-    const result = response.ok ? redriveResponse.safeParse(response.body) : undefined;
-    if (result?.success === true) {
-      queues += 1;
-      redriven += result.data.redriven;
-      left += result.data.left;
-      continue;
-    }
+    const { failure: response, ...counts } = await redriveAt(endpoint, request, limit - redriven);
+    redriven += counts.redriven;
+    left += counts.left;
+    if (response === undefined || counts.redriven > 0) queues += 1;
+    if (response === undefined) continue;
     const refusal = response.ok ? parseProblem(response.body) : undefined;
     if (refusal?.code === "UNKNOWN_DEMAND") continue;
     if (response.ok) throwIfBadInput(response.body, "the choice of items");
@@ -74,6 +69,29 @@ export async function redriveItems(
   const text = formatResult({ demand, redriven, left, full }, problems);
   const good = problems.length === 0 && (redriven > 0 || !full);
   return { body: { redriven, left, problems }, text, good };
+}
+
+/**
+ * Redrives at one sidecar, in several calls if need be. An item that dies again meanwhile is not
+ * redriven twice: the oldest go first, and only as many as matched at the first call.
+ */
+async function redriveAt(
+  endpoint: SidecarEndpoint,
+  { demand, code, olderThan }: RedriveRequest,
+  limit: number,
+): Promise<{ readonly redriven: number; readonly left: number; readonly failure?: OpsResult }> {
+  const path = `/v1/demands/${encodeURIComponent(demand)}/redrive`;
+  let [redriven, left] = [0, Infinity];
+  for (;;) {
+    const batch = Math.min(maxRedrive, limit - redriven, left);
+    const body = JSON.stringify({ code, olderThan, limit: batch });
+    const response = await endpoint.request({ method: "POST", path, body, timeoutMs });
+    const result = response.ok ? redriveResponse.safeParse(response.body).data : undefined;
+    if (result === undefined) return { redriven, left: 0, failure: response };
+    redriven += result.redriven;
+    left = Math.min(result.left, left - result.redriven);
+    if (result.redriven < batch || redriven >= limit || left <= 0) return { redriven, left };
+  }
 }
 
 function noQueueError(demand: string, [problem]: readonly string[]): InspectError {

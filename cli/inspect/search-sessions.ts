@@ -16,6 +16,11 @@ export interface QueryRequest {
 export interface QueryResult {
   /** The output of `spillway sessions --index --json`. */
   readonly body: object;
+  /** The handles that were listed or, with `end`, revoked. */
+  readonly handles: readonly string[];
+  /** The number of sessions that matched. */
+  readonly total: number;
+  readonly problems: readonly string[];
   /** The text output, ending in a newline. */
   readonly text: string;
   /** False if a session that was to be revoked may be left. */
@@ -41,6 +46,9 @@ export async function searchSessions(
     const last = unlisted > 0 ? `${count}, of which ${handles.length} are listed` : count;
     return {
       body: { total, sessions: results },
+      handles,
+      total,
+      problems: [],
       text: [...handles, last, ""].join("\n"),
       good: true,
     };
@@ -64,6 +72,9 @@ export async function searchSessions(
   const count = `ended ${ended.length} ${ended.length === 1 ? "session" : "sessions"}`;
   return {
     body: { ended, problems },
+    handles: ended,
+    total,
+    problems,
     text: [count, ...problems, ""].join("\n"),
     good: problems.length === 0,
   };
@@ -100,4 +111,13 @@ async function search(endpoints: readonly SidecarEndpoint[], { tier, index, quer
   }
   const text = `no sidecar has a SessionTier "${tier}"`;
   throw new InspectError("UNKNOWN_TIER", text, "spillway status lists the existing ones.");
+}
+
+const indexList = z.object({ indexes: z.array(z.string()) });
+
+/** The names of a tier's indexes, or none if the sidecar does not tell them in time. */
+export async function fetchIndexes(endpoint: SidecarEndpoint, tier: string): Promise<string[]> {
+  const path = `/v1/tiers/${encodeURIComponent(tier)}/indexes`;
+  const response = await endpoint.request({ method: "GET", path, timeoutMs: 2_000 });
+  return (response.ok ? indexList.safeParse(response.body).data?.indexes : undefined) ?? [];
 }

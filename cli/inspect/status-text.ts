@@ -94,3 +94,8 @@ export function formatSection(title: string, rows: readonly (readonly string[])[
   );
   return [title, ...lines];
 }
+
+/** Escapes line breaks and tabs, with which a stranger's text could fake a line of the output. */
+export function oneLine(text: string): string {
+  return text.replaceAll("\n", "\\n").replaceAll("\t", "\\t");
+}

@@ -31,6 +31,8 @@ export interface ReadySummary {
     /** What the program has not done yet, as a clause. */
     readonly waitsFor?: string;
   }[];
+  /** The address of the console, with its token. Only with `--console`. */
+  readonly consoleUrl?: string;
   /** The persistent folder, and whether a `name` in apps.yaml makes it independent of the path. */
   readonly state?: { readonly path: string; readonly isNamed: boolean };
   readonly notes: readonly string[];
@@ -120,7 +122,7 @@ function formatReady(summary: ReadySummary, strong: (text: string) => string): s
     const late = waitsFor === undefined ? "" : `  (${waitsFor})`;
     return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${addresses}${late}`;
   });
-  const { state } = summary;
+  const { state, consoleUrl } = summary;
   const hint =
     state?.isNamed === false ? "  (set `name` in apps.yaml before the folder moves)" : "";
   return [
@@ -131,6 +133,7 @@ function formatReady(summary: ReadySummary, strong: (text: string) => string): s
     "",
     "try:",
     ...summary.commands.map((command) => `  ${command}`),
+    ...(consoleUrl === undefined ? [] : [`  open the console: ${consoleUrl}`]),
     "Ctrl-C stops everything.",
     "",
   ].join("\n");

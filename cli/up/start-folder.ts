@@ -75,6 +75,11 @@ export interface UpOptions {
    * @default the sidecar of this package
    */
   readonly sidecarCommand?: readonly [string, ...string[]];
+  /**
+   * Starts the console when everything runs, and returns its address.
+   * @default no console
+   */
+  readonly serveConsole?: () => Promise<string>;
   /** The wall clock. */
   readonly nowEpochMs: () => number;
 }
@@ -232,7 +237,8 @@ async function startAll(
   for (const replica of replicas) replica.startProgram();
   await Promise.race([awaitProgramPorts(replicas), aborted]);
   throwIfStopped(signal);
-  output.ready(await running.summary(options.ownCommand));
+  const consoleUrl = await options.serveConsole?.();
+  output.ready({ ...(await running.summary(options.ownCommand)), consoleUrl });
 }
 
 async function whenAborted(signal: AbortSignal): Promise<undefined> {

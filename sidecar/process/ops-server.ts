@@ -14,7 +14,7 @@ import type { NodeService } from "../node/ports.ts";
 import { pageQuerySchema } from "../http/schemas.ts";
 import { explainSessionRoute } from "../sessions/http/explain-session-route.ts";
 import { listSessionsRoute } from "../sessions/http/list-route.ts";
-import { searchRoute } from "../sessions/http/search-route.ts";
+import { listIndexesRoute, searchRoute } from "../sessions/http/search-route.ts";
 import { tierRoutes } from "../sessions/http/tier-routes.ts";
 import { type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
@@ -71,6 +71,7 @@ export class OpsServer {
       // `spillway redrive` calls each pod itself, and adds up what they report.
       redriveItemsRoute(items, components, "pod");
       tierRoutes(items, components);
+      listIndexesRoute(items, components);
       explainSessionRoute(items, components);
       ringRoutes(items, components.node);
     });

@@ -48,7 +48,8 @@ export class OwnQueues implements OwnQueueService {
   }
 
   list({ demand, cursor, ...search }: RowQuery): Result<RowPage> {
-    const after = cursor === undefined ? undefined : this.#parseCursor(cursor);
+    const scope = this.#cursorScope();
+    const after = cursor === undefined ? undefined : parseCursor(scope, cursor);
     if (cursor !== undefined && after === undefined) return { ok: false, refusal: invalidCursor };
     const hosts = this.#hosts(demand).filter((host) => !host.isHandedOver);
     const queues = new Map(hosts.map((host) => [host, host.queue]));
@@ -56,10 +57,10 @@ export class OwnQueues implements OwnQueueService {
     const offsetMs = this.#offsetMs();
     const items = found.items.flatMap(({ owner, age }) => {
       const row = this.#rowOf(owner, age.sequence, offsetMs);
-      return row === undefined ? [] : [{ ...row, cursor: this.#cursorOf(age) }];
+      return row === undefined ? [] : [{ ...row, cursor: cursorOf(scope, age) }];
     });
     const next = found.next && {
-      cursor: this.#cursorOf(found.next),
+      cursor: cursorOf(scope, found.next),
       createdAtMs: found.next.createdAtMs + offsetMs,
     };
     return { ok: true, value: { items, next } };
@@ -150,18 +151,26 @@ export class OwnQueues implements OwnQueueService {
     return this.#clockOffsetMs;
   }
 
-  /** Monotonic time and sequences only mean something within one incarnation. */
-  #cursorOf({ createdAtMs, sequence }: Age): string {
-    return [this.#components.self.incarnation, createdAtMs, sequence].join("_");
+  /**
+   * Monotonic time and sequences only mean something within one incarnation. An adopted item may be
+   * placed before a cursor, which would then skip it.
+   */
+  #cursorScope(): string {
+    const adopted = this.#hosts(undefined).reduce((sum, { queue }) => sum + queue.adoptedCount, 0);
+    return `${this.#components.self.incarnation}.${adopted}`;
   }
+}
 
-  #parseCursor(cursor: string): Age | undefined {
-    const [, createdAtMs = 0, sequence = 0] = cursor.split("_").map(Number);
-    const age = { createdAtMs, sequence };
-    return Number.isFinite(createdAtMs + sequence) && this.#cursorOf(age) === cursor
-      ? age
-      : undefined;
-  }
+function cursorOf(scope: string, { createdAtMs, sequence }: Age): string {
+  return [scope, createdAtMs, sequence].join("_");
+}
+
+function parseCursor(scope: string, cursor: string): Age | undefined {
+  const [, createdAtMs = 0, sequence = 0] = cursor.split("_").map(Number);
+  const age = { createdAtMs, sequence };
+  return Number.isFinite(createdAtMs + sequence) && cursorOf(scope, age) === cursor
+    ? age
+    : undefined;
 }
 
 /** Begins after the caller has looked up all tickets, so that none has been discarded by then. */
@@ -187,6 +196,7 @@ const notHere = refusal(
 
 const invalidCursor: Refusal = {
   code: "INVALID_ARGUMENT",
-  detail: "The cursor is not from this sidecar, or the sidecar has restarted. List from the start.",
+  detail:
+    "The cursor is not from this sidecar, or the sidecar has restarted or taken over items. List from the start.",
   fieldPath: "query.cursor",
 };

@@ -205,7 +205,7 @@ test("send adds an item, explain says that the application does not listen", asy
   expect(explained).toEqual({
     code: 0,
     stdout:
-      `${ticket} is ready, says the sidecar of shop-0\n` +
+      `${ticket} is ready, in the queue of shop-0\n` +
       `  application not listening on port ${appPort} at provider shop-0\n`,
     stderr: "",
   });

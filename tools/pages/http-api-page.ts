@@ -183,6 +183,11 @@ export const opsRoutes = [
   },
   { method: "GET", path: "/v1/tiers/{tier}", what: "shows a SessionTier" },
   {
+    method: "GET",
+    path: "/v1/tiers/{tier}/indexes",
+    what: "lists the names of its search indexes",
+  },
+  {
     method: "POST",
     path: "/v1/tiers/{tier}/revocations",
     what: "revokes a session, or all sessions with a tag",

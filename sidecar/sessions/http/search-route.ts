@@ -151,3 +151,18 @@ function argumentsOf(options: SearchOptions, type: "search" | "aggregate"): Uint
       : Buffer.from(String(word)),
   );
 }
+
+/** It is not part of `listTiers`, because the indexes of FT.CREATE are read from relief pods. */
+export function listIndexesRoute(app: FastifyInstance, { node }: SessionContext): void {
+  app.get<{ Params: { tier: string } }>(
+    "/v1/tiers/:tier/indexes",
+    { schema: { params: closedObject({ tier: nameSchema }, ["tier"]) } },
+    async ({ params }, reply) => {
+      const sessions = node.sessions.sessions(params.tier);
+      if (!sessions.ok) return sendProblem(reply, sessions.refusal);
+      const names = await sessions.value.search?.indexes.names();
+      if (names?.ok === false) return sendProblem(reply, names.refusal);
+      return reply.send({ indexes: names?.value ?? [] });
+    },
+  );
+}

@@ -116,6 +116,7 @@ export class DemandQueue {
   readonly #calls: DemandCalls;
   #announcedAtMs = -Infinity;
   #drainedEmitted = false;
+  #adoptedCount = 0;
 
   constructor(
     spec: {
@@ -368,6 +369,7 @@ export class DemandQueue {
    * @returns the old and new identifiers of their leases.
    */
   adopt(items: readonly AdoptableItem[], nowMs: number): MovedLease[] {
+    this.#adoptedCount += items.length;
     return items.flatMap((adoptable) => {
       const ticket = parseTicket(adoptable.record.ticket);
       if (ticket !== undefined) this.origins.add(ticket);
@@ -377,6 +379,11 @@ export class DemandQueue {
       const to = { toSequence: wire.sequence, toDelivery: wire.delivery };
       return [create(MovedLeaseSchema, { fromSequence, fromDelivery, ...to })];
     });
+  }
+
+  /** The number of items that `adopt` was given. */
+  get adoptedCount(): number {
+    return this.#adoptedCount;
   }
 
   /** Counts unfinished items that were taken over in a failover. */

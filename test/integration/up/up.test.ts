@@ -112,7 +112,7 @@ describe("a folder that runs", () => {
     const explained = spillway(["explain", up.folder, "t-1"], up.runtimeFolder);
     expect(explained).toMatchObject({ code: 0, stderr: "" });
     expect(explained.stdout).toMatch(
-      /^t-1 is ready, says the sidecar of \S+\n {2}no provider is connected\n$/,
+      /^t-1 is ready, in the queue of \S+\n {2}no provider is connected\n/,
     );
     const unknown = spillway(["send", up.folder, "thumbs", "{}"], up.runtimeFolder);
     expect([unknown.code, unknown.stderr]).toEqual([

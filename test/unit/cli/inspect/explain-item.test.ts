@@ -4,6 +4,7 @@ import {
   explainItem,
   type SidecarEndpoint,
 } from "../../../../cli/inspect/index.ts";
+import { ClusterError } from "../../../../cli/cluster/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
 const reasons = [
@@ -16,6 +17,10 @@ function problem(status: number, code: string): OpsResult {
 }
 
 const explained: OpsResult = { ok: true, status: 200, body: { state: "ready", reasons } };
+const item = {
+  ...{ ticket: "t-1", demand: "d", state: "ready", createdAtMs: 0, priority: 4, attemptCount: 0 },
+  attempts: [],
+};
 const gone: OpsResult = { ok: false, reason: "the pod is gone" };
 
 /** Places that answer so, in order; `asked` gets the names of those that were asked. */
@@ -23,11 +28,13 @@ function places(
   answers: Readonly<Record<string, OpsResult>>,
   asked: string[] = [],
   ticket = "t-1",
+  details = (): OpsResult => ({ ok: true, status: 200, body: item }),
 ): SidecarEndpoint[] {
   return Object.entries(answers).map(([name, answer]) => ({
     name,
     nodeId: `uid-${name}`,
     request: async (call) => {
+      if (call.needsToken) return details();
       expect(call).toMatchObject({ method: "GET", path: `/v1/items/${ticket}/explain` });
       asked.push(name);
       return answer;
@@ -40,8 +47,36 @@ describe("explain", () => {
     const answer = await explainItem(places({ a: explained, b: gone }), "t-1");
     expect(answer).toMatchObject({ good: true, body: { state: "ready", reasons } });
     expect(answer.text).toBe(
-      "t-1 is ready, says the sidecar of a\n  type mismatch with b: other\n  no provider is connected\n",
+      "t-1 is ready, in the queue of a\n  type mismatch with b: other\n  no provider is connected\n",
     );
+  });
+
+  test("names the pod that has the item, and shows each attempt on one line", async () => {
+    const error = { code: "BAD", message: "one\ntwo" };
+    const attempts = [{ worker: "uid-a", startAtMs: 0, durationMs: 12, end: "failed", ...error }];
+    const moved = { ...explained, body: { state: "ready", reasons: [], nodeId: "uid-b" } };
+    const details = () => ({ ...explained, body: { ...item, attempts } });
+    const { text, body } = await explainItem(
+      places({ a: moved, b: gone }, [], "t-1", details),
+      "t-1",
+    );
+    expect(text.split("\n")).toEqual([
+      "t-1 is ready, in the queue of b",
+      "attempts",
+      "  1970-01-01T00:00:00.000Z  a  failed after 12 ms: BAD: one\\ntwo",
+      "",
+    ]);
+    expect(body).toMatchObject({ pod: "b", attempts: [{ worker: "a", ...error }] });
+  });
+
+  test("still explains without the right to exec, and says what is missing", async () => {
+    const forbidden = (): never => {
+      throw new ClusterError("FORBIDDEN", { text: "you lack pods/exec", remedy: "Ask for it." });
+    };
+    expect(await explainItem(places({ a: explained }, [], "t-1", forbidden), "t-1")).toMatchObject({
+      good: true,
+      text: expect.stringMatching(/no provider is connected\n.*attempts cannot .*pods\/exec/),
+    });
   });
 
   test("does not call an item lost while one sidecar expects it", async () => {
@@ -67,7 +102,7 @@ describe("explain", () => {
     const lost = problem(410, "QUEUE_LOST");
     const ticket = Buffer.from("uid-b").toString("base64url");
     const of = places({ a: lost, b: lost, c: explained }, asked, ticket);
-    expect((await explainItem(of, ticket)).text).toContain("sidecar of c");
+    expect((await explainItem(of, ticket)).text).toContain("queue of c");
     expect(asked).toEqual(["b", "a", "c"]);
   });
 

@@ -94,3 +94,24 @@ describe("redrive", () => {
     await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });
 });
+
+test("more than 1,000 items take several calls, and none that dies again goes twice", async () => {
+  const dead = Array.from({ length: 2_300 }, (_, id) => id);
+  const redriven: number[] = [];
+  const diesAtOnce: SidecarEndpoint = {
+    name: "web-0",
+    nodeId: "web-0",
+    request: async ({ body = "" }) => {
+      const { limit } = JSON.parse(body) as { limit: number };
+      expect(limit).toBeLessThanOrEqual(1_000);
+      const oldest = dead.splice(0, limit);
+      const left = dead.length;
+      redriven.push(...oldest);
+      dead.push(...oldest);
+      return answered(oldest.length, left);
+    },
+  };
+  const { body } = await redriveItems([diesAtOnce], { ...request, limit: 5_000 });
+  expect(body).toEqual({ redriven: 2_300, left: 0, problems: [] });
+  expect([redriven.length, new Set(redriven).size]).toEqual([2_300, 2_300]);
+});

@@ -1,0 +1,166 @@
+/** Builds the rows of Demands, queues and workers from the sidecars' reports. No I/O. */
+import {
+  type ObservedSidecar,
+  type ReportedActivity,
+  type ReportedDemand,
+  withNames,
+} from "../inspect/index.ts";
+import type { DemandNumbers, DemandRow, QueueRow, WorkerRow } from "./api.ts";
+import { mergeRecent, sumOf } from "./merge-activity.ts";
+import type { SourceDemand } from "./source.ts";
+
+/** A pod's queue of a Demand. */
+export type PodQueue = ReportedDemand & { readonly pod: string };
+
+/** Translates a node id to the name of its pod. That of a pod that has gone stays as it is. */
+export function podNamer(
+  pods: readonly Pick<ObservedSidecar, "name" | "nodeId">[],
+): (nodeId: string) => string {
+  const names = new Map(pods.map(({ nodeId, name }) => [nodeId, name]));
+  return (nodeId) => names.get(nodeId) ?? nodeId;
+}
+
+/** The queues of the pods that have responded, by Demand. */
+export function queuesByDemand(sidecars: readonly ObservedSidecar[]): Map<string, PodQueue[]> {
+  const queues = sidecars.flatMap(({ name: pod, report }) =>
+    report.ok ? report.demands.map((queue) => ({ ...queue, pod })) : [],
+  );
+  return Map.groupBy(queues, ({ name }) => name);
+}
+
+function numbersOf(
+  known: Pick<SourceDemand, "counts" | "oldestReadySeconds"> | undefined,
+): DemandNumbers {
+  return {
+    waiting: known?.counts.ready ?? null,
+    delayed: known?.counts.delayed ?? null,
+    running: known?.counts.leased ?? null,
+    dead: known?.counts.dead ?? null,
+    oldestWaitSeconds: known?.oldestReadySeconds ?? null,
+  };
+}
+
+function podsWithoutReport({ pods }: SourceDemand, queues: readonly PodQueue[]): string[] {
+  return pods.filter((pod) => !queues.some((queue) => queue.pod === pod));
+}
+
+export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): DemandRow {
+  const workers = {
+    live: demand.providers.length,
+    stored: demand.connectedProviders,
+    unknown: null,
+  };
+  return {
+    name: demand.name,
+    isPaused: demand.isPaused,
+    isPartial: demand.numbers === "live" && podsWithoutReport(demand, queues).length > 0,
+    ...numbersOf(demand.numbers === "unknown" ? undefined : demand),
+    ...mergeRecent(queues),
+    workers: workers[demand.numbers],
+    desiredWorkers: demand.desiredProviders,
+  };
+}
+
+export function queueRows(
+  demand: SourceDemand,
+  queues: readonly PodQueue[],
+  sidecars: readonly ObservedSidecar[],
+): QueueRow[] {
+  const nameOf = podNamer(sidecars);
+  const unknown = { ...numbersOf(undefined), workers: null, isStopping: false };
+  return [
+    ...queues.map(({ pod, providers, isEnding, copy, ...queue }) => ({
+      pod,
+      ...numbersOf(queue),
+      workers: providers.length,
+      isStopping: isEnding,
+      backup: copy && { pod: nameOf(copy.nodeId), items: copy.items },
+    })),
+    ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
+  ].sort((left, right) => left.pod.localeCompare(right.pod, "en", { numeric: true }));
+}
+
+/** A queue counts the attempts of this many workers at most. */
+const maxCountedWorkers = 100;
+
+/**
+ * A row for each worker of each Demand, and one for each Capability of a pod that no queue knows
+ * of. The most failures come first.
+ * @param activity Of the pods with queues that have responded.
+ */
+export function workerRows(
+  sidecars: readonly ObservedSidecar[],
+  activity: readonly ReportedActivity[],
+): WorkerRow[] {
+  const queues = queuesByDemand(sidecars);
+  const counted = Map.groupBy(
+    activity.flatMap((pod) => pod.queues),
+    ({ demand }) => demand,
+  );
+  const pods = new Map(sidecars.map((sidecar) => [sidecar.nodeId, sidecar]));
+  const rows = [...new Set([...queues.keys(), ...counted.keys()])].flatMap((demand) => {
+    const [reported = [], lists = []] = [queues.get(demand), counted.get(demand)];
+    const leases = Map.groupBy(
+      reported.flatMap(({ providers }) => providers),
+      ({ id }) => id,
+    );
+    const totals = Map.groupBy(
+      lists.flatMap(({ workers }) => workers),
+      ({ id }) => id,
+    );
+    const isComplete =
+      lists.length >= reported.length && lists.every((it) => it.workers.length < maxCountedWorkers);
+    return [...new Set([...leases.keys(), ...totals.keys()])].map((id): WorkerRow => {
+      const [pod, own = []] = [pods.get(id), totals.get(id)];
+      const none = isComplete ? 0 : null;
+      const attempts = sumOf(own, (it) => it.attempts) ?? none;
+      const runMs = sumOf(own, (it) => it.runMs);
+      const offer = capabilitiesOf(pod).find(
+        (it) => it.name === own[0]?.capability || it.demands.some((link) => link.demand === demand),
+      );
+      return {
+        name: pod?.name ?? id,
+        capability: offer?.name ?? own[0]?.capability,
+        demand,
+        isGone: pod === undefined && !leases.has(id),
+        running: sumOf(leases.get(id) ?? [], (it) => it.leased) ?? (reported.length > 0 ? 0 : null),
+        slots: offer?.slots ?? null,
+        attempts,
+        failed: sumOf(own, (it) => it.failed) ?? none,
+        meanRunMs: runMs !== null && attempts ? runMs / attempts : null,
+        idleReason: offer?.notDelivering && withNames(offer.notDelivering, sidecars),
+      };
+    });
+  });
+  return [...rows, ...unconnectedRows(sidecars, rows)].sort(
+    (left, right) =>
+      (right.failed ?? 0) - (left.failed ?? 0) ||
+      left.name.localeCompare(right.name, "en", { numeric: true }),
+  );
+}
+
+function capabilitiesOf(sidecar: ObservedSidecar | undefined) {
+  return sidecar?.report.ok === true ? sidecar.report.capabilities : [];
+}
+
+function unconnectedRows(
+  sidecars: readonly ObservedSidecar[],
+  rows: readonly WorkerRow[],
+): WorkerRow[] {
+  const listed = new Set(rows.map(({ name, capability }) => `${name}/${capability}`));
+  return sidecars.flatMap((sidecar) =>
+    capabilitiesOf(sidecar)
+      .filter(({ name }) => !listed.has(`${sidecar.name}/${name}`))
+      .map(({ name, running, slots, notDelivering }) => ({
+        name: sidecar.name,
+        capability: name,
+        isGone: false,
+        running,
+        slots,
+        attempts: null,
+        failed: null,
+        meanRunMs: null,
+        idleReason: notDelivering && withNames(notDelivering, sidecars),
+      })),
+  );
+}

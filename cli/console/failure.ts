@@ -1,0 +1,35 @@
+import { z } from "zod";
+import { errorMessage } from "../../runtime/error-message.ts";
+import { sentence } from "../inspect/index.ts";
+import type { Failure } from "./api.ts";
+
+/** By the codes of `ClusterError` and `InspectError`. With any other code, a retry may help. */
+const kinds: Readonly<Record<string, Failure["kind"]>> = {
+  UNAUTHORIZED: "forbidden",
+  FORBIDDEN: "forbidden",
+  ARGUMENT_INVALID: "invalid",
+  INPUT_REFUSED: "invalid",
+  UNKNOWN_DEMAND: "not-found",
+  UNKNOWN_ITEM: "not-found",
+  UNKNOWN_SESSION: "not-found",
+  UNKNOWN_TIER: "not-found",
+};
+
+const errorFields = z.object({ code: z.string(), statusCode: z.number().optional() });
+
+/** What the page is told about an error of a route. It never has a stack or a cause. */
+export function failureOf(error: unknown): Failure {
+  if (error instanceof z.ZodError) {
+    const issues = error.issues.map(({ path, message }) => [...path, message].join(": "));
+    return { kind: "invalid", message: sentence(`The request is refused: ${issues.join("; ")}`) };
+  }
+  const { code = "", statusCode = 500 } = errorFields.safeParse(error).data ?? {};
+  // Fastify refuses a malformed or oversized body with a status of its own.
+  const isBadBody = code.startsWith("FST_") && statusCode < 500;
+  const message = sentence(errorMessage(error)).replace(/^[a-z]+ /, (word) => capitalize(word));
+  return { kind: isBadBody ? "invalid" : (kinds[code] ?? "unreachable"), message };
+}
+
+function capitalize(word: string): string {
+  return word.charAt(0).toUpperCase() + word.slice(1);
+}

@@ -1,0 +1,94 @@
+/** The page Sessions. Only handles, times and counts leave this file. */
+import { z } from "zod";
+import { endSessions, fetchIndexes, listSessions, searchSessions } from "../inspect/index.ts";
+import type { ChangeResult, Coverage, SessionList, TierList, TierRow } from "./api.ts";
+import type { ConsoleSource, SourceStatus } from "./source.ts";
+
+const maxRows = 100;
+
+const tier = z.string().min(1);
+export const sessionFilter = z.union(
+  [
+    z.object({ tier, index: z.string().min(1), query: z.string() }),
+    z.object({ tier, tag: z.string().min(1) }),
+  ],
+  "Give a tier, and either a tag, or an index and a query",
+);
+type SessionFilter = z.output<typeof sessionFilter>;
+
+export async function readTiers(source: ConsoleSource): Promise<TierList> {
+  const [status, { endpoints }] = await Promise.all([source.status(), source.endpoints()]);
+  const tiers = status.tiers.map(async (it): Promise<TierRow> => {
+    const [pod] = podsOfTier(status, it.name);
+    const endpoint = endpoints.find(({ name }) => name === pod);
+    const known = (count: number): number | null => (pod === undefined ? null : count);
+    return {
+      name: it.name,
+      isShared: it.shared === true,
+      fronts: known(it.fronts),
+      entries: known(it.entries),
+      capacity: known(it.capacity),
+      hits: known(it.hits.front),
+      misses: known(it.misses),
+      evictions: known(it.evictions),
+      indexes: endpoint === undefined ? [] : await fetchIndexes(endpoint, it.name),
+    };
+  });
+  return { readAtMs: status.readAtMs, silent: status.silent, tiers: await Promise.all(tiers) };
+}
+
+function podsOfTier({ sidecars }: SourceStatus, tierName: string): string[] {
+  return sidecars.flatMap(({ name, report }) =>
+    report.ok && report.tiers.some((it) => it.name === tierName) ? [name] : [],
+  );
+}
+
+export async function readSessions(
+  source: ConsoleSource,
+  filter: SessionFilter,
+): Promise<SessionList> {
+  const { endpoints, silent } = await source.endpoints();
+  const readAtMs = Date.now();
+  if ("index" in filter) {
+    const { total, handles } = await searchSessions(endpoints, filter);
+    const noTimes = { createdAtMs: null, lastUsedAtMs: null, expiresAtMs: null };
+    const sessions = handles.slice(0, maxRows).map((handle) => ({ handle, ...noTimes }));
+    return { readAtMs, silent: [], total, sessions };
+  }
+  const { body } = await listSessions(endpoints, { ...filter, nowMs: readAtMs });
+  return {
+    readAtMs,
+    silent: [...silent, ...body.problems.map(toSilentPod)],
+    total: body.sessions.length,
+    sessions: body.sessions.slice(0, maxRows).map((it) => ({
+      handle: it.handle,
+      createdAtMs: Date.parse(it.createdAt),
+      lastUsedAtMs: Date.parse(it.lastUsedAt),
+      expiresAtMs: Date.parse(it.expiresAt),
+      pod: it.place,
+    })),
+  };
+}
+
+/** @param problem `POD: REASON`. */
+function toSilentPod(problem: string): Coverage["silent"][number] {
+  const [pod = ""] = problem.split(": ", 1);
+  return { pod, reason: problem.slice(pod.length + 2) };
+}
+
+/** @param which A handle, or `all`. */
+export async function revokeSessions(
+  source: ConsoleSource,
+  filter: SessionFilter,
+  which: string,
+): Promise<ChangeResult> {
+  const { endpoints } = await source.endpoints();
+  const { handles, problems } =
+    "index" in filter
+      ? await searchSessions(endpoints, { ...filter, end: which })
+      : await endSessions(endpoints, { ...filter, which }).then(({ body }) => ({
+          handles: body.ended,
+          problems: body.problems,
+        }));
+  return { changed: handles.length, problems };
+}

@@ -1,0 +1,115 @@
+/** Starts the console for a target. It has the list of routes, and checks their input. */
+import { randomUUID } from "node:crypto";
+import { LRUCache } from "lru-cache";
+import { z } from "zod";
+import type { HostEnvironment } from "../host-environment.ts";
+import { InspectError, itemStates } from "../inspect/index.ts";
+import type { Target } from "../target.ts";
+import { readDemand, readOverview, readWorkers } from "./demand-views.ts";
+import {
+  changeTickets,
+  demandOfTicket,
+  readItem,
+  readItems,
+  readPayloads,
+  redriveCode,
+} from "./item-views.ts";
+import { type ListPosition, listStart } from "./merge-items.ts";
+import { findQueues } from "./query-queues.ts";
+import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
+import { readSessions, readTiers, revokeSessions, sessionFilter } from "./session-views.ts";
+import { type ConsoleSource, openSource } from "./source.ts";
+
+const pageItems = 100;
+
+/** Enough for an hour of polling the first page, or to go back from the 50th. */
+const maxRememberedTickets = 200_000;
+
+const text = z.string().min(1);
+const ticket = z.object({ ticket: text });
+/** An empty field of a form selects nothing. */
+const optional = <T>(schema: z.ZodType<T>) =>
+  z.preprocess((value) => value || undefined, schema.optional());
+const itemsQuery = z.object({
+  demand: optional(text),
+  state: optional(z.enum(itemStates)),
+  key: optional(text),
+  code: optional(text),
+  worker: optional(text),
+  search: optional(text),
+  cursor: optional(text),
+});
+
+/** @throws If the target cannot be read at the start. Later, the page shows that and recovers. */
+export async function startConsole(
+  target: Target,
+  host: HostEnvironment,
+  isReadOnly: boolean,
+): Promise<ConsoleServer> {
+  const source = await openSource(target, host);
+  await source.endpoints().catch(async (error: unknown) => {
+    await source.close();
+    throw error;
+  });
+  const routes = { reads: readRoutes(source, isReadOnly), changes: changeRoutes(source) };
+  const server = await startServer(routes, isReadOnly);
+  return { url: server.url, close: () => server.close().then(() => source.close()) };
+}
+
+function route<In, Out>(schema: z.ZodType<In>, act: (input: In) => Promise<Out>): Route<Out> {
+  return async (input) => act(schema.parse(input));
+}
+
+function readRoutes(source: ConsoleSource, isReadOnly: boolean): Routes["reads"] {
+  return {
+    target: async () => ({ ...source.target, isReadOnly }),
+    overview: () => readOverview(source),
+    demand: route(z.object({ name: text }), ({ name }) => readDemand(source, name)),
+    items: itemsRoute(source),
+    search: route(z.object({ text: z.string() }), async (query) => ({
+      isTicket: demandOfTicket(query.text) !== undefined,
+    })),
+    item: route(ticket, (query) => readItem(source, query.ticket)),
+    payloads: route(ticket, (query) => readPayloads(source, query.ticket)),
+    workers: () => readWorkers(source),
+    tiers: () => readTiers(source),
+    sessions: route(sessionFilter, (filter) => readSessions(source, filter)),
+  };
+}
+
+function changeRoutes(source: ConsoleSource): Routes["changes"] {
+  const action = z.enum(["cancel", "redrive", "discard"]);
+  const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
+  return {
+    "change-items": route(
+      z.object({ action, tickets: z.array(text.max(256)).min(1).max(pageItems) }),
+      (change) => changeTickets(source, change),
+    ),
+    "redrive-code": route(z.object({ demand: text, code: text, limit: z.int().min(1) }), (change) =>
+      redriveCode(source, change),
+    ),
+    "end-sessions": route(sessionFilter.and(z.object({ handle })), (change) =>
+      revokeSessions(source, change, change.handle ?? "all"),
+    ),
+  };
+}
+
+/** A position is too large for an address, so it stays here, and the cursor only names it. */
+function itemsRoute(source: ConsoleSource): Routes["reads"]["items"] {
+  const positions = new LRUCache<string, ListPosition>({
+    maxSize: maxRememberedTickets,
+    sizeCalculation: ({ listed }) => listed.size + pageItems,
+  });
+  return route(itemsQuery, async ({ cursor, ...filter }) => {
+    const from = cursor === undefined ? listStart : positions.get(cursor);
+    if (from === undefined) {
+      throw new InspectError("ARGUMENT_INVALID", "this page has expired", "Go to the first page.");
+    }
+    const queues = await findQueues(source, filter.demand);
+    const { next, ...page } = await readItems(queues, filter, from, pageItems);
+    if (next === undefined) return page;
+    const name = randomUUID();
+    positions.set(name, next);
+    return { ...page, next: name };
+  });
+}

@@ -1,0 +1,200 @@
+/** Attacks on the console's server. The head of cli/console/server.ts has the rules. */
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import {
+  type ConsoleCall,
+  type ConsoleClient,
+  startConsole,
+} from "../../support/console-client.ts";
+import { type ConsoleFolder, startConsoleFolder } from "../../support/console-folder.ts";
+import { eventually } from "../../support/eventually.ts";
+import { repository } from "../../support/running-folder.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+let up: ConsoleFolder;
+let client: ConsoleClient;
+/** A ready item that no attack may cancel. */
+let ticket: string;
+
+beforeAll(async () => {
+  up = await startConsoleFolder();
+  client = up.client;
+  ({ ticket } = await up.call("web-0", "/v1/demands/thumbnails/items", { width: 1 }));
+});
+afterAll(() => up.remove());
+
+const reads = (): ConsoleCall[] =>
+  [
+    ...["target", "overview", "demand?name=thumbnails", "items", "search?text=a", "workers"],
+    ...["tiers", "sessions?tier=carts&tag=a", `item?ticket=${ticket}`, `payloads?ticket=${ticket}`],
+  ].map((name) => ({ path: `/api/${name}` }));
+
+const changes = (): ConsoleCall[] =>
+  Object.entries({
+    "change-items": { action: "cancel", tickets: [ticket] },
+    "redrive-code": { demand: "thumbnails", code: "BAD", limit: 1 },
+    "end-sessions": { tier: "carts", tag: "a" },
+  }).map(([name, body]) => ({ method: "POST", path: `/api/${name}`, body: JSON.stringify(body) }));
+
+const everyRoute = (): ConsoleCall[] => [...reads(), ...changes()];
+
+async function expectRefused(calls: readonly ConsoleCall[], status: number, by = client) {
+  for (const call of calls) {
+    const response = await by.call(call);
+    expect(response.status, JSON.stringify(call)).toBe(status);
+    expect(Object.keys(JSON.parse(response.text))).toEqual(["kind", "message"]);
+  }
+  expect(await up.call("web-0", `/v1/items/${ticket}`)).toMatchObject({ state: "ready" });
+}
+
+const withHeaders = (calls: readonly ConsoleCall[], ...variants: ConsoleCall["headers"][]) =>
+  variants.flatMap((headers) => calls.map((call) => ({ ...call, headers })));
+
+test("the calls that the attacks vary work as the page sends them", async () => {
+  for (const call of [...reads(), ...changes().slice(1)]) {
+    expect((await client.call(call)).status, call.path).toBe(200);
+  }
+});
+
+test("no route works without the token, with a wrong one, or with it in another place", async () => {
+  const { token } = client;
+  const wrong = `${token.startsWith("A") ? "B" : "A"}${token.slice(1)}`;
+  const values = [undefined, "Bearer", `Bearer ${wrong}`, `Bearer ${token}A`, token, "Bearer é"];
+  const variants = values.map((authorization) => ({ authorization }));
+  const inCookie = { authorization: undefined, cookie: `token=${token}` };
+  await expectRefused(withHeaders(everyRoute(), ...variants, inCookie), 401);
+  const disguised = [{ path: `/api/overview?token=${token}` }, { path: "/%61pi/overview" }];
+  await expectRefused(withHeaders(disguised, { authorization: undefined }), 401);
+});
+
+test("a wrong Host is refused, even with the token and for the page", async () => {
+  const { port } = client.url;
+  const hosts = ["evil.example", "localhost", "127.0.0.1.evil.example"].map(
+    (it) => `${it}:${port}`,
+  );
+  const variants = [...hosts, "127.0.0.1", "127.0.0.1:1"].map((host) => ({ host }));
+  await expectRefused(withHeaders([{ path: "/" }, ...everyRoute()], ...variants), 403);
+});
+
+test("a page of another origin is refused, also one on another port", async () => {
+  const { origin: own, port } = client.url;
+  const origins = ["http://127.0.0.1:8080", `http://localhost:${port}`, `${own}0`, "null", ""];
+  await expectRefused(withHeaders(everyRoute(), ...origins.map((origin) => ({ origin }))), 403);
+});
+
+test("a change needs POST, Origin and JSON", async () => {
+  const types = ["text/plain", "text/plain; application/json", "multipart/form-data", undefined];
+  const variants = [{ origin: undefined }, ...types.map((type) => ({ "content-type": type }))];
+  await expectRefused(withHeaders(changes(), ...variants), 403);
+  const other = (method: string) => changes().map(({ path }) => ({ path, method }));
+  await expectRefused([...other("GET"), ...other("PUT")], 404);
+});
+
+test("bad input is refused, and the console goes on", async () => {
+  const tooMany = JSON.stringify({ action: "cancel", tickets: Array(101).fill(ticket) });
+  const bodies = ["{", "null", '{"__proto__":{}}', tooMany];
+  const paths = ["items?state=x", "items?cursor=x", "item?ticket=../x", "sessions?tier=carts"];
+  await expectRefused(
+    [
+      ...bodies.map((body) => ({ method: "POST", path: "/api/change-items", body })),
+      ...paths.map((path) => ({ path: `/api/${path}` })),
+    ],
+    400,
+  );
+});
+
+test("every response has the policy, and none has CORS headers or a cookie", async () => {
+  const preflight = { origin: "http://127.0.0.1:8080", "access-control-request-method": "POST" };
+  for (const call of [
+    ...["/", "/page.js", "/nowhere", "/items/%", "/api/overview"].map((path) => ({ path })),
+    { path: "/api/overview", headers: { authorization: undefined } },
+    { path: "/api/change-items", method: "OPTIONS", headers: preflight },
+  ]) {
+    const { headers } = await client.call(call);
+    expect(headers, call.path).toMatchObject({
+      "content-security-policy": "default-src 'self'; frame-ancestors 'none'",
+      "cache-control": "no-store",
+      "referrer-policy": "no-referrer",
+      "x-content-type-options": "nosniff",
+    });
+    expect(Object.keys(headers).join()).not.toMatch(/access-control|set-cookie/);
+  }
+});
+
+test("the page's own paths need no token, and no other path is served or forwarded", async () => {
+  const index = readFileSync(join(repository, "dist/console/index.html"), "utf8");
+  const views = ["/", "/demands/a.b", "/items?state=dead", "/workers", "/sessions"];
+  for (const path of [...views, `/items/${"A".repeat(256)}`, "/items/..%2F..%2Fpackage.json"]) {
+    const response = await client.call({ path, headers: { authorization: undefined } });
+    expect(response, path).toMatchObject({ status: 200, text: index });
+  }
+  const paths = [
+    ...["/index.html", "/../../package.json", "/..%2Fcli%2Fmain.js", "/page.js/../../cli/main.js"],
+    ...["//etc/passwd", "/items/%", "/v1/demands", "/api/v1/demands", "/api/constructor"],
+  ];
+  await expectRefused(
+    paths.map((path) => ({ path })),
+    404,
+  );
+});
+
+test("it listens only on 127.0.0.1", async () => {
+  // A listener on all addresses would accept this one too.
+  const other = connect(Number(client.url.port), "127.0.0.2");
+  await expect(once(other, "connect")).rejects.toMatchObject({ code: "ECONNREFUSED" });
+});
+
+test("no response has a sidecar's token, or the console's", async () => {
+  const sidecarToken = /\d+\.[-\w]{43}/;
+  expect((await up.call("web-0", "/v1/ops-tokens", {})).token).toMatch(sidecarToken);
+  for (const call of [{ path: "/" }, ...reads(), ...changes().slice(1)]) {
+    const whole = JSON.stringify(await client.call(call));
+    expect(whole, call.path).not.toMatch(sidecarToken);
+    expect(whole, call.path).not.toContain(client.token);
+  }
+});
+
+/** Starts the command with an `xdg-open` that records its arguments, or without any. */
+async function startInTerminal(flags: readonly string[], hasBrowser = true) {
+  const bin = temporaryFolder();
+  const opened = join(bin, "opened");
+  const script = `#!/bin/sh\necho "$@" > ${opened}\n`;
+  if (hasBrowser) writeFileSync(join(bin, "xdg-open"), script, { mode: 0o700 });
+  const asTerminal = ["--import", "data:text/javascript,process.stdout.isTTY=true"];
+  const env = { ...process.env, PATH: bin };
+  const main = join(repository, "dist/cli/main.js");
+  const running = await startConsole([up.folder, ...flags], env, [...asTerminal, main]);
+  onTestFinished(async () => void (await running.stop()));
+  return { ...running, opened };
+}
+
+test("--read-only refuses every change in the server, and each run has its own token", async () => {
+  // It has no browser either, which is not an error.
+  const readOnly = await startInTerminal(["--read-only"], false);
+  await expectRefused(changes(), 403, readOnly.client);
+  expect(await readOnly.client.read("target", {})).toMatchObject({ isReadOnly: true });
+  expect(Buffer.from(readOnly.client.token, "base64url")).toHaveLength(32);
+  const authorization = `Bearer ${client.token}`;
+  await expectRefused(withHeaders(reads(), { authorization }), 401, readOnly.client);
+  expect(await readOnly.stop()).toBe(0);
+});
+
+test("the browser gets the token through a private file, and no command line has it", async () => {
+  const { client: own, opened, stop } = await startInTerminal([]);
+  const file = await eventually(() => readFileSync(opened, "utf8").trim() || undefined);
+  expect(readFileSync(file, "utf8")).toContain(own.url.href);
+  expect([file, dirname(file)].map((it) => statSync(it).mode & 0o777)).toEqual([0o600, 0o700]);
+  const commandLines = readdirSync("/proc").map((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    } catch {
+      return "";
+    }
+  });
+  expect([file, ...commandLines].filter((line) => line.includes(own.token))).toEqual([]);
+  await stop();
+  expect(existsSync(file)).toBe(false);
+});

@@ -1,0 +1,69 @@
+import { expect, test } from "vitest";
+import {
+  demandRow,
+  queueRows,
+  queuesByDemand,
+  workerRows,
+} from "../../../../cli/console/demand-rows.ts";
+import type { SourceDemand } from "../../../../cli/console/source.ts";
+import type { ObservedSidecar, ReportedActivity } from "../../../../cli/inspect/index.ts";
+
+const counts = { ready: 3, leased: 1, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+const route = { request: "A", response: "B" };
+const queue = {
+  ...{ name: "d", ...route, counts, oldestReadySeconds: 5, desiredProviders: 1, maxProviders: 2 },
+  providers: [{ id: "id-w1", leased: 1, credit: 0, rttMs: 1 }],
+};
+const demand: SourceDemand = {
+  ...queue,
+  ...{ connectedProviders: 1, numbers: "live", pods: ["a", "b"], isPaused: false },
+};
+
+function pod(name: string, report: object): ObservedSidecar {
+  const empty = { ok: true, demands: [], capabilities: [], tiers: [], peers: [] } as const;
+  return { name, nodeId: `id-${name}`, report: { ...empty, ...report } };
+}
+
+const silent = (name: string) => pod(name, { ok: false, reason: "no response" });
+const sidecars = [pod("a", { demands: [{ ...queue, isEnding: false }] }), silent("b")];
+const queues = queuesByDemand(sidecars).get("d") ?? [];
+
+function activity(...workers: [id: string, attempts: number, failed: number][]): ReportedActivity {
+  const rows = workers.map(([id, attempts, failed]) => ({ id, attempts, failed }));
+  const counted = rows.map((row) => ({ ...row, capability: "c", runMs: 100 }));
+  const own = { demand: "d", steps: [], failures: [], workers: counted };
+  return { stepMs: 30_000, bucketsMs: [], queues: [own] };
+}
+
+test("a silent pod has a row with unknown numbers, and makes the sums partial", () => {
+  expect(queueRows(demand, queues, sidecars)).toMatchObject([
+    { pod: "a", waiting: 3, workers: 1 },
+    { pod: "b", waiting: null, delayed: null, running: null, dead: null, workers: null },
+  ]);
+  expect(demandRow(demand, queues)).toMatchObject({ waiting: 3, isPartial: true });
+  expect(demandRow({ ...demand, pods: ["a"] }, queues).isPartial).toBe(false);
+});
+
+test("a Demand that nobody knows about has no number that is 0", () => {
+  const row = demandRow({ ...demand, numbers: "unknown" }, []);
+  expect(Object.values(row).filter((value) => typeof value === "number")).toEqual([1]);
+});
+
+test("workers are added over queues and sorted by failures, also those that have gone", () => {
+  const reports = [activity(["id-w1", 4, 1], ["id-old", 2, 2]), activity(["id-old", 2, 1])];
+  expect(workerRows([...sidecars, silent("w1")], reports)).toMatchObject([
+    { name: "id-old", isGone: true, attempts: 4, failed: 3, meanRunMs: 50, running: 0 },
+    { name: "w1", isGone: false, attempts: 4, failed: 1, running: 1, slots: null },
+  ]);
+});
+
+test("a worker has 0 attempts only if its queues have said so", () => {
+  expect(workerRows(sidecars, [activity()])).toMatchObject([{ attempts: 0, meanRunMs: null }]);
+  expect(workerRows(sidecars, [])).toMatchObject([{ attempts: null, failed: null }]);
+});
+
+test("a worker that no queue knows says why it gets nothing, with the names of pods", () => {
+  const offer = { name: "c", running: 0, slots: 4, demands: [], notDelivering: "id-a differs" };
+  const rows = workerRows([pod("a", {}), pod("w2", { capabilities: [offer] })], []);
+  expect(rows).toMatchObject([{ name: "w2", slots: 4, idleReason: "a differs" }]);
+});
