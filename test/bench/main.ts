@@ -10,6 +10,7 @@ import { type BenchReport, type BenchRun, renderReport } from "./report.ts";
 
 /** Each benchmark is a folder whose `index.ts` has `runBench`. */
 const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> = {
+  console: () => import("./console/index.ts"),
   control: () => import("./control/index.ts"),
   operator: () => import("./operator/index.ts"),
   pods: () => import("./pods/index.ts"),

@@ -23,6 +23,7 @@ export interface SidecarsPlan {
 
 /** Running sidecars. `close` stops them and removes their folder. */
 export interface Sidecars {
+  readonly folder: string;
   /** In the order of `programs`. */
   readonly socketPaths: readonly string[];
   /** Of all sidecars, including those that stand for relief pods. */
@@ -78,5 +79,5 @@ function startedIn(folder: string, names: readonly string[]): Omit<Sidecars, "cl
     if (sidecar.pid === null) throw new Error(`the sidecar of ${name} has not started`);
     return sidecar.pid;
   });
-  return { socketPaths, pids };
+  return { folder, socketPaths, pids };
 }

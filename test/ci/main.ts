@@ -32,7 +32,7 @@ const moreSteps = [
   "npm run torture -- streams --kills 40",
   "npm run torture -- operations",
   // This only checks that the benchmarks run. Their speed on a shared machine means little.
-  ..."table transport sidecar work control operator pods sessions redis"
+  ..."table transport sidecar work control operator pods sessions redis console"
     .split(" ")
     .map((name) => `npm run bench -- ${name} --size small`),
 ];

@@ -22,6 +22,7 @@ const questions: Readonly<Record<string, string>> = {
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
   work: "An item from end to end, beside two queue servers, and the cost of durability.",
+  console: "What an open console costs a busy sidecar.",
 };
 
 /** Finds the report of a benchmark; undefined when none is saved. */

@@ -8,7 +8,7 @@ import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { startSidecars } from "../sidecars.ts";
-import { concurrency, type Producer, type Setup, type WorkSystem } from "./system.ts";
+import { concurrency, type Producer, type Setup, type Spawn, type WorkSystem } from "./system.ts";
 
 const name = "work";
 const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
@@ -17,14 +17,14 @@ const contract = { name, request: BytesValueSchema, response: BytesValueSchema }
 const loops = 4;
 
 /** Starts two sidecars. `setup.detail` is a JSON list of their sockets, the producer's first. */
-export function sidecarsFor(manifestContract: Json): Pick<WorkSystem, "missing" | "prepare"> {
+export function sidecarsFor(manifestContract: Json) {
   const rename = (manifest: Json): void => {
     manifest.metadata.name = name;
     manifest.spec.contract = manifestContract;
   };
   return {
     missing: () => undefined,
-    async prepare(spawn) {
+    async prepare(spawn: Spawn) {
       const capability = capabilityManifest(rename);
       capability.spec.concurrency = concurrency;
       const manifests = [demandManifest(rename), capability];
@@ -39,6 +39,9 @@ const sidecars = sidecarsFor({
   request: BytesValueSchema.typeName,
   response: BytesValueSchema.typeName,
 });
+
+/** The sidecars of `sdkSystem`. The producer's is the first. */
+export const startWorkSidecars = (spawn: Spawn) => sidecars.prepare(spawn);
 
 function socketsOf({ detail = "" }: Setup): { producer: string; worker: string } {
   const [producer = "", worker = ""] = JSON.parse(detail) as string[];
