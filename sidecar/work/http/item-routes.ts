@@ -162,6 +162,10 @@ function getItemRoute(app: FastifyInstance, context: WorkContext): void {
       ...tag,
       operationId: "getItem",
       summary: "Shows an item. With `wait` it waits for the outcome.",
+      description:
+        "`lastAttempts` has its last 10 attempts, also those before a redrive. Each has `worker`, " +
+        "`startedAt`, `durationMs` and `end`, and a failed one `code` and `message`. A dead item " +
+        "also has its `request`.",
       params: ticketParams,
       querystring: closedObject({
         wait: {

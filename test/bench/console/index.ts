@@ -86,7 +86,7 @@ async function startPrograms(setup: string, children: ChildProcess[]): Promise<C
 /** @returns the printed address, with the token in its fragment. */
 async function startConsole(folder: string, children: ChildProcess[]): Promise<URL> {
   const args = [join(repository, "dist/cli/main.js"), "console", folder, "--no-open"];
-  const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
   children.push(child);
   let printed = "";
   child.stdout.on("data", (chunk) => {
