@@ -7,6 +7,8 @@ import type { Target } from "../../../cli/target.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
 import { fakeNamespace } from "../../support/fake-namespace.ts";
+import { demandManifest } from "../../support/manifests.ts";
+import { PlainNodes } from "../../support/plain-nodes.ts";
 import { repository } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { prepareUp } from "../../support/up-folder.ts";
@@ -204,5 +206,21 @@ test("a folder may start late, lose a sidecar and stop, and tokens are renewed",
   await soon(searches);
   up.child.kill("SIGTERM");
   await up.ended;
+  await soon(() => expect(source.status()).rejects.toMatchObject({ code: "NOT_RUNNING" }));
+});
+
+test("a node of `spillway run` is read while it runs, and is an error while it does not", async () => {
+  const nodes = await PlainNodes.create();
+  const demand = demandManifest((it) => (it.spec.contract = { json: "words" }));
+  writeFileSync(nodes.path("demand.yaml"), JSON.stringify(demand));
+  nodes.writeNode("r1", { roles: ["sidecar"], labels: { app: "web" } });
+  const { source, soon } = await open({ kind: "node", file: nodes.path("r1.yaml") });
+  await expect(source.status()).rejects.toMatchObject({ code: "NOT_RUNNING" });
+  await nodes.start(["r1"]);
+  await soon(async () => expect(await rowsOf(source)).toEqual(["thumbnails live 0"]));
+  const [node] = (await source.endpoints("thumbnails")).endpoints;
+  const call = { method: "GET", path: "/v1/queues/items", timeoutMs: 5_000 } as const;
+  expect(await node?.request({ ...call, needsToken: true })).toMatchObject({ body: { items: [] } });
+  await nodes.stop(["r1"]);
   await soon(() => expect(source.status()).rejects.toMatchObject({ code: "NOT_RUNNING" }));
 });
