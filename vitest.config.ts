@@ -33,6 +33,7 @@ export default defineConfig({
             ...(process.env["CI_FULL"] === "1"
               ? []
               : [
+                  "test/integration/console/faults.test.ts",
                   "test/integration/full-relief.test.ts",
                   "test/integration/gossip.test.ts",
                   "test/integration/grpc-page.test.ts",

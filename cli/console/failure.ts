@@ -15,6 +15,9 @@ const kinds: Readonly<Record<string, Failure["kind"]>> = {
   UNKNOWN_TIER: "not-found",
 };
 
+/** The messages of commands begin in lower case. A name at the start must stay as it is. */
+const firstWord = /^(the|there|this|you|no|nothing|namespace) /;
+
 const errorFields = z.object({ code: z.string(), statusCode: z.number().optional() });
 
 /** What the page is told about an error of a route. It never has a stack or a cause. */
@@ -26,7 +29,7 @@ export function failureOf(error: unknown): Failure {
   const { code = "", statusCode = 500 } = errorFields.safeParse(error).data ?? {};
   // Fastify refuses a malformed or oversized body with a status of its own.
   const isBadBody = code.startsWith("FST_") && statusCode < 500;
-  const message = sentence(errorMessage(error)).replace(/^[a-z]+ /, (word) => capitalize(word));
+  const message = sentence(errorMessage(error)).replace(firstWord, capitalize);
   return { kind: isBadBody ? "invalid" : (kinds[code] ?? "unreachable"), message };
 }
 

@@ -77,10 +77,18 @@ function queuesOfTicket(source: ConsoleSource, ticket: string): Promise<Queues> 
   throw new InspectError("ARGUMENT_INVALID", "this is not a ticket", remedy);
 }
 
-async function explain(queues: Queues, ticket: string) {
-  const { found, text } = await explainItem(queues.endpoints, ticket, queues.status.sidecars);
+async function explain({ endpoints, silent: [silent], status }: Queues, ticket: string) {
+  const maybeThere = (pod: string, reason: string): InspectError => {
+    const text = `the item may be at ${pod}, which does not answer: ${reason}`;
+    return new InspectError("NOTHING_ANSWERS", text, "Try again later.");
+  };
+  if (silent && endpoints.length === 0) throw maybeThere(silent.pod, silent.reason);
+  const { found, code, text } = await explainItem(endpoints, ticket, status.sidecars);
   if (found !== undefined) return found;
-  throw new InspectError("UNKNOWN_ITEM", "the item cannot be shown", text.trim());
+  if (silent && code !== "OUTCOME_DROPPED") throw maybeThere(silent.pod, silent.reason);
+  const mayReturn = code === "QUEUE_AWAY" || code === "NOT_CONFIGURED";
+  const failure = mayReturn ? "NOTHING_ANSWERS" : "UNKNOWN_ITEM";
+  throw new InspectError(failure, "the item cannot be shown", text.trim());
 }
 
 export async function readItem(source: ConsoleSource, ticket: string): Promise<ItemDetail> {

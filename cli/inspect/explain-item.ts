@@ -41,6 +41,8 @@ type Pods = readonly Pick<SidecarEndpoint, "name" | "nodeId">[];
 
 export interface ExplainResult {
   readonly found?: FoundItem;
+  /** The code of the refusal, if the item was not found. */
+  readonly code?: string;
   /** The output of `spillway explain --json`. */
   readonly body: unknown;
   /** The text output, ending in a newline. */
@@ -78,7 +80,7 @@ export async function explainItem(
   }
   const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
   const explained = explanation.safeParse(reply.response.body).data;
-  if (explained === undefined) return toRefusal(reply, ticket);
+  if (explained === undefined) return toRefusal(reply, ticket, pods);
   const { state, nodeId: node = reply.endpoint.nodeId } = explained;
   const owner = endpoints.find(({ nodeId }) => nodeId === node);
   const found: FoundItem = {
@@ -202,7 +204,7 @@ function pathOf(ticket: string): string {
   return `/v1/items/${ticket}/explain`;
 }
 
-function toRefusal({ endpoint, response }: Reply, ticket: string): ExplainResult {
+function toRefusal({ endpoint, response }: Reply, ticket: string, pods: Pods): ExplainResult {
   const { body } = response;
   const problem = parseProblem(body);
   if (problem === undefined)
@@ -210,5 +212,5 @@ function toRefusal({ endpoint, response }: Reply, ticket: string): ExplainResult
   throwIfBadInput(body, `"${ticket.slice(0, maxQuotedTicket)}"`);
   const { code, detail } = problem;
   const text = code === "NOT_CONFIGURED" ? `not configured yet: ${detail}` : `${code}: ${detail}`;
-  return { body, text: `${text}\n`, good: false };
+  return { code, body, text: `${withNames(text, pods)}\n`, good: false };
 }

@@ -204,9 +204,11 @@ test("send adds an item, explain says that the application does not listen", asy
   const explained = await spillway(ann, "explain", "-n", namespace, ticket);
   expect(explained).toEqual({
     code: 0,
-    stdout:
-      `${ticket} is ready, in the queue of shop-0\n` +
-      `  application not listening on port ${appPort} at provider shop-0\n`,
+    stdout: expect.stringMatching(
+      `^${ticket} is ready, in the queue of shop-0\n` +
+        `  application not listening on port ${appPort} at provider shop-0\n` +
+        "Its attempts cannot be shown: .*pods/exec.*\n$",
+    ),
     stderr: "",
   });
   const json = await spillway(ann, "explain", "-n", namespace, ticket, "--json");

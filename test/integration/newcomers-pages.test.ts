@@ -24,10 +24,11 @@ const installMs = 300_000;
 const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bKg[\w-]{30,}/g, "TICKET"],
   [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
+  [/\bafter \d+ ms/g, "after N ms"],
   [/\S+\/spillway-[^/\s]+\//g, "STATE/"],
   [/\b(pid|sidecar) \d+/g, "$1 N"],
   // Whichever worker is free takes the next mail.
-  [/\bworker[.-](ts|sh)(-0\.[0-9a-f]{8})?/g, "worker"],
+  [/\bworker[.-](ts|sh)(-0(\.[0-9a-f]{8})?)?/g, "worker"],
   [/ +/g, " "],
 ];
 

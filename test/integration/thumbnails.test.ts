@@ -223,7 +223,10 @@ describe("from the shell", () => {
     const { ticket } = JSON.parse(sent.stdout) as { ticket: string };
     const explained = runCli(["explain", running.folder, ticket]);
     expect(explained).toMatchObject({ code: 0, stderr: "" });
-    expect(explained.stdout).toMatch(/\n {2}ended as dead: NOT_AN_IMAGE after 1 attempt: .+\n$/);
+    expect(explained.stdout).toMatch(/\n {2}ended as dead: NOT_AN_IMAGE after 1 attempt: .+\n/);
+    expect(explained.stdout).toMatch(
+      /\nattempts\n.+ worker-\d {2}failed after .+NOT_AN_IMAGE.+\n$/,
+    );
   });
 });
 

@@ -1,6 +1,6 @@
 /**
  * A folder under `spillway up --console`, with real sidecars. Its programs do nothing: a test acts
- * as the producers `web-0` and `web-1` and the workers `worker-0` and `worker-1`.
+ * as the producers `web-0` and `web-1` and the worker `worker-0`.
  */
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { stringify } from "yaml";
 import { ConsoleClient } from "./console-client.ts";
 import { eventually } from "./eventually.ts";
 import { writeFolder } from "./example-folder.ts";
-import { demandManifest, type Json, tierManifest } from "./manifests.ts";
+import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
 import { freePort, type RunningFolder, startFolder, type StatusProgram } from "./running-folder.ts";
 import { socketCall } from "./socket-client.ts";
 
@@ -27,16 +27,14 @@ export interface ConsoleFolder extends RunningFolder {
 }
 
 export async function startConsoleFolder(
-  spec: { readonly demand?: Json; readonly tier?: Json; readonly workers?: number } = {},
+  spec: { readonly demand?: Json; readonly tier?: Json } = {},
 ): Promise<ConsoleFolder> {
   const port = await freePort();
   const app = (name: string) => ({ name, labels: { app: name }, command: ["node", "program.mjs"] });
   const folder = writeFolder(mkdtempSync(join(tmpdir(), "sw-console-")), {
     demand: demandManifest((it) => Object.assign(it.spec, spec.demand)),
-    apps: [
-      { ...app("web"), port, replicas: 2 },
-      { ...app("worker"), replicas: spec.workers ?? 1 },
-    ],
+    capability: capabilityManifest((it) => (it.spec.concurrency = 100)),
+    apps: [{ ...app("web"), port, replicas: 2 }, app("worker")],
     files: {
       "program.mjs": program,
       "tier.yaml": stringify(tierManifest((it) => Object.assign(it.spec, spec.tier))),

@@ -1,0 +1,54 @@
+/** The console while pods or the whole folder are away. It runs only with CI_FULL=1. */
+import { expect, onTestFinished, test } from "vitest";
+import { ConsoleClient, startConsole } from "../../support/console-client.ts";
+import { startConsoleFolder } from "../../support/console-folder.ts";
+import { eventually } from "../../support/eventually.ts";
+import { runCli, startFolder } from "../../support/running-folder.ts";
+
+const demand = "thumbnails";
+
+test("a silent pod is named, its numbers are unknown, and an action admits its doubt", async () => {
+  const up = await startConsoleFolder();
+  onTestFinished(() => up.remove());
+  const add = async (pod: string): Promise<string> =>
+    (await up.call(pod, `/v1/demands/${demand}/items`, {})).ticket;
+  const tickets = [await add("web-0"), await add("web-1")];
+  const pid = up.sidecar("web-1").pid ?? NaN;
+  process.kill(pid, "SIGSTOP");
+  onTestFinished(() => void process.kill(pid, "SIGCONT"));
+  const silent = [{ pod: "web-1" }];
+  await eventually(async () => {
+    expect(await up.client.read("demand", { name: demand })).toMatchObject({
+      silent,
+      demand: { waiting: 1, isPartial: true },
+      queues: [{ waiting: 1 }, { pod: "web-1", waiting: null }],
+    });
+    return true;
+  });
+  expect(await up.client.read("items", {})).toMatchObject({ silent, items: [{ pod: "web-0" }] });
+  expect(await up.client.change("change-items", { action: "cancel", tickets })).toEqual({
+    changed: 1,
+    problems: [expect.stringMatching(/may or may not .* web-1/)],
+  });
+  await expect(up.client.read("item", { ticket: tickets[1] ?? "" })).rejects.toThrow(/^503 /);
+  const listed = runCli(["items", up.folder]);
+  expect([listed.code, listed.stdout]).toEqual([1, expect.stringMatching(/\nweb-1: /)]);
+});
+
+test("a console outlives its folder, and recovers when that runs again", async () => {
+  const up = await startConsoleFolder();
+  onTestFinished(() => up.remove());
+  const { client, stop } = await startConsole([up.folder]);
+  onTestFinished(async () => void (await stop()));
+  expect(await up.end("SIGINT")).toBe(0);
+  await eventually(async () => {
+    await expect(client.read("overview", {})).rejects.toThrow(/^503 .*unreachable.*Nothing runs/);
+    return true;
+  });
+  const again = await startFolder(up.folder, up.port, ["--console", "--json"]);
+  onTestFinished(() => again.remove());
+  await eventually(async () => (await client.read("items", { demand })).silent.length === 0);
+  const line = await eventually(() => /^.*"ready":.*$/m.exec(again.output())?.[0]);
+  const own = new ConsoleClient(JSON.parse(line).ready.consoleUrl);
+  expect(await own.read("target", {})).toMatchObject({ kind: "folder", isReadOnly: false });
+});
