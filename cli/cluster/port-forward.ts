@@ -1,4 +1,4 @@
-/** Opens connections to a port of a pod, and runs programs in its sidecar, with the user's own permissions. */
+/** Forwards a port of a pod, and runs programs in its sidecar, with the user's own permissions. */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";

@@ -54,7 +54,7 @@ export function opsEndpoint(options: OpsEndpointOptions): OpsEndpoint {
     if (call.needsToken !== true) return client.send(call);
     const used = token();
     const response = await sendWith(used, call);
-    // The token has expired, or the sidecar has restarted. It did nothing, so a POST may be repeated.
+    // The token has expired, or the sidecar has restarted. Nothing was done, so a retry is safe.
     return response.ok && response.status === 401 ? sendWith(token(used), call) : response;
   };
   return { name: options.name, nodeId: options.nodeId, request, close: () => client.close() };

@@ -100,7 +100,7 @@ export class FakeApiServer {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** The next requests that match are answered so. @returns a function that ends the fault early. */
+  /** The next requests that match are answered so. @returns a function that ends the fault. */
   fail(fault: Fault): () => void {
     const active = { times: 1, ...fault };
     this.#faults.push(active);

@@ -102,4 +102,10 @@ test("a token does not open pulls, settlements, sessions or further tokens", asy
   }
   const list = "GET /v1/tiers/web/sessions?tag=ann&values=true";
   expect(await call(list, token)).toBe("INVALID_ARGUMENT");
+  const searchWith = (more: object) =>
+    call("POST /v1/tiers/none/search", token, { index: "i", query: "*", ...more });
+  expect(await searchWith({})).toBe("UNKNOWN_TIER");
+  for (const more of [{ values: true }, { fields: ["a"] }, { groupBy: ["a"] }]) {
+    expect(await searchWith(more)).toBe("INVALID_ARGUMENT");
+  }
 });
