@@ -2,7 +2,6 @@
 import type { Command } from "commander";
 import type { CommandContext } from "./command-context.ts";
 import { openBrowser } from "./console/open-browser.ts";
-import { startConsole } from "./console/start-console.ts";
 import { exitCode, reportingErrors } from "./exit-code.ts";
 import { addTargetOptions, takeTarget } from "./target.ts";
 import { stopRequest } from "./up-command.ts";
@@ -23,6 +22,8 @@ export function consoleCommand(program: Command, { host, onDone }: CommandContex
   addTargetOptions(command).action(async (args: string[], flags: ConsoleFlags) => {
     const { target } = takeTarget(command, args, []);
     const code = await reportingErrors(async () => {
+      // Loading Fastify would slow down every other command.
+      const { startConsole } = await import("./console/start-console.ts");
       const server = await startConsole(target, host, flags.readOnly === true);
       const stopRequested = stopRequest(() => process.exit(exitCode.bad));
       const opens = flags.open && host.isTerminal;

@@ -9,7 +9,6 @@ import {
   type UpOptions,
 } from "./up/index.ts";
 import type { ConsoleServer } from "./console/server.ts";
-import { startConsole } from "./console/start-console.ts";
 import { type ExitCode, exitCode, formatFailure, isRefusal } from "./exit-code.ts";
 import type { HostEnvironment } from "./host-environment.ts";
 
@@ -56,6 +55,7 @@ export async function runUp(
   void stopRequested.then(() => starting.abort());
   let server: ConsoleServer | undefined;
   const serveConsole = async (): Promise<string> => {
+    const { startConsole } = await import("./console/start-console.ts");
     server = await startConsole({ kind: "folder", folder }, host, false);
     return server.url;
   };
