@@ -183,7 +183,6 @@ test("sessions are listed and ended by tag and by query, without an id or a valu
 
 test("a queue that moves between two pages is neither skipped nor doubled", async () => {
   const before = ticketsOf(await listAll({ demand, state: "ready" }));
-  // The cursor of web-1 passes its own items, which are older than these.
   const newer = await add("web-0", 150, { delay: "1h" });
   await add("web-1", 1, { delay: "1h" });
   const first = await client.read("items", { demand });

@@ -240,6 +240,16 @@ test("after a hand-over, items, attempts and dead counts are at the new pod only
   expect(await activity(ops)).toMatchObject({ failures: [], steps: [{ added: 3, waiting: 0 }] });
 });
 
+test("a pod that has adopted items refuses its old cursors, which would skip them", async () => {
+  const { cluster, web, other } = await rig();
+  const next = endpointOf(cluster, other);
+  await cluster.after(cluster.add(other, "echo"), 100);
+  const { cursor } = (await valueOf(fetchItems(next, {}))).items[0] ?? {};
+  expect(await fetchItems(next, { cursor })).toMatchObject({ ok: true });
+  await cluster.after(web.node.drain(), 10_000);
+  expect(await fetchItems(next, { cursor })).toMatchObject({ code: "INVALID_ARGUMENT" });
+});
+
 test("attempts and dead counts survive a restart from the disk", async () => {
   const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * 1_048_576);
   onTestFinished(() => log.close());
