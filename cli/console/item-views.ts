@@ -1,5 +1,6 @@
-/** The pages Items and Item, and the changes of items. `spillway items` lists with the same code. */
-import { parseTicket } from "../../sidecar/work/engine/ticket.ts";
+/** The pages Items and Item, and the changes of items. `spillway items` uses the same list. */
+import { TicketSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { readMessage } from "../../runtime/pure/read-message.ts";
 import {
   changeItems,
   explainItem,
@@ -67,7 +68,13 @@ export async function readItems(
 
 /** The Demand that a ticket names, or undefined if the text is not a ticket. */
 export function demandOfTicket(text: string): string | undefined {
-  return parseTicket(text)?.demand || undefined;
+  if (!/^[-\w]{1,256}$/.test(text)) return undefined;
+  try {
+    const { demand, nodeId, sequence } = readMessage(TicketSchema, Buffer.from(text, "base64url"));
+    return demand !== "" && nodeId !== "" && sequence > 0 ? demand : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function queuesOfTicket(source: ConsoleSource, ticket: string): Promise<Queues> {

@@ -253,8 +253,6 @@ export const modules: readonly Module[] = [
       "sidecar/process",
       // To find queues on disks that no sidecar reads.
       "sidecar/store/write-ahead-log.ts",
-      // To read the Demand from a ticket.
-      "sidecar/work/engine/ticket.ts",
       // What `spillway/relief` exports.
       "sidecar/store/relief-store.ts",
       "sidecar/store/store-contract.ts",
