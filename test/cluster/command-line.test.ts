@@ -306,6 +306,8 @@ test("the commands wrote nothing but their port forwards", async () => {
       }),
   );
   expect([...used].toSorted()).toEqual([
+    // `explain` tries to show the attempts, and is refused.
+    "get pods/exec",
     "get pods/portforward",
     "list capabilities",
     "list demands",
