@@ -1,0 +1,32 @@
+/** A worker whose failures end when the file `repaired` exists. */
+import { existsSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { Capability, CML, RejectError, RetryableError } from "spillway";
+
+export interface Mail {
+  readonly to: string;
+  /** How long sending takes. */
+  readonly sendMs?: number;
+  /** Every worker rejects the mail, with this as the code and as the message. */
+  readonly rejectWith?: string;
+}
+
+CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
+
+const mailer = new Capability<Mail, { sentTo: string }>(
+  { name: "mails", json: "mail" },
+  async ({ to, sendMs = 20, rejectWith }) => {
+    await delay(sendMs);
+    const isBroken = !existsSync("repaired");
+    if (rejectWith !== undefined) throw new RejectError(rejectWith, rejectWith);
+    if (isBroken && to.endsWith("@full.example")) {
+      throw new RetryableError("MAILBOX_FULL", `452 The mailbox of ${to} is full`);
+    }
+    if (isBroken && process.argv.includes("--wrong-password")) {
+      throw new RejectError("SMTP_AUTH", "535 The mail server has refused the password");
+    }
+    return { sentTo: to };
+  },
+  { concurrency: 2 },
+);
+process.once("SIGTERM", () => void mailer.close());
