@@ -1,6 +1,6 @@
 /** The folder `shop` under `spillway up --console`, and its console in Chromium. */
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join, relative } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished } from "vitest";
 import { eventually } from "./eventually.ts";
@@ -36,11 +36,20 @@ export class RunningShop {
     const port = await freePort();
     const apps = join(folder, "apps.yaml");
     writeFileSync(apps, readFileSync(apps, "utf8").replace("8080", String(port)));
-    const running = await startFolder(folder, port, ["--console"]);
-    const address = await eventually(() => /http:\S+#token=[\w-]+/.exec(running.output())?.[0]);
-    await eventually(() => {
-      expect(running.status().problems).toEqual([expect.stringContaining("invoices")]);
+    // The screenshots show the folder's name, which must not be a path of this machine.
+    const running = await startFolder(relative(repository, folder), port, ["--console"]);
+    return RunningShop.#attach(running).catch(async (error: unknown) => {
+      await running.remove();
+      throw error;
     });
+  }
+
+  static async #attach(running: RunningFolder): Promise<RunningShop> {
+    const address = await eventually(() => /http:\S+#token=[\w-]+/.exec(running.output())?.[0]);
+    await eventually(
+      () => expect(running.status().problems).toEqual([expect.stringContaining("invoices")]),
+      { intervalMs: 500 },
+    );
     const browser = await chromium.launch({
       executablePath: chromiumPath() ?? "",
       args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"],
@@ -96,7 +105,7 @@ export class RunningShop {
 
   /** A connection to the Redis listener of a producer. It is closed when the test ends. */
   async redis(): Promise<RespClient> {
-    const client = await RespClient.open(join(dirname(this.#sockets[0] ?? ""), "redis.sock"));
+    const client = await RespClient.open((this.#sockets[0] ?? "").replace(/sock$/, "resp"));
     onTestFinished(() => client.close());
     return client;
   }

@@ -88,7 +88,7 @@ export function DemandPage({ name }: { readonly name: string }) {
           <OtherProblems {...detail} />
           <Section
             title="Dead items by error"
-            aside={<Link href={paths.items({ demand: name })}>All items</Link>}
+            aside={<Link href={paths.items({ demand: name })}>All its items</Link>}
           >
             <Failures detail={detail} onChange={reading.reload} />
           </Section>

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { repository } from "../../support/running-folder.ts";
 import { RunningShop } from "../../support/running-shop.ts";
@@ -61,8 +61,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
   let shop: RunningShop;
   beforeAll(async () => {
     shop = await RunningShop.start();
+    return () => shop.stop();
   });
-  afterAll(() => shop.stop());
 
   async function openAt(path: string): Promise<Page> {
     const { origin, hash } = new URL(shop.address);

@@ -14,7 +14,7 @@ export interface Mail {
 CML.Config.useSidecar(process.env["SPILLWAY_SOCKET"] ?? "");
 
 const mailer = new Capability<Mail, { sentTo: string }>(
-  { name: "mails", json: "mail" },
+  { name: "mails", json: "mail", concurrency: 2 },
   async ({ to, sendMs = 20, rejectWith }) => {
     await delay(sendMs);
     const isBroken = !existsSync("repaired");
@@ -27,6 +27,5 @@ const mailer = new Capability<Mail, { sentTo: string }>(
     }
     return { sentTo: to };
   },
-  { concurrency: 2 },
 );
 process.once("SIGTERM", () => void mailer.close());
