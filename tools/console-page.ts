@@ -1,4 +1,4 @@
-/** Bundles cli/console/page into the four files that the console serves. Part of `npm run build`. */
+/** Bundles cli/console/page into the files that the console serves. `npm run build` runs it. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "rolldown";

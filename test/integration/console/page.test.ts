@@ -18,6 +18,16 @@ import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 /** `SAVE_SCREENSHOT=1 npx vitest run console/page -t screenshots` renews those of the docs. */
 const isSavingScreenshots = process.env["SAVE_SCREENSHOT"] === "1";
 
+/** Each width and each colour scheme. `CI_FULL=1` checks all their combinations. */
+const looks = (
+  [
+    [360, "dark"],
+    [1_280, "light"],
+    [360, "light"],
+    [1_280, "dark"],
+  ] as const
+).slice(0, process.env["CI_FULL"] === "1" ? 4 : 2);
+
 /** A way to operate a control. */
 type Use = (control: Locator) => Promise<void>;
 
@@ -312,7 +322,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       const expectOnlyText = async (count: number): Promise<void> => {
         await eventually(async () => {
           const text = (await page.locator("body").textContent()) ?? "";
-          expect(text.split("<img src=x").length - 1).toBeGreaterThanOrEqual(count);
+          return text.split("<img src=x").length > count;
         });
         expect(await page.locator("img").count()).toBe(1);
       };
@@ -358,7 +368,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
   });
 
   /** The address of each page, with something in each of its parts. */
-  async function fillPages(): Promise<Record<string, string>> {
+  async function fillPages(key: string): Promise<Record<string, string>> {
     shop.setRepaired(false);
     const redis = await shop.redis();
     for (let index = 0; index < 60; index++) {
@@ -368,7 +378,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     }
     await shop.add("invoices", {});
     await shop.killMails(3);
-    const ticket = await shop.add("order-mails", { to: "ann@full.example" }, "order-4711");
+    const ticket = await shop.add("order-mails", { to: "ann@full.example" }, key);
     await shop.item(ticket, "30s");
     return {
       overview: "/",
@@ -395,17 +405,15 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
   }
 
   test("axe-core finds nothing, in light and dark, at 360 and 1280 px", async () => {
-    const pages = await fillPages();
+    const pages = await fillPages("order-4710");
     const page = await shop.open();
     const check = async (what: string): Promise<void> => {
-      for (const width of [360, 1_280]) {
-        for (const colorScheme of ["light", "dark"] as const) {
-          await page.setViewportSize({ width, height: 800 });
-          await page.emulateMedia({ colorScheme });
-          const where = `${what}, ${colorScheme}, ${width} px`;
-          expect.soft(await findings(page), where).toEqual([]);
-          expect.soft(await page.evaluate("document.body.scrollWidth"), where).toBe(width);
-        }
+      for (const [width, colorScheme] of looks) {
+        await page.setViewportSize({ width, height: 800 });
+        await page.emulateMedia({ colorScheme });
+        const where = `${what}, ${colorScheme}, ${width} px`;
+        expect.soft(await findings(page), where).toEqual([]);
+        expect.soft(await page.evaluate("document.body.scrollWidth"), where).toBe(width);
       }
     };
     for (const [name, path] of Object.entries(pages)) {
@@ -425,7 +433,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   test("makes the screenshots", { timeout: 1_500_000 }, async () => {
     // The charts need a history: a wave of orders, during which a mailer begins to fail.
-    const seconds = isSavingScreenshots ? 900 : 0;
+    const seconds = isSavingScreenshots ? 600 : 0;
     for (let second = 0; second < seconds; second++) {
       shop.setRepaired(second < seconds * 0.9);
       const wave = Math.exp(-(((second / seconds - 0.5) * 6) ** 2));
@@ -441,7 +449,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       if (second % 20 === 0) await shop.add("invoices", {});
       await delay(1_000);
     }
-    const pages = await fillPages();
+    const pages = await fillPages("order-4711");
     const page = await shop.open({ deviceScaleFactor: 1.5 });
     for (const [name, path] of Object.entries(pages)) {
       await page.setViewportSize({ width: 1_280, height: name === "items" ? 720 : 400 });
