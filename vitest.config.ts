@@ -34,6 +34,7 @@ export default defineConfig({
               ? []
               : [
                   "test/integration/console/faults.test.ts",
+                  "test/integration/console/many-demands.test.ts",
                   "test/integration/full-relief.test.ts",
                   "test/integration/gossip.test.ts",
                   "test/integration/grpc-page.test.ts",

@@ -125,6 +125,8 @@ export interface DemandDetail extends Coverage {
 
 export interface HistoryPoint {
   readonly startAtMs: number;
+  /** Some pod has no record of this step, because it is silent or has started since. */
+  readonly isPartial: boolean;
   readonly waiting: number | null;
   readonly running: number | null;
   readonly addedPerSecond: number | null;

@@ -85,7 +85,7 @@ const maxCountedWorkers = 100;
 
 /**
  * A row for each worker of each Demand, and one for each Capability of a pod that no queue knows
- * of. The most failures come first.
+ * of. The most failures come first, but after a rollout the old pods must not hide the new ones.
  * @param activity Of the pods with queues that have responded.
  */
 export function workerRows(
@@ -134,6 +134,7 @@ export function workerRows(
   });
   return [...rows, ...unconnectedRows(sidecars, rows)].sort(
     (left, right) =>
+      Number(left.isGone) - Number(right.isGone) ||
       (right.failed ?? 0) - (left.failed ?? 0) ||
       left.name.localeCompare(right.name, "en", { numeric: true }),
   );

@@ -38,7 +38,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     request: demand.request,
     response: demand.response,
     problems: namedProblems(status).filter(concerns),
-    history: mergeHistory(activity),
+    history: mergeHistory(activity, coverage.silent.length),
     failures: mergeFailures(activity),
     queues: queueRows(demand, queues, status.sidecars),
     workers: workerRows(status.sidecars, activity).filter((row) => row.demand === name),

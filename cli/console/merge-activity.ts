@@ -2,7 +2,7 @@
  * Adds up the activity of a Demand's queues. No I/O.
  *
  * The steps of all pods begin at the same times of the wall clock. A step is the sum over the pods
- * that know it, and unknown if none does: history ends with its pod.
+ * that know it: partial if some do not, and unknown if none does. History ends with its pod.
  */
 import type { ReportedActivity, ReportedDemand, ReportedStep } from "../inspect/index.ts";
 import type { DemandRow, FailureGroup, HistoryPoint } from "./api.ts";
@@ -52,8 +52,11 @@ export function mergeRecent(
   };
 }
 
-/** @param pods The activity of one Demand at each pod that has responded. */
-export function mergeHistory(pods: readonly ReportedActivity[]): HistoryPoint[] {
+/**
+ * @param pods The activity of one Demand at each pod that has responded.
+ * @param silentCount The number of its other pods.
+ */
+export function mergeHistory(pods: readonly ReportedActivity[], silentCount = 0): HistoryPoint[] {
   const [first] = pods;
   if (first === undefined) return [];
   const { stepMs, bucketsMs } = first;
@@ -67,6 +70,7 @@ export function mergeHistory(pods: readonly ReportedActivity[]): HistoryPoint[] 
     const ran = steps.map((step) => step.ran);
     return {
       startAtMs,
+      isPartial: steps.length < pods.length + silentCount,
       waiting: sumOf(steps, (step) => step.waiting),
       running: sumOf(steps, (step) => step.running),
       addedPerSecond: perSecond((step) => step.added),

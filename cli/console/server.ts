@@ -14,11 +14,14 @@
  * - **Payloads, errors and keys are written by strangers.** They leave only as JSON strings, and
  *   the page shows them as text. Should it fail to, the content security policy runs no inline
  *   script and lets no request leave the origin. Nothing is cached, and no other page may frame it.
+ * - **Strangers cannot fill the process**, which under `spillway up` also runs the programs. It has
+ *   the guards of every public listener, and all responses share one copy of the page's files.
  * - **`--read-only` is enforced here**, and not by the page.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import { guardListener } from "../../runtime/listener/index.ts";
 import type { Changes, Failure, Reads } from "./api.ts";
 import { failureOf } from "./failure.ts";
 
@@ -53,6 +56,9 @@ const pageFiles = [
   { name: "icon.svg", type: "image/svg+xml", paths: ["/icon.svg"] },
 ];
 
+/** For connections that have not shown the token. A browser opens six, and does not pipeline. */
+const connectionLimits = { max: 128, isPublic: true, maxInFlight: 2 };
+
 const statusCodes = {
   invalid: 400,
   unauthorized: 401,
@@ -72,6 +78,7 @@ export async function startServer(routes: Routes, isReadOnly: boolean): Promise<
       void refuse(reply.headers(securityHeaders), noSuchPath);
     },
   });
+  const connections = guardListener(app.server, connectionLimits);
   app.addHook("onRequest", async (request, reply) => {
     void reply.headers(securityHeaders);
     return refuse(reply, foreignRequest(request));
@@ -79,13 +86,17 @@ export async function startServer(routes: Routes, isReadOnly: boolean): Promise<
   app.setNotFoundHandler(async (_request, reply) => refuse(reply, noSuchPath));
   app.setErrorHandler(async (error, _request, reply) => refuse(reply, failureOf(error)));
   for (const { name, type, paths } of pageFiles) {
-    const file = new URL(import.meta.resolve(`#console/${name}`));
+    const content = await readFile(new URL(import.meta.resolve(`#console/${name}`)));
     for (const path of paths) {
-      app.get(path, async (_request, reply) => reply.type(type).send(await readFile(file)));
+      app.get(path, async (_request, reply) => reply.type(type).send(content));
     }
   }
   await app.register(async (api) => {
-    api.addHook("onRequest", async (request, reply) => refuse(reply, wrongToken(request, token)));
+    api.addHook("onRequest", async (request, reply) => {
+      const failure = wrongToken(request, token);
+      if (failure === undefined) connections.exempt(request.socket);
+      return refuse(reply, failure);
+    });
     addRoutes(api, routes, isReadOnly);
   });
   const origin = await app.listen({ host: "127.0.0.1", port: 0 });

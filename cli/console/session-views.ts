@@ -1,8 +1,14 @@
 /** The page Sessions. Only handles, times and counts leave this file. */
 import { z } from "zod";
-import { endSessions, fetchIndexes, listSessions, searchSessions } from "../inspect/index.ts";
+import {
+  endSessions,
+  fetchIndexes,
+  listSessions,
+  searchSessions,
+  sentence,
+} from "../inspect/index.ts";
 import type { ChangeResult, Coverage, SessionList, TierList, TierRow } from "./api.ts";
-import type { ConsoleSource, SourceStatus } from "./source.ts";
+import type { ConsoleSource, SourceEndpoints, SourceStatus } from "./source.ts";
 
 const maxRows = 100;
 
@@ -43,11 +49,18 @@ function podsOfTier({ sidecars }: SourceStatus, tierName: string): string[] {
   );
 }
 
+/** Any pod reaches all shared sessions, so the silent ones matter only for other tiers. */
+async function podsToAsk(source: ConsoleSource, tierName: string): Promise<SourceEndpoints> {
+  const [{ tiers }, all] = await Promise.all([source.status(), source.endpoints()]);
+  const isShared = tiers.some(({ name, shared }) => name === tierName && shared === true);
+  return isShared ? { ...all, silent: [] } : all;
+}
+
 export async function readSessions(
   source: ConsoleSource,
   filter: SessionFilter,
 ): Promise<SessionList> {
-  const { endpoints, silent } = await source.endpoints();
+  const { endpoints, silent } = await podsToAsk(source, filter.tier);
   const readAtMs = Date.now();
   if ("index" in filter) {
     const { total, handles } = await searchSessions(endpoints, filter);
@@ -82,7 +95,7 @@ export async function revokeSessions(
   filter: SessionFilter,
   which: string,
 ): Promise<ChangeResult> {
-  const { endpoints } = await source.endpoints();
+  const { endpoints, silent } = await podsToAsk(source, filter.tier);
   const { handles, problems } =
     "index" in filter
       ? await searchSessions(endpoints, { ...filter, end: which })
@@ -90,5 +103,9 @@ export async function revokeSessions(
           handles: body.ended,
           problems: body.problems,
         }));
-  return { changed: handles.length, problems };
+  const unreached = [...silent.map(({ pod, reason }) => `${pod}: ${reason}`), ...problems];
+  return {
+    changed: handles.length,
+    problems: unreached.map((text) => `Sessions may still be valid. ${sentence(text)}`),
+  };
 }

@@ -10,6 +10,13 @@ import type { Mail } from "./shop/mailer.ts";
 import { chromiumPath } from "./skip-unless.ts";
 import { socketCall } from "./socket-client.ts";
 
+export function launchChromium(): Promise<Browser> {
+  return chromium.launch({
+    executablePath: chromiumPath() ?? "",
+    args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"],
+  });
+}
+
 export class RunningShop {
   readonly running: RunningFolder;
   /** With the token. */
@@ -50,11 +57,7 @@ export class RunningShop {
       () => expect(running.status().problems).toEqual([expect.stringContaining("invoices")]),
       { intervalMs: 500 },
     );
-    const browser = await chromium.launch({
-      executablePath: chromiumPath() ?? "",
-      args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"],
-    });
-    return new RunningShop(running, address, browser);
+    return new RunningShop(running, address, await launchChromium());
   }
 
   async stop(): Promise<void> {

@@ -10,7 +10,7 @@ export interface ChartSpec {
   readonly format: (value: number) => string;
   readonly series: readonly {
     readonly label: string;
-    readonly field: keyof HistoryPoint;
+    readonly field: Exclude<keyof HistoryPoint, "isPartial">;
     /** The name of a colour in page.css. */
     readonly colour: "blue" | "amber" | "green" | "red" | "violet";
   }[];
@@ -33,7 +33,11 @@ export function Chart(props: { readonly spec: ChartSpec; readonly of: readonly H
   const pointed = points[pointedIndex ?? -1];
   const shown = pointed ?? points.findLast((it) => series.some(({ field }) => it[field] !== null));
   const columns = [
-    { title: "Time", cell: (point: HistoryPoint) => formatClock(point.startAtMs) },
+    {
+      title: "Time",
+      cell: ({ startAtMs, isPartial }: HistoryPoint) =>
+        formatClock(startAtMs) + (isPartial ? ", not all pods" : ""),
+    },
     ...series.map(({ label, field }) => ({
       title: label,
       kind: "number" as const,
@@ -95,7 +99,8 @@ function usePlot(
   }, [spec]);
   useEffect(() => {
     const values = spec.series.map(({ field }) => points.map((point) => point[field]));
-    plot.current?.setData([points.map(({ startAtMs }) => startAtMs / 1_000), ...values]);
+    const times = points.map(({ startAtMs }) => startAtMs / 1_000);
+    plot.current?.setData([times, points.map(({ isPartial }) => Number(isPartial)), ...values]);
   }, [spec, points]);
   return frame;
 }
@@ -113,9 +118,10 @@ function plotOptions(
     height: heightPx,
     padding: [8, 16, 0, 0],
     legend: { show: false },
-    cursor: { y: false, drag: { x: false } },
+    cursor: { y: false, drag: { x: false }, points: { show: false } },
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)] },
     scales: {
+      partial: { range: [0, 1] },
       x: { range: (_, first, last) => [Math.min(first, last - minSpanSeconds), last] },
       y: { range: (_, __, highest) => [0, highest > 0 ? highest * 1.15 : 1] },
     },
@@ -138,6 +144,14 @@ function plotOptions(
     ],
     series: [
       {},
+      // It shades the steps that not all pods know.
+      {
+        scale: "partial",
+        width: 0,
+        fill: paint("grey-soft"),
+        paths: uPlot.paths.stepped?.({ align: 1 }),
+        points: { show: false },
+      },
       ...series.map(({ colour }) => ({
         stroke: paint(colour),
         width: 2,

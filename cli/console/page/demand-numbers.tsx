@@ -5,7 +5,7 @@ import type { Column } from "./table.tsx";
 import { None, stateWords, Value } from "./values.tsx";
 
 /** A count of items that leads to their list. */
-function countColumn(state: ItemState, field: "waiting" | "running" | "dead") {
+function countColumn(state: ItemState, field: "waiting" | "delayed" | "running" | "dead") {
   const cell = ({ name, isPartial, [field]: count }: DemandRow) => {
     const value = <Value of={count} isBad={state === "dead"} isPartial={isPartial} />;
     if (count === null || count === 0) return value;
@@ -40,6 +40,7 @@ function Workers({ workers, desiredWorkers }: DemandRow) {
 /** The numbers of a Demand: columns of the overview, and the head of its own page. */
 export const demandNumbers: readonly (Column<DemandRow> & { readonly title: string })[] = [
   countColumn("ready", "waiting"),
+  countColumn("delayed", "delayed"),
   countColumn("leased", "running"),
   countColumn("dead", "dead"),
   {

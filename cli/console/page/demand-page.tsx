@@ -92,11 +92,11 @@ export function DemandPage({ name }: { readonly name: string }) {
           >
             <Failures detail={detail} onChange={reading.reload} />
           </Section>
-          <Section title="The last hour">
+          <Section title="The last hour" aside={<PartialNote {...detail} />}>
             <History {...detail} />
           </Section>
           <Section title="Workers">
-            <WorkerTable workers={detail.workers} />
+            <WorkerTable {...detail} />
           </Section>
           <Section title="Queues">
             {detail.queues.length === 0 ? (
@@ -123,10 +123,10 @@ function OtherProblems({ problems }: DemandDetail) {
 }
 
 function Failures(props: { readonly detail: DemandDetail; readonly onChange: () => void }) {
-  const { failures, readAtMs, demand: row } = props.detail;
+  const { failures, readAtMs, silent, demand: row } = props.detail;
   const demand = row.name;
   if (failures.length === 0) {
-    return row.dead === 0 && !row.isPartial ? (
+    return row.dead !== null && silent.length === 0 ? (
       <Empty title="No dead items">
         Rejected items, and those without attempts left, show here.
       </Empty>
@@ -154,7 +154,8 @@ function Failures(props: { readonly detail: DemandDetail; readonly onChange: () 
       kind: "number",
       cell: ({ count }) => (
         <>
-          {formatNumber(count)} <Meter share={count / most} tone="red" />
+          <Value of={count} isPartial={silent.length > 0} />{" "}
+          <Meter share={count / most} tone="red" />
         </>
       ),
     },
@@ -170,6 +171,13 @@ function Failures(props: { readonly detail: DemandDetail; readonly onChange: () 
     },
   ];
   return <Table label="Errors" columns={columns} rows={failures} keyOf={({ code }) => code} />;
+}
+
+function PartialNote({ history }: DemandDetail) {
+  if (!history.some(({ isPartial }) => isPartial)) return null;
+  return (
+    <p class="footnote">Shaded: a pod is silent or has started since, so work may be missing.</p>
+  );
 }
 
 function History({ history }: DemandDetail) {

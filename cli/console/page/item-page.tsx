@@ -61,7 +61,7 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
           ["Ordering key", keyLink(item.orderingKey)],
         ]}
       />
-      <Section title="Attempts">
+      <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
         <Timeline {...item} />
       </Section>
       <Section title="Request and result" aside={toggle}>
@@ -75,15 +75,16 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
   );
 }
 
+const attemptsNote =
+  "The last 10, also from before it was tried again. Not those that were released.";
+
 const endWords = { running: "Running for", done: "Done after", failed: "Failed after" } as const;
 
-function Timeline({ attempts, attemptCount, createdAtMs, demand }: Item) {
-  const omitted = Math.max(0, attemptCount - attempts.length);
+function Timeline({ attempts, createdAtMs, demand }: Item) {
   const entry = (attempt: Attempt, index: number) => {
     const { worker, startAtMs, durationMs, end, code, message } = attempt;
     const before = attempts[index - 1];
     const sinceMs = before === undefined ? createdAtMs : before.startAtMs + before.durationMs;
-    const isWaitKnown = index > 0 || omitted === 0;
     return (
       <li class={end}>
         <span class="clock">{formatClock(startAtMs)}</span>
@@ -92,9 +93,7 @@ function Timeline({ attempts, attemptCount, createdAtMs, demand }: Item) {
             {endWords[end]} {formatDuration(durationMs)}
           </strong>{" "}
           at <Link href={paths.items({ demand, worker })}>{worker}</Link>
-          {isWaitKnown && (
-            <span class="muted"> · waited {formatDuration(startAtMs - sinceMs)}</span>
-          )}
+          <span class="muted"> · began {formatDuration(startAtMs - sinceMs)} later</span>
           {(code !== undefined || message !== undefined) && (
             <p class="error">
               {code !== undefined && <Link href={paths.items({ demand, code })}>{code}</Link>}{" "}
@@ -111,11 +110,6 @@ function Timeline({ attempts, attemptCount, createdAtMs, demand }: Item) {
         <span class="clock">{formatClock(createdAtMs)}</span>
         <div>
           <strong>Added</strong>
-          <span class="muted">
-            {attemptCount === 0 && attempts.length === 0 && " · no worker has begun it"}
-            {omitted > 0 &&
-              ` · only the last ${attempts.length} of ${attemptCount} attempts are kept`}
-          </span>
         </div>
       </li>
       {attempts.map(entry)}

@@ -50,7 +50,7 @@ export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
   return (
     <Page
       title="Items"
-      reading={{ ...reading, value: list }}
+      reading={{ ...reading, value: list && { ...list, silent: silentInEither(list, latest) } }}
       controls={<Filters filter={filter} />}
     >
       {(shown) => (
@@ -70,6 +70,11 @@ export function ItemsPage({ query }: { readonly query: URLSearchParams }) {
       )}
     </Page>
   );
+}
+
+function silentInEither(list: ItemList, latest: ItemList | undefined): ItemList["silent"] {
+  const all = [...list.silent, ...(latest?.silent ?? [])];
+  return [...new Map(all.map((it) => [it.pod, it])).values()];
 }
 
 function Filters({ filter }: { readonly filter: ItemFilter }) {
@@ -127,13 +132,17 @@ function NoItems({ filter, hasMore }: { readonly filter: ItemFilter; readonly ha
 
 /** Says how the list would change if it were read again, or returns undefined if it would not. */
 function describeChanges(list: ItemList, latest: ItemList): string | undefined {
-  const shown = new Map(list.items.map(({ ticket, state }) => [ticket, state]));
+  const shown = new Set(list.items.map(({ ticket }) => ticket));
   // Older items that have moved up from the next page are not new.
   const fromMs = list.next === undefined ? 0 : (list.items.at(-1)?.createdAtMs ?? 0);
   const added = latest.items.filter((it) => !shown.has(it.ticket) && it.createdAtMs > fromMs);
   if (added.length > 0) return `${added.length}${added.length === pageSize ? "+" : ""} new`;
-  const same = latest.items.filter(({ ticket, state }) => shown.get(ticket) === state);
-  return same.length === shown.size ? undefined : `${shown.size - same.length} changed`;
+  const states = new Map(latest.items.map(({ ticket, state }) => [ticket, state]));
+  const changed = list.items.filter(
+    ({ ticket, state, pod }) =>
+      states.get(ticket) !== state && !latest.silent.some((it) => it.pod === pod),
+  );
+  return changed.length === 0 ? undefined : `${changed.length} changed`;
 }
 
 function Rows(props: {

@@ -84,7 +84,7 @@ function Silent({ silent }: Pick<Coverage, "silent">) {
     <details class="banner warn">
       <summary>
         <strong>{countOf(silent.length, "pod")} did not answer:</strong> {names.join(", ")}
-        {more}. What {silent.length === 1 ? "it has" : "they have"} is missing below.
+        {more}. What {silent.length === 1 ? "it has" : "they have"} is old or missing below.
       </summary>
       <ul>
         {silent.map(({ pod, reason }) => (

@@ -8,7 +8,8 @@ import { Empty, Field, Loaded, Page, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { Meter, None, Time, Value } from "./values.tsx";
 
-function Fill({ entries, capacity }: TierRow) {
+function Fill({ entries, capacity, isPartial }: TierRow & { readonly isPartial: boolean }) {
+  if (isPartial) return <Value of={entries} isPartial />;
   if (entries === null || capacity === null) return <Value of={null} />;
   return (
     <>
@@ -23,7 +24,7 @@ function HitShare({ hits, misses }: TierRow) {
   return hits + misses === 0 ? <None /> : <>{formatShare(hits / (hits + misses))}</>;
 }
 
-const tierColumns: readonly Column<TierRow>[] = [
+const tierColumns = (isPartial: boolean): readonly Column<TierRow>[] => [
   {
     title: "SessionTier",
     cell: ({ name, isShared }) => (
@@ -32,15 +33,23 @@ const tierColumns: readonly Column<TierRow>[] = [
       </>
     ),
   },
-  { title: "Pods", kind: "number", cell: (row) => <Value of={row.fronts} /> },
-  { title: "Entries in their tables", kind: "number", cell: (row) => <Fill {...row} /> },
-  { title: "Hits", kind: "number", cell: (row) => <Value of={row.hits} /> },
-  { title: "Misses", kind: "number", cell: (row) => <Value of={row.misses} /> },
+  { title: "Pods", kind: "number", cell: (row) => <Value of={row.fronts} isPartial={isPartial} /> },
+  {
+    title: "Entries in their tables",
+    kind: "number",
+    cell: (row) => <Fill {...row} isPartial={isPartial} />,
+  },
+  { title: "Hits", kind: "number", cell: (row) => <Value of={row.hits} isPartial={isPartial} /> },
+  {
+    title: "Misses",
+    kind: "number",
+    cell: (row) => <Value of={row.misses} isPartial={isPartial} />,
+  },
   { title: "Share of hits", kind: "number", cell: (row) => <HitShare {...row} /> },
   {
     title: "Evictions",
     kind: "number",
-    cell: (row) => <Value of={row.evictions} isBad={!row.isShared} />,
+    cell: (row) => <Value of={row.evictions} isPartial={isPartial} isBad={!row.isShared} />,
   },
 ];
 
@@ -49,14 +58,19 @@ export function SessionsPage({ query: address }: { readonly query: URLSearchPara
   const filter = tier === undefined ? undefined : { tier, tag, index, query };
   return (
     <Page title="Sessions" reading={useRead("tiers", {}, 5_000)}>
-      {({ tiers }) =>
+      {({ tiers, silent }) =>
         tiers.length === 0 ? (
           <Empty title="There is no SessionTier">
             With a SessionTier, all processes of a pod, or all pods, share their logins.
           </Empty>
         ) : (
           <>
-            <Table label="Tiers" columns={tierColumns} rows={tiers} keyOf={({ name }) => name} />
+            <Table
+              label="Tiers"
+              columns={tierColumns(silent.length > 0)}
+              rows={tiers}
+              keyOf={({ name }) => name}
+            />
             {tiers.some(({ isShared }) => isShared) && (
               <p class="footnote">
                 The tables of a shared tier are caches. An eviction there signs nobody out.

@@ -1,4 +1,4 @@
-import type { WorkerRow } from "../api.ts";
+import type { WorkerList, WorkerRow } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { formatDuration, formatShare } from "./format.ts";
@@ -35,7 +35,7 @@ function FailedShare({ attempts, failed }: WorkerRow) {
   );
 }
 
-const numberColumns: readonly Column<WorkerRow>[] = [
+const numberColumns = (isPartial: boolean): readonly Column<WorkerRow>[] => [
   {
     title: "Slots in use",
     kind: "number",
@@ -44,8 +44,16 @@ const numberColumns: readonly Column<WorkerRow>[] = [
       return running === null || slots === null ? <Value of={null} /> : `${running} of ${slots}`;
     },
   },
-  { title: "Attempts", kind: "number", cell: (row) => <Value of={row.attempts} /> },
-  { title: "Failed", kind: "number", cell: (row) => <Value of={row.failed} isBad /> },
+  {
+    title: "Attempts",
+    kind: "number",
+    cell: (row) => <Value of={row.attempts} isPartial={isPartial} />,
+  },
+  {
+    title: "Failed",
+    kind: "number",
+    cell: (row) => <Value of={row.failed} isBad isPartial={isPartial} />,
+  },
   { title: "Share failed", kind: "number", cell: (row) => <FailedShare {...row} /> },
   {
     title: "Mean running time",
@@ -61,11 +69,8 @@ const idleColumn: Column<WorkerRow> = {
   cell: ({ idleReason }) => idleReason ?? <None />,
 };
 
-export function WorkerTable(props: {
-  readonly workers: readonly WorkerRow[];
-  readonly hasDemands?: boolean;
-}) {
-  const { workers, hasDemands } = props;
+export function WorkerTable(props: WorkerList & { readonly hasDemands?: boolean }) {
+  const { workers, silent, hasDemands } = props;
   if (workers.length === 0) {
     return (
       <Empty title="No workers">
@@ -76,7 +81,7 @@ export function WorkerTable(props: {
   const columns = [
     nameColumn,
     ...(hasDemands === true ? [demandColumn] : []),
-    ...numberColumns,
+    ...numberColumns(silent.length > 0),
     ...(workers.some(({ idleReason }) => idleReason !== undefined) ? [idleColumn] : []),
   ];
   const keyOf = ({ name, capability, demand }: WorkerRow) => [name, capability, demand].join();
@@ -86,11 +91,12 @@ export function WorkerTable(props: {
 export function WorkersPage() {
   return (
     <Page title="Workers" reading={useRead("workers", {}, 5_000)}>
-      {({ workers }) => (
+      {(list) => (
         <>
-          <WorkerTable workers={workers} hasDemands />
+          <WorkerTable {...list} hasDemands />
           <p class="footnote">
-            The worker with the most failures is first. Attempts count from the start of each queue.
+            The most failures come first, and pods that have gone last. Attempts count from the
+            start of each queue.
           </p>
         </>
       )}

@@ -4,6 +4,7 @@ import { ConsoleClient, startConsole } from "../../support/console-client.ts";
 import { startConsoleFolder } from "../../support/console-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { runCli, startFolder } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
 
 const demand = "thumbnails";
 
@@ -13,6 +14,11 @@ test("a silent pod is named, its numbers are unknown, and an action admits its d
   const add = async (pod: string): Promise<string> =>
     (await up.call(pod, `/v1/demands/${demand}/items`, {})).ticket;
   const tickets = [await add("web-0"), await add("web-1")];
+  for (const pod of ["web-0", "web-1"]) {
+    const path = "/v1/tiers/carts/sessions/ann-s-session";
+    const put = { method: "PUT", path, headers: { "spillway-tags": "ann" }, body: "cart" };
+    expect((await socketCall(up.sidecar(pod).socketPath, put)).status).toBeLessThan(300);
+  }
   const pid = up.sidecar("web-1").pid ?? NaN;
   process.kill(pid, "SIGSTOP");
   onTestFinished(() => void process.kill(pid, "SIGCONT"));
@@ -31,6 +37,10 @@ test("a silent pod is named, its numbers are unknown, and an action admits its d
     problems: [expect.stringMatching(/may or may not .* web-1/)],
   });
   await expect(up.client.read("item", { ticket: tickets[1] ?? "" })).rejects.toThrow(/^503 /);
+  expect(await up.client.change("end-sessions", { tier: "carts", tag: "ann" })).toEqual({
+    changed: 1,
+    problems: [expect.stringContaining("web-1")],
+  });
   const listed = runCli(["items", up.folder]);
   expect([listed.code, listed.stdout]).toEqual([1, expect.stringMatching(/\nweb-1: /)]);
 });

@@ -215,10 +215,15 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
   test("a pod that does not answer is named, and its numbers are unknown", async () => {
     const pid = shop.running.status().programs.find(({ name }) => name === "web")?.sidecar.pid;
     if (pid === undefined || pid === null) throw new Error("web-0 has no sidecar");
+    for (const order of [7, 8]) await shop.add("invoices", { order });
     const page = await openAt("/demands/invoices");
     await expectText(rows(page, "Queues").first(), /^web-0\s+\d/);
+    const items = await openAt("/items?demand=invoices");
+    await rows(items, "Items").first().waitFor();
     process.kill(pid, "SIGSTOP");
     try {
+      await expectText(items.locator(".banner summary"), "web-0");
+      expect(await button(items, /refresh/).count()).toBe(0);
       await expectText(page.locator(".banner summary"), "web-0");
       const row = rows(page, "Queues").filter({ hasText: "web-0" });
       await expectText(row, /^web-0(\s+unknown)+$/);
@@ -400,7 +405,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   async function findings(page: Page): Promise<string[]> {
     await page.evaluate(`if (!window.axe) { ${axe.source} }`);
-    const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
+    const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
     return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
   }
 

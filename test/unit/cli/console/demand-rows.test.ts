@@ -49,11 +49,11 @@ test("a Demand that nobody knows about has no number that is 0", () => {
   expect(Object.values(row).filter((value) => typeof value === "number")).toEqual([1]);
 });
 
-test("workers are added over queues and sorted by failures, also those that have gone", () => {
+test("workers are added over queues, and those that have gone come last", () => {
   const reports = [activity(["id-w1", 4, 1], ["id-old", 2, 2]), activity(["id-old", 2, 1])];
   expect(workerRows([...sidecars, silent("w1")], reports)).toMatchObject([
-    { name: "id-old", isGone: true, attempts: 4, failed: 3, meanRunMs: 50, running: 0 },
     { name: "w1", isGone: false, attempts: 4, failed: 1, running: 1, slots: null },
+    { name: "id-old", isGone: true, attempts: 4, failed: 3, meanRunMs: 50, running: 0 },
   ]);
 });
 

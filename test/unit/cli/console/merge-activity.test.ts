@@ -39,8 +39,8 @@ test("a pod that has restarted adds only to the steps that it has seen, without 
   const steady = [1, 2].map((index) => step(index, { done: 30, waiting: 5 }));
   const restarted = [step(2, { done: 30, waiting: 2, durationMs: 1_500 })];
   expect(history(steady, restarted)).toMatchObject([
-    { donePerSecond: 1, waiting: 5 },
-    { donePerSecond: 2, waiting: 7 },
+    { donePerSecond: 1, waiting: 5, isPartial: true },
+    { donePerSecond: 2, waiting: 7, isPartial: false },
   ]);
 });
 
@@ -48,7 +48,7 @@ test("a step that no pod knows is a gap, also after a hand-over", () => {
   const points = history([step(1, { waiting: 4 })], [step(3, { waiting: 4 })]);
   expect(points.map(({ waiting }) => waiting)).toEqual([4, null, 4]);
   const known = Object.entries(points[1] ?? {}).filter(([, value]) => value !== null);
-  expect(known).toEqual([["startAtMs", 2 * stepMs]]);
+  expect(Object.fromEntries(known)).toEqual({ startAtMs: 2 * stepMs, isPartial: true });
 });
 
 test("the running step has the rate of its own duration, and none in its first second", () => {
@@ -58,6 +58,10 @@ test("the running step has the rate of its own duration, and none in its first s
 
 test("a pod with a wrong clock cannot make the history longer than an hour", () => {
   expect(history([step(1)], [step(1_000_000)])).toHaveLength(120);
+});
+
+test("while one pod is silent, every step is partial", () => {
+  expect(mergeHistory([pod({ steps: [step(1)] })], 1)).toMatchObject([{ isPartial: true }]);
 });
 
 test("if all pods are silent, nothing is known", () => {
