@@ -1,7 +1,7 @@
 import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
 import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
-import { formatUsage, memoryAdvice } from "./queue-full.ts";
+import { formatUsage, fullRetryMs, keyFullRefusal, memoryAdvice } from "./queue-full.ts";
 import { defaultPriority, validateItem } from "./item-validation.ts";
 import { EndedItem, type KnownItem, Item, type ItemInit } from "./item.ts";
 import { failureOf } from "./item-attempts.ts";
@@ -9,9 +9,6 @@ import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { droppedOutcome } from "./ticket.ts";
-
-/** How long a producer should wait after QUEUE_FULL. */
-const fullRetryMs = 1_000;
 
 /**
  * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
@@ -44,7 +41,7 @@ export class DemandCalls {
       return;
     }
     const add: WaitingAdd = { calls: [call], request, options, contractTag, receivedAtMs: nowMs };
-    if (this.#replyToDuplicate(add, nowMs)) return;
+    if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
     if (this.#waiting.size === 0 && this.#canAdd(request.length)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse") {
@@ -82,7 +79,7 @@ export class DemandCalls {
     for (;;) {
       const add = this.#waiting.first();
       if (add === undefined) return;
-      if (this.#replyToDuplicate(add, nowMs)) {
+      if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) {
         this.#waiting.remove(add);
         continue;
       }
@@ -127,14 +124,16 @@ export class DemandCalls {
   redrive(input: Call<"redrive">, nowMs: number): void {
     const { call, sequence } = input;
     const item = this.#state.store.get(sequence);
-    const closed = this.#closedRefusal();
+    const keyFull =
+      item instanceof Item ? keyFullRefusal(this.#state, item.fairnessKey) : undefined;
+    const refusal = this.#closedRefusal() ?? keyFull;
     if (item === undefined) {
       this.#refuse(call, droppedOutcome());
     } else if (item instanceof EndedItem || item.state !== "dead") {
       const detail = `The item is ${item.state}. Only a dead item can be tried again.`;
       this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
-    } else if (closed !== undefined) {
-      this.#refuse(call, closed);
+    } else if (refusal !== undefined) {
+      this.#refuse(call, refusal);
     } else if (!this.#hasCapacity(item.request.length)) {
       this.#refuseFull(call, this.#queueFull(), nowMs);
     } else {
@@ -153,8 +152,10 @@ export class DemandCalls {
     }
     const found = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
     const sequences: number[] = [];
-    for (const item of found.slice(0, selection.limit)) {
+    for (const item of found) {
+      if (sequences.length >= selection.limit) break;
       if (action === "discard") store.discard(item);
+      else if (keyFullRefusal(this.#state, item.fairnessKey) !== undefined) continue;
       else if (this.#waiting.size === 0 && this.#hasCapacity(item.request.length)) {
         store.redrive(item, nowMs);
       } else break;
@@ -177,6 +178,7 @@ export class DemandCalls {
       deadlineAtMs: add.receivedAtMs + deadlineMs,
       lifetimeMs: deadlineMs,
       orderingKey: options.orderingKey,
+      fairnessKey: options.fairnessKey,
       idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
@@ -225,6 +227,18 @@ export class DemandCalls {
     for (const call of add.calls) {
       this.#refuse(call, { code: "IDEMPOTENCY_CONFLICT", detail, value: key ?? "" });
     }
+    return true;
+  }
+
+  /**
+   * An add whose fairness key is full never waits, even with `overflow: Wait`. Adds wait in one
+   * line, so it would hold up those of all other keys.
+   * @returns true if the add was refused.
+   */
+  #refuseIfKeyFull({ calls, options }: WaitingAdd): boolean {
+    const refusal = keyFullRefusal(this.#state, options.fairnessKey);
+    if (refusal === undefined) return false;
+    for (const call of calls) this.#refuse(call, refusal);
     return true;
   }
 

@@ -41,6 +41,8 @@ export interface AddItemOptions {
   readonly deadlineMs?: number;
   /** Items with the same key run one at a time, in the order of adding. 1 … 256 characters. */
   readonly orderingKey?: string;
+  /** Within a priority, keys take turns. Items without one share a key. 1 … 256 characters. */
+  readonly fairnessKey?: string;
   /** W3C trace context, at most 256 characters. */
   readonly traceparent?: string;
   /** The name of the producer, which outcomes carry. At most 256 characters. */

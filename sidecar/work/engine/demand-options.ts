@@ -3,8 +3,13 @@ import { largestPayloadBytes } from "./limits.ts";
 
 /** The settings of a Demand, plus limits that users cannot configure. */
 export interface DemandOptions extends DemandSettings {
-  readonly queue: DemandSettings["queue"] & typeof waitingLimits;
+  readonly queue: DemandSettings["queue"] & typeof waitingLimits & KeyCapacity;
   readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
+}
+
+interface KeyCapacity {
+  /** The most open items of one fairness key. If absent, one key may fill the queue. */
+  readonly maxItemsPerKey?: number;
 }
 
 const mebibyte = 1_048_576;

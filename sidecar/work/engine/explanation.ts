@@ -4,7 +4,8 @@
  */
 import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { KnownItem, DemandProvider, Item, ItemState } from "./item.ts";
+import { type KnownItem, type DemandProvider, Item, type ItemState } from "./item.ts";
+import { type LimitReason, limitReasons } from "./limit-reasons.ts";
 import { type ProgressAge, progressAge } from "./progress.ts";
 
 /** The maximum number of reasons of one kind. Each is about one provider. */
@@ -85,11 +86,16 @@ export type Reason =
 export interface Explanation {
   readonly state: ItemState;
   readonly reasons: readonly Reason[];
+  /** Absent if there are none. They are apart from `reasons`, whose codes are those of the API. */
+  readonly limits?: readonly LimitReason[];
 }
 
 /** The item's state and the reasons for it. For a ready item, this scans all providers. */
 export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
-  return { state: item.state, reasons: reasonsOf(state, item, nowMs) };
+  const reasons = reasonsOf(state, item, nowMs);
+  const isOpen = item instanceof Item && item.outcome === undefined;
+  const limits = isOpen ? limitReasons(state, item) : [];
+  return { state: item.state, reasons, ...(limits.length > 0 && { limits }) };
 }
 
 function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[] {

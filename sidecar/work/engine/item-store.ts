@@ -2,6 +2,7 @@ import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { DeadCounts, type DeadGroup, WorkerCounts } from "./failure-counts.ts";
+import { FairnessKeys } from "./fairness-keys.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import {
@@ -13,6 +14,7 @@ import {
   Item,
   type ItemLease,
   type ItemState,
+  laneOf,
   type Outcome,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
@@ -37,6 +39,7 @@ const noChanges: ReadonlySet<number> = new Set();
  */
 export class ItemStore {
   readonly ready = new ReadyQueue();
+  readonly fairnessKeys = new FairnessKeys();
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   readonly workers = new WorkerCounts();
   /** Whether the whole process is short of memory. */
@@ -185,6 +188,8 @@ export class ItemStore {
   /** ready → leased. */
   lease(item: Item, lease: ItemLease): void {
     expectState(item, item.state === "ready");
+    const lane = laneOf(item);
+    lane.level.endTurn(lane);
     this.ready.remove(item, false);
     this.#setState(item, "leased");
     lease.previous = item.lease;
@@ -247,9 +252,7 @@ export class ItemStore {
     expectState(item, item.outcome === undefined);
     this.#changed?.add(item.sequence);
     if (item.state === "leased") this.#endAttempt(item, nowMs);
-    this.ready.remove(item, true);
-    this.#timers.remove(item);
-    this.#countPending(item, -1);
+    this.#close(item);
     this.#byState[item.state].remove(item);
     item.state = state;
     item.outcome = outcome;
@@ -299,9 +302,7 @@ export class ItemStore {
       (known.state === "dead" ? this.#dead : this.#outcomes).remove(known);
     } else if (known instanceof Item) {
       if (known.state === "leased") takeFromProvider(known);
-      this.ready.remove(known, true);
-      this.#timers.remove(known);
-      this.#countPending(known, -1);
+      this.#close(known);
     }
     this.#remove(known);
   }
@@ -410,7 +411,16 @@ export class ItemStore {
   #append(item: Item): void {
     this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
     item.position = this.#lastPosition;
-    this.ready.joinKey(item);
+    this.ready.join(item, this.fairnessKeys.join(item));
+  }
+
+  /** Takes an item out of everything that lists or counts open items. */
+  #close(item: Item): void {
+    this.ready.remove(item, true);
+    this.#timers.remove(item);
+    this.#countPending(item, -1);
+    this.fairnessKeys.leave(laneOf(item).key);
+    item.lane = undefined;
   }
 
   #endAttempt(item: Item, nowMs: number): void {

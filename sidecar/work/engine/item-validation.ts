@@ -32,6 +32,7 @@ export function validateItem(
     validateDelay(options) ??
     validateString("idempotencyKey", options.idempotencyKey) ??
     validateString("orderingKey", options.orderingKey) ??
+    validateString("fairnessKey", options.fairnessKey) ??
     validateString("traceparent", options.traceparent) ??
     validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))

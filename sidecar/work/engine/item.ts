@@ -12,6 +12,7 @@
 import type { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { Lane } from "./fairness.ts";
 import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { Progress } from "./progress.ts";
 import { WorkError } from "./refusal.ts";
@@ -171,6 +172,7 @@ export interface ItemInit {
   /** The time from the start of a run to its deadline. Infinity if the item has no deadline. */
   readonly lifetimeMs: number;
   readonly orderingKey: string | undefined;
+  readonly fairnessKey?: string | undefined;
   readonly idempotencyKey: string | undefined;
   /**
    * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
@@ -195,6 +197,7 @@ export class Item implements ItemInit {
   /** The deadline of the current run. Each run gets the full `lifetimeMs`. */
   deadlineAtMs: number;
   readonly orderingKey: string | undefined;
+  readonly fairnessKey: string | undefined;
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
   readonly traceparent: string;
@@ -229,6 +232,8 @@ export class Item implements ItemInit {
   attempts = noAttempts;
   /** The number of its outcome in the queue's outcome log. 0 before the first outcome. */
   outcomeNumber = 0;
+  /** Where it waits whenever it is grantable. Set exactly while the item is open. */
+  lane: Lane<Item> | undefined;
   /** The item's indexes in the three heaps, or -1 while it is not in that heap. */
   readyIndex = -1;
   keyIndex = -1;
@@ -243,6 +248,7 @@ export class Item implements ItemInit {
     this.createdAtMs = init.createdAtMs;
     this.deadlineAtMs = init.deadlineAtMs;
     this.orderingKey = init.orderingKey;
+    this.fairnessKey = init.fairnessKey;
     this.idempotencyKey = init.idempotencyKey;
     this.digest = init.digest;
     this.traceparent = init.traceparent;
@@ -252,6 +258,12 @@ export class Item implements ItemInit {
     this.lifetimeMs = init.lifetimeMs;
     this.isAdopted = init.isAdopted ?? false;
   }
+}
+
+/** The lane of an open item. */
+export function laneOf({ lane, sequence }: Item): Lane<Item> {
+  if (lane !== undefined) return lane;
+  throw new WorkError("BROKEN_INVARIANT", `item ${String(sequence)} is not open`);
 }
 
 /** The states that an item never leaves. */

@@ -184,7 +184,8 @@ function isDead(entry: Entry | undefined): entry is DeadEntry {
 }
 
 function sizeOf(known: KnownItem): number {
-  const ownBytes = known instanceof EndedItem ? 0 : known.request.length;
+  const ownBytes =
+    known instanceof EndedItem ? 0 : known.request.length + 2 * (known.fairnessKey?.length ?? 0);
   const keyBytes = 2 * (known.orderingKey?.length ?? 0);
   return (
     entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)

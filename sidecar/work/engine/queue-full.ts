@@ -2,6 +2,26 @@
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import type { DemandState } from "./demand-state.ts";
 import { isRecent } from "./recent-errors.ts";
+import type { WorkRefusal } from "./refusal.ts";
+
+/** How long a producer should wait after QUEUE_FULL. */
+export const fullRetryMs = 1_000;
+
+/** @returns the refusal of one more item with this fairness key, or undefined if it has room. */
+export function keyFullRefusal(
+  { store, options }: DemandState,
+  fairnessKey: string | undefined,
+): WorkRefusal | undefined {
+  const bound = options.queue.maxItemsPerKey;
+  if (bound === undefined) return undefined;
+  const value = store.fairnessKeys.openItems(fairnessKey);
+  if (value < bound) return undefined;
+  const which = fairnessKey === undefined ? "no fairness key" : `the fairness key "${fairnessKey}"`;
+  const detail =
+    `The queue has ${String(value)} items with ${which}, and queue.maxItemsPerKey is ` +
+    `${String(bound)}. Try again later, or raise that limit.`;
+  return { code: "QUEUE_FULL", detail, bound, value, retryAfterMs: fullRetryMs };
+}
 
 /** The advice for a queue that counts as full although it is below its own limits. */
 export const memoryAdvice =

@@ -1,26 +1,21 @@
 /**
- * The ready items of a queue in grant order: highest priority first, and first in, first out within
- * a priority. An item gains one point of priority for each 30 s that it waits.
+ * The ready items of a queue in grant order: highest priority first. Within a priority the fairness
+ * keys take turns (fairness.ts), and each key is first in, first out. A priority gains one point
+ * for each 30 s that its oldest item has waited. The item whose turn it is does not decide that,
+ * or a new item would hold up the older ones of its priority.
  *
  * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
  * depends on positions alone, which move with the items to another pod and through a restart.
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/indexed-heap.ts";
-import type { Item } from "./item.ts";
+import { type FairnessKey, Lane, Level } from "./fairness.ts";
+import { type Item, laneOf } from "./item.ts";
 
 /** Waiting this long raises an item's priority by one. */
 export const agingStepMs = 30_000;
 
 const priorityCount = 10;
-
-const byOrder: HeapAccess<Item> = {
-  before: (left, right) => left.order < right.order,
-  indexOf: (item) => item.readyIndex,
-  setIndex: (item, index) => {
-    item.readyIndex = index;
-  },
-};
 
 const byPosition: HeapAccess<Item> = {
   before: (left, right) => left.position < right.position,
@@ -32,13 +27,13 @@ const byPosition: HeapAccess<Item> = {
 
 /** Each change costs O(log n). */
 export class ReadyQueue {
-  readonly #levels: readonly IndexedHeap<Item>[];
+  readonly #levels: readonly Level<Item>[];
   /** The open items of each ordering key. No heap is empty. */
   readonly #keys = new Map<string, IndexedHeap<Item>>();
   #grantable = 0;
 
   constructor() {
-    this.#levels = Array.from({ length: priorityCount }, () => new IndexedHeap<Item>(byOrder));
+    this.#levels = Array.from({ length: priorityCount }, () => new Level<Item>());
   }
 
   /** The number of items that could be granted now. */
@@ -46,8 +41,9 @@ export class ReadyQueue {
     return this.#grantable;
   }
 
-  /** Lists a new or redriven item under its ordering key. Its position is the highest so far. */
-  joinKey(item: Item): void {
+  /** Lists a new or redriven item under its keys. Its position is the highest so far. */
+  join(item: Item, fairnessKey: FairnessKey<Item>): void {
+    item.lane = this.#lane(fairnessKey, item.priority);
     const name = item.orderingKey;
     if (name === undefined) return;
     const key = this.#keys.get(name) ?? new IndexedHeap<Item>(byPosition);
@@ -58,7 +54,9 @@ export class ReadyQueue {
   /** Adds an item that has become ready. */
   add(item: Item): void {
     if (this.blockedBy(item) !== undefined) return;
-    this.#level(item).put(item);
+    const lane = laneOf(item);
+    lane.items.put(item);
+    lane.level.update(lane);
     this.#grantable += 1;
   }
 
@@ -69,7 +67,9 @@ export class ReadyQueue {
    */
   remove(item: Item, hasEnded: boolean): void {
     if (item.readyIndex >= 0) {
-      this.#level(item).remove(item);
+      const lane = laneOf(item);
+      lane.items.remove(item);
+      lane.level.update(lane);
       this.#grantable -= 1;
     }
     if (hasEnded) this.#leaveKey(item);
@@ -81,7 +81,7 @@ export class ReadyQueue {
     let best: Item | undefined;
     let bestPriority = -1;
     for (const level of this.#levels) {
-      const item = level.peek();
+      const item = level.oldest();
       if (item === undefined) continue;
       const priority = agedPriority(item, nowMs);
       if (
@@ -93,14 +93,14 @@ export class ReadyQueue {
         bestPriority = priority;
       }
     }
-    return best;
+    return best?.lane?.level.next();
   }
 
   /** When the oldest grantable item became ready. Undefined if there is none. */
   oldestSinceMs(): number | undefined {
     let oldest: number | undefined;
     for (const level of this.#levels) {
-      const item = level.peek();
+      const item = level.oldest();
       if (item !== undefined && (oldest === undefined || item.readySinceMs < oldest)) {
         oldest = item.readySinceMs;
       }
@@ -126,10 +126,14 @@ export class ReadyQueue {
     else if (wasHead && head.state === "ready") this.add(head);
   }
 
-  #level(item: Item): IndexedHeap<Item> {
-    const level = this.#levels[item.priority];
-    if (level === undefined) throw new RangeError(`priority ${String(item.priority)}`);
-    return level;
+  #lane(key: FairnessKey<Item>, priority: number): Lane<Item> {
+    const level = this.#levels[priority];
+    if (level === undefined) throw new RangeError(`priority ${String(priority)}`);
+    for (const lane of key.lanes) if (lane.level === level) return lane;
+    const lane = new Lane(key, level);
+    // `push` would reserve room for 16 more lanes in every key.
+    key.lanes = key.lanes.concat(lane);
+    return lane;
   }
 }
 

@@ -93,8 +93,8 @@ function isValidRecord({ sequence, item }: QueueRecord): boolean {
  */
 function canBeForwarded(item: Item): boolean {
   const { ticket, state, digest, traceparent, submitter, orderingKey, idempotencyKey } = item;
-  const strings = [state, digest, traceparent, item.producerId, item.worker];
-  const keys = [submitter, orderingKey, idempotencyKey];
+  const strings = [state, digest, traceparent, item.producerId, item.worker, item.schedule];
+  const keys = [submitter, orderingKey, idempotencyKey, item.fairnessKey, item.uniqueKey];
   const { kind } = item.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
@@ -121,6 +121,8 @@ function isValidItem(item: Item): boolean {
     hasValidTimes(item) &&
     item.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
+    isTime(item.scheduleEpochMs ?? 0) &&
+    Number.isSafeInteger(item.skippedTimes ?? 0) &&
     Number.isSafeInteger(item.position) &&
     Number.isSafeInteger(item.addNumber);
   return areNumbersValid && canBeForwarded(item);

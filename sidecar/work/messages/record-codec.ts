@@ -52,6 +52,8 @@ const itemTag = {
   worker: 0xea,
   startedMsAgo: 0xf1,
   durationMs: 0xf9,
+  fairnessKey: 0x192,
+  uniqueKey: 0x19a,
 } as const;
 
 type Fields = Omit<FieldWriter, "bytes" | "oneofChunk">;
@@ -129,10 +131,11 @@ export function encodeHotRecords({ call, kind }: ToQueue): Uint8Array | undefine
 
 /** @returns NaN if the item needs the generated codec. */
 function itemSize(item: Item): number {
-  const rare = item.provider ?? item.progress ?? item.deadlineInMs ?? item.lifetimeMs;
-  const hasEmpty = [item.ticket, item.submitter, item.orderingKey, item.idempotencyKey].includes(
-    "",
-  );
+  const ofSchedule = item.schedule ?? item.scheduleEpochMs ?? item.skippedTimes;
+  const rare = item.provider ?? item.progress ?? item.deadlineInMs ?? item.lifetimeMs ?? ofSchedule;
+  const { ticket, submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey } = item;
+  const texts = [ticket, submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey];
+  const hasEmpty = texts.includes("");
   const hasError = item.errors.length > 0 || (item.outcome && item.outcome.kind.case !== "result");
   if (rare !== undefined || hasEmpty || hasError === true) return NaN;
   const sizes = new FieldSizes();
@@ -172,6 +175,8 @@ function writeItem(to: Fields, item: Item): void {
   to.ascii(itemTag.worker, item.worker);
   to.double(itemTag.startedMsAgo, item.startedMsAgo);
   to.double(itemTag.durationMs, item.durationMs);
+  if (item.fairnessKey !== undefined) to.ascii(itemTag.fairnessKey, item.fairnessKey);
+  if (item.uniqueKey !== undefined) to.ascii(itemTag.uniqueKey, item.uniqueKey);
 }
 
 function writeResult(to: Fields, run: number, result: Uint8Array): void {
@@ -257,6 +262,8 @@ function readItem(reader: FieldReader): Item {
     worker: reader.ascii(itemTag.worker),
     startedMsAgo: reader.double(itemTag.startedMsAgo),
     durationMs: reader.double(itemTag.durationMs),
+    fairnessKey: reader.ascii(itemTag.fairnessKey) || undefined,
+    uniqueKey: reader.ascii(itemTag.uniqueKey) || undefined,
   };
 }
 

@@ -25,12 +25,15 @@ import type {
   LeaseAction,
 } from "../../../../sidecar/work/engine/index.ts";
 
+/** The options that only the engine has. */
+type EngineOnly = "fairnessKey";
+
 describe("the API's form is the engines' form", () => {
   // Equal, not only assignable to each other: a field that may be absent could be in one alone.
   test("of states, verbs, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
     expectTypeOf<Settlement>().toEqualTypeOf<LeaseAction>();
-    expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
+    expectTypeOf<AddOptions>().toEqualTypeOf<Omit<AddItemOptions, EngineOnly>>();
     expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorInfo>();
     expectTypeOf<PulledItem>().toEqualTypeOf<PulledWork>();
   });

@@ -26,6 +26,8 @@ const ordinary = {
   submitter: text,
   orderingKey: text,
   idempotencyKey: text,
+  fairnessKey: text,
+  uniqueKey: text,
   priority: count,
   acquired: count,
   failed: count,
@@ -52,6 +54,8 @@ const rare = [
   ...[{ provider: "" }, { progress: {} }, { deadlineInMs: 0 }, { lifetimeMs: 5 }],
   ...[{ errors: [{}] }, { outcome: {} }, { outcome: { kind: { case: "error", value: {} } } }],
   ...[{ ticket: "" }, { submitter: "" }, { orderingKey: "" }, { idempotencyKey: "" }],
+  ...[{ fairnessKey: "" }, { uniqueKey: "" }],
+  ...[{ schedule: "nightly" }, { scheduleEpochMs: 0 }, { skippedTimes: 0 }],
   { submitter: "Zoë" },
 ] as object[];
 const anyItem = fc.oneof(

@@ -1,0 +1,157 @@
+/** Random histories of one queue with one worker, for properties that are checked from outside. */
+import fc from "fast-check";
+import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { AddItemOptions, ItemState } from "../../sidecar/work/engine/index.ts";
+import { DemandRig, type RigProvider } from "./demand-rig.ts";
+import type { PartialDemandOptions } from "./engine-options.ts";
+
+const verbs = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
+
+export type Step =
+  | { readonly is: "add"; readonly options: AddItemOptions }
+  | { readonly is: "pull" }
+  | { readonly is: "move" }
+  | { readonly is: "pass"; readonly ms: number }
+  | { readonly is: (typeof verbs)[number]; readonly pick: number };
+
+/** Up to 120 steps, whose adds have these options. */
+export function stepsOf(options: fc.Arbitrary<AddItemOptions>): fc.Arbitrary<Step[]> {
+  const step = fc.oneof(
+    { weight: 10, arbitrary: fc.record({ is: fc.constant("add"), options }) },
+    { weight: 10, arbitrary: fc.constant({ is: "pull" }) },
+    { weight: 8, arbitrary: fc.record({ is: fc.constantFrom(...verbs), pick: fc.nat(20) }) },
+    { weight: 4, arbitrary: fc.record({ is: fc.constant("pass"), ms: fc.nat(400) }) },
+    { weight: 1, arbitrary: fc.constant({ is: "move" }) },
+  );
+  return fc.array(step, { maxLength: 120 });
+}
+
+/** Gives the records and leases of one queue to another, as a hand-over does. */
+export function moveQueue(from: DemandRig, to: DemandRig): DemandRig {
+  const { queue, nowMs } = from;
+  const leases = new Map(queue.runningLeases(nowMs).map((it) => [Number(it.sequence), it]));
+  const items = queue.sequences().flatMap((sequence) => {
+    const record = queue.record(sequence, nowMs);
+    return record === undefined ? [] : { record, recordedAtMs: nowMs, lease: leases.get(sequence) };
+  });
+  to.nowMs = Math.max(to.nowMs, nowMs);
+  items.sort((one, other) => one.record.position - other.record.position);
+  to.queue.adopt(items, to.nowMs);
+  to.queue.advance(to.nowMs);
+  return to;
+}
+
+/** An item as its producer and its worker have seen it. */
+export interface SeenItem {
+  readonly ticket: string;
+  readonly options: AddItemOptions;
+  /** The request of each of its grants. */
+  readonly granted: number[];
+}
+
+/** Plays steps. The worker has credit only during a `pull`, and for one item. */
+export class QueuePlayer {
+  rig: DemandRig;
+  worker: RigProvider;
+  /** In the order of adding or redriving. */
+  readonly items = new Map<string, SeenItem>();
+  /** Each add, with the ticket that it got. Its request is its index. */
+  readonly adds: { readonly options: AddItemOptions; readonly ticket: string | undefined }[] = [];
+  readonly #options: PartialDemandOptions;
+  #sequences = new Map<string, number>();
+  #incarnation = 7;
+
+  constructor(options: PartialDemandOptions = {}) {
+    this.#options = { lease: { durationMs: 1e9 }, ...options };
+    this.rig = new DemandRig(this.#options);
+    this.worker = this.rig.provider("worker-0");
+  }
+
+  /** @returns the item that a `pull` got. */
+  play(step: Step): SeenItem | undefined {
+    if (step.is === "pull") return this.#pull();
+    if (step.is === "add") this.#add(step.options);
+    else if (step.is === "pass") this.rig.pass(step.ms);
+    else if (step.is === "move") this.#move();
+    else this.#act(step.is, step.pick);
+    return undefined;
+  }
+
+  inState(...states: ItemState[]): SeenItem[] {
+    return [...this.items.values()].filter((item) =>
+      states.some((state) => state === this.rig.queue.item(this.sequenceOf(item))?.state),
+    );
+  }
+
+  sequenceOf({ ticket }: SeenItem): number {
+    return this.rig.queue.adoptedSequence(ticket) ?? this.#sequences.get(ticket) ?? 0;
+  }
+
+  leaseOf(item: SeenItem): Lease {
+    const sequence = BigInt(this.sequenceOf(item));
+    const { delivery = 0 } = this.rig.queue.record(Number(sequence), 0) ?? {};
+    return { $typeName: "spillway.work.v1.Lease", sequence, delivery };
+  }
+
+  #add(options: AddItemOptions): void {
+    const reply = this.rig.tryAdd(options, Uint8Array.of(this.adds.length));
+    this.adds.push({ options, ticket: reply?.kind === "added" ? reply.ticket : undefined });
+    if (reply?.kind !== "added" || !reply.created) return;
+    this.items.set(reply.ticket, { ticket: reply.ticket, options, granted: [] });
+    this.#sequences.set(reply.ticket, reply.sequence);
+  }
+
+  #pull(): SeenItem | undefined {
+    this.rig.effects.length = 0;
+    this.worker.credit(1);
+    const [delivery] = this.worker.deliveries();
+    if (delivery === undefined) this.worker.credit(-1);
+    const item = this.items.get(delivery?.ticket ?? "");
+    item?.granted.push(delivery?.request[0] ?? -1);
+    return item;
+  }
+
+  #move(): void {
+    this.#incarnation += 1;
+    const self = { nodeId: "web-0", incarnation: this.#incarnation };
+    this.rig = moveQueue(this.rig, new DemandRig(this.#options, { self }));
+    this.#sequences = new Map();
+    this.worker = this.rig.open("worker-0");
+    const held = this.inState("leased").map((item) => this.leaseOf(item));
+    this.worker.hello({ held, heldOfIncarnation: this.#incarnation });
+  }
+
+  #act(verb: (typeof verbs)[number], pick: number): void {
+    const open: ItemState[] = ["ready", "delayed", "leased"];
+    const states: ItemState[] = verb === "cancel" ? open : [verb === "redrive" ? "dead" : "leased"];
+    const candidates = this.inState(...states);
+    const item = candidates[pick % candidates.length];
+    if (item === undefined) return;
+    if (verb === "cancel") this.rig.cancel(this.sequenceOf(item));
+    else if (verb !== "redrive") this.worker[verb](this.leaseOf(item));
+    else if (this.rig.redrive(this.sequenceOf(item))?.kind === "redriven") {
+      this.items.delete(item.ticket);
+      this.items.set(item.ticket, item);
+    }
+  }
+}
+
+/** The ready items that no earlier open item with the same ordering key holds back. */
+export function unblockedItems(player: QueuePlayer): SeenItem[] {
+  const open = player.inState("ready", "delayed", "leased");
+  return player.inState("ready").filter((item) => {
+    const key = item.options.orderingKey;
+    return key === undefined || open.find(({ options }) => options.orderingKey === key) === item;
+  });
+}
+
+/** Adds with few fairness keys, priorities and ordering keys, so that they meet. */
+export const mixedAdds: fc.Arbitrary<AddItemOptions> = fc.record(
+  {
+    fairnessKey: fc.constantFrom("a", "a", "b", "c"),
+    priority: fc.constantFrom(4, 4, 4, 7),
+    orderingKey: fc.integer({ min: 1, max: 8 }).map(String),
+    delayMs: fc.constantFrom(0, 0, 0, 300),
+  },
+  { requiredKeys: [] },
+);

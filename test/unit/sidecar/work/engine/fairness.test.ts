@@ -1,0 +1,101 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import {
+  mixedAdds,
+  QueuePlayer,
+  type SeenItem,
+  stepsOf,
+  unblockedItems,
+} from "../../../../support/queue-steps.ts";
+
+const priorityOf = ({ options }: SeenItem): number => options.priority ?? 4;
+const laneOf = (item: SeenItem): string => `${priorityOf(item)}/${item.options.fairnessKey ?? ""}`;
+
+test("while a key waits, no other key of its priority is granted twice", () => {
+  const property = fc.property(stepsOf(mixedAdds), (steps) => {
+    const player = new QueuePlayer();
+    /** For each waiting lane, the lanes that were served since it began to wait. */
+    const overtakers = new Map<string, string[]>();
+    for (const step of steps) {
+      const waiting = unblockedItems(player);
+      const lanes = new Set(waiting.map(laneOf));
+      for (const lane of overtakers.keys()) if (!lanes.has(lane)) overtakers.delete(lane);
+      const item = player.play(step);
+      if (step.is === "move") overtakers.clear();
+      if (step.is === "pull") expect(item === undefined).toBe(waiting.length === 0);
+      if (item === undefined) continue;
+      expect(waiting).toContain(item);
+      expect(priorityOf(item)).toBe(Math.max(...waiting.map(priorityOf)));
+      for (const lane of new Set(
+        waiting.filter((it) => priorityOf(it) === priorityOf(item)).map(laneOf),
+      )) {
+        const earlier = overtakers.get(lane) ?? [];
+        expect(earlier).not.toContain(laneOf(item));
+        overtakers.set(lane, lane === laneOf(item) ? [] : [...earlier, laneOf(item)]);
+      }
+    }
+  });
+  fc.assert(property, { numRuns: 150 });
+});
+
+test("a small tenant's item is the second grant behind 10,000 of another", () => {
+  const rig = new DemandRig({ queue: { maxItems: 20_000 } });
+  for (let count = 0; count < 10_000; count++) rig.add({ fairnessKey: "large" });
+  const small = rig.add({ fairnessKey: "small" });
+  expect(rig.queue.explain(small, rig.nowMs)?.limits).toEqual([
+    { code: "TAKING_TURNS", otherKeys: 1 },
+  ]);
+  const granted = rig.provider("worker-0", 4).deliveries();
+  expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, small, 2, 3]);
+});
+
+test("a new item whose turn it is does not cost its priority the age of older items", () => {
+  const rig = new DemandRig();
+  for (const priority of [4, 4, 3]) rig.add({ priority, fairnessKey: "old" });
+  rig.pass(90_000);
+  rig.add({ fairnessKey: "new" });
+  const granted = rig.provider("worker-0", 4).deliveries();
+  expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, 4, 2, 3]);
+});
+
+test("a key has at most maxItemsPerKey open items, and is refused only then", () => {
+  const property = fc.property(stepsOf(mixedAdds), (steps) => {
+    const player = new QueuePlayer({ queue: { maxItemsPerKey: 3 } });
+    const count = (key: string | undefined): number =>
+      player.inState("ready", "delayed", "leased").filter((it) => it.options.fairnessKey === key)
+        .length;
+    for (const step of steps) {
+      const isFull = step.is === "add" && count(step.options.fairnessKey) === 3;
+      player.play(step);
+      if (step.is === "add") expect(player.adds.at(-1)?.ticket === undefined).toBe(isFull);
+      expect(Math.max(...["a", "b", "c", undefined].map(count))).toBeLessThanOrEqual(3);
+    }
+  });
+  fc.assert(property, { numRuns: 60 });
+});
+
+test("a full key is refused by name, and does not make other keys wait", () => {
+  const rig = new DemandRig({ queue: { maxItemsPerKey: 1, overflow: "wait" } });
+  rig.add({ fairnessKey: "a" });
+  const detail = expect.stringMatching(/"a".*queue.maxItemsPerKey is 1/) as string;
+  expect(rig.tryAdd({ fairnessKey: "a" })).toMatchObject({
+    refusal: { code: "QUEUE_FULL", detail },
+  });
+  expect(rig.tryAdd({ fairnessKey: "b" })?.kind).toBe("added");
+  expect(rig.tryAdd({ fairnessKey: "" })).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
+});
+
+test("a redrive of all dead items passes over those of a full key", () => {
+  const rig = new DemandRig({ queue: { maxItemsPerKey: 1 } });
+  const worker = rig.provider("worker-0", 2);
+  for (const fairnessKey of ["a", "b"]) {
+    rig.add({ fairnessKey });
+    worker.reject();
+  }
+  rig.add({ fairnessKey: "a" });
+  const selection = { limit: 1 };
+  expect(rig.handle({ type: "deadItems", call: 99, action: "redrive", selection })).toMatchObject([
+    { reply: { sequences: [2], left: 1 } },
+  ]);
+});
