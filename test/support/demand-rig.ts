@@ -249,13 +249,18 @@ export class RigProvider {
 
   fail(
     lease = this.lease(),
-    fields: { readonly retryable?: boolean; readonly delayMs?: number } = {},
+    fields: {
+      readonly retryable?: boolean;
+      readonly delayMs?: number;
+      readonly holdKeyMs?: number;
+    } = {},
   ): RigSettled {
     const error = rigError(fields.retryable ?? true);
     const value = {
       lease,
       error,
       ...(fields.delayMs !== undefined && { delayMs: fields.delayMs }),
+      ...(fields.holdKeyMs !== undefined && { holdKeyMs: fields.holdKeyMs }),
     };
     return settledIn(this.say({ case: "fail", value }), this.channel);
   }

@@ -14,6 +14,7 @@ import type { EndState } from "./item-store.ts";
 import { maxDurationMs } from "./limits.ts";
 import { leaseOf, maxLeasesPerMessage, toProvider } from "./messages.ts";
 import { addedTicketOf, isReceipt, type Receipts } from "./receipts.ts";
+import { type AdoptedRecord, isStateRecord } from "./state-records.ts";
 
 /** An item to adopt: its latest record, and its lease if a provider is working on it. */
 export interface AdoptableItem {
@@ -31,7 +32,7 @@ export function inQueueOrder(items: readonly AdoptableItem[]): AdoptableItem[] {
 }
 
 /**
- * @returns the new item, or undefined if it was already adopted or the record is only a receipt.
+ * @returns the new item, or undefined if it was already adopted or the record is not an item.
  */
 export function adoptItem(
   state: DemandState,
@@ -41,6 +42,10 @@ export function adoptItem(
   const { store, tickets } = state;
   if (store.adoptedSequence(record.ticket) !== undefined) return undefined;
   const sequence = tickets.next();
+  if (isStateRecord(record)) {
+    adoptStateRecord(state, { record, recordedAtMs, sequence });
+    return undefined;
+  }
   adoptReceipt(store.receipts, record, sequence, nowMs);
   if (isReceipt(record)) return undefined;
   const item = itemFromRecord(record, sequence, recordedAtMs);
@@ -60,6 +65,11 @@ export function adoptItem(
   const wasInFlight = record.state === "leased" || lease !== undefined;
   if (wasInFlight && item.state === "ready") item.interrupted += 1;
   return item;
+}
+
+function adoptStateRecord({ store }: DemandState, adopted: AdoptedRecord): void {
+  if (store.records.adoptedSequence(adopted.record.ticket) !== undefined) return;
+  if (adopted.record.state === "hold") store.limiter.adoptHold(adopted);
 }
 
 /** An item may return to a queue that has only its receipt. One ticket must identify one record. */

@@ -21,6 +21,7 @@ import type {
   OtherPod,
 } from "./replication-events.ts";
 import { type AddedTicket, addedTicketOf, isReceipt, receiptLimits } from "./receipts.ts";
+import { isStateRecord } from "./state-records.ts";
 
 /** How many takeovers are remembered, for repeated Gives, claims and fencing. */
 const maxRememberedTakeovers = 100;
@@ -216,7 +217,7 @@ export class BackupRole {
     this.#adopting.shift();
     Object.assign(takeover, { calls: [], items: [], adopted: 0 });
     if (calls.length === 0) {
-      const realItems = items.filter(({ record }) => !isReceipt(record));
+      const realItems = items.filter(({ record }) => !isReceipt(record) && !isStateRecord(record));
       this.#queue.countRescued(
         realItems.filter(({ record }) => record.outcome === undefined).length,
       );

@@ -1,10 +1,22 @@
 import type { DemandSettings } from "../../../resources/settings/index.ts";
+import type { Rate } from "../../../runtime/pure/token-bucket.ts";
 import { largestPayloadBytes } from "./limits.ts";
 
 /** The settings of a Demand, plus limits that users cannot configure. */
 export interface DemandOptions extends DemandSettings {
   readonly queue: DemandSettings["queue"] & typeof waitingLimits & KeyCapacity;
   readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
+  /** The most live leases. Whole numbers from 1. */
+  readonly maxRunning?: Scoped<number>;
+  /** The most grants, including those of retries. `burst` is a whole number. */
+  readonly rateLimit?: Scoped<Rate>;
+}
+
+interface Scoped<T> {
+  /** The limit of the whole queue. */
+  readonly demand?: T;
+  /** The limit of each fairness key. Items without one share a key. */
+  readonly perKey?: T;
 }
 
 interface KeyCapacity {

@@ -24,6 +24,7 @@ import {
   type DemandProvider,
   Item,
   type ItemLease,
+  laneOf,
   type LeaseEnd,
 } from "./item.ts";
 import { contractTagOf } from "./contract-cache.ts";
@@ -253,12 +254,21 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
   return {
     lease: fail.lease,
     end: "fail",
-    apply: (item) => {
+    apply: (item, lease) => {
+      const { nowMs } = from;
       const error = errorInfoOf(fail.error, true);
       const delayMs =
         fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
+      const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
+      if (holdMs > 0) state.store.limiter.hold(laneOf(item).key, nowMs + holdMs);
+      if (holdMs > 0 && error.retryable) {
+        state.settler.release(item, lease, { nowMs, delayMs: delayMs ?? 0 });
+        // A duplicate of this message is recognized by the way in which the lease ended.
+        lease.end = "fail";
+        return SettledStatus.ACCEPTED;
+      }
       const attempt = { error, reason: error.message, delayMs };
-      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
+      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs });
       return SettledStatus.ACCEPTED;
     },
   };

@@ -147,6 +147,7 @@ export class DemandQueue {
    */
   begin(nowMs: number): void {
     const { store, options } = this.#state;
+    store.limiter.advance(nowMs);
     // Trim first, so that an outcome can be read until the next tick even under the tightest
     // limits.
     store.trim(options, nowMs);
@@ -302,16 +303,20 @@ export class DemandQueue {
     return this.#state.store.takeChanges();
   }
 
-  /** Sequences of all records: items and detached receipts. */
+  /** Sequences of all records: items, detached receipts and state records. */
   sequences(): number[] {
     const { store } = this.#state;
-    return [...store.all(), ...store.receipts.detached.values()].map(({ sequence }) => sequence);
+    const own = [...store.all(), ...store.receipts.detached.values()];
+    return [...own.map(({ sequence }) => sequence), ...store.records.sequences()];
   }
 
-  /** The sequence of the record that was adopted with this ticket: an item or a receipt. */
+  /** The sequence of the record that was adopted with this ticket, of any kind. */
   adoptedRecordSequence(ticket: string): number | undefined {
+    const { receipts, records } = this.#state.store;
     return (
-      this.adoptedSequence(ticket) ?? this.#state.store.receipts.detached.get(ticket)?.sequence
+      this.adoptedSequence(ticket) ??
+      receipts.detached.get(ticket)?.sequence ??
+      records.adoptedSequence(ticket)
     );
   }
 
@@ -344,12 +349,12 @@ export class DemandQueue {
     for (const it of [...store.all()]) if (tickets.has(ticketOf(it, writer))) store.drop(it);
   }
 
-  /** The record of an item or of a detached receipt. Undefined if neither exists any more. */
+  /** The record with this sequence, of any kind. Undefined if it does not exist any more. */
   record(sequence: number, nowMs: number): ItemRecord | undefined {
     const { store } = this.#state;
     const item = store.get(sequence);
     return item === undefined
-      ? store.receipts.record(sequence)
+      ? (store.receipts.record(sequence) ?? store.records.record(sequence, nowMs))
       : toRecord(item, this.#state, nowMs);
   }
 
@@ -369,6 +374,7 @@ export class DemandQueue {
    * @returns the old and new identifiers of their leases.
    */
   adopt(items: readonly AdoptableItem[], nowMs: number): MovedLease[] {
+    if (this.#adoptedCount === 0) this.dropTokens(nowMs);
     this.#adoptedCount += items.length;
     return items.flatMap((adoptable) => {
       const ticket = parseTicket(adoptable.record.ticket);
@@ -379,6 +385,29 @@ export class DemandQueue {
       const to = { toSequence: wire.sequence, toDelivery: wire.delivery };
       return [create(MovedLeaseSchema, { fromSequence, fromDelivery, ...to })];
     });
+  }
+
+  /** Empties the buckets of the rate limits, because another pod may just have used them. */
+  dropTokens(nowMs: number): void {
+    this.#state.store.limiter.dropTokens(nowMs);
+  }
+
+  /** From now on, each grant counts against `burst` until `grantsSent` reports it. */
+  holdGrants(): void {
+    this.#state.store.limiter.holdsGrants = true;
+  }
+
+  /** The number of grants so far. */
+  get grantCount(): number {
+    return this.#state.counters.granted;
+  }
+
+  /**
+   * Reports that grants have left the pod, or never will. This can move `nextDeadlineMs`.
+   * @param through the `grantCount` after the last tick whose effects were released.
+   */
+  grantsSent(through: number, nowMs: number): void {
+    this.#state.store.limiter.grantsSent(through, nowMs);
   }
 
   /** The number of items that `adopt` was given. */
@@ -416,10 +445,10 @@ export class DemandQueue {
     return this.#state.store.size;
   }
 
-  /** The number of records: all items, and the detached receipts. */
+  /** The number of records of all kinds. */
   get size(): number {
-    const { size, receipts } = this.#state.store;
-    return size + receipts.detached.size;
+    const { size, receipts, records } = this.#state.store;
+    return size + receipts.detached.size + records.size;
   }
 
   /** How many items the limits allow, including ended ones. Adoption can exceed this. */
@@ -546,6 +575,7 @@ export class DemandQueue {
     state.removedUntilMs = Infinity;
     const contractChanged = !sameContract(state.contract, contract);
     state.options = options;
+    state.store.limiter.configure(options);
     state.paused = options.paused;
     state.contract = contract;
     if (contractChanged) state.mismatches.clear();

@@ -41,7 +41,7 @@ interface SettledBatch {
 export class DemandState {
   readonly name: string;
   readonly components: DemandComponents;
-  readonly store = new ItemStore();
+  readonly store: ItemStore;
   readonly channels = new DemandChannels();
   /** The providers that were refused because of their contract. Only used in explanations. */
   readonly mismatches = new Mismatches();
@@ -101,6 +101,8 @@ export class DemandState {
     this.components = components;
     this.contractCache = new ContractCache(components.compareContracts);
     this.tickets = components.tickets;
+    this.store = new ItemStore(this.tickets);
+    this.store.limiter.configure(spec.options);
     this.settler = new Settler(this.store, components.random, {
       ended: (item) => {
         if (item.state === "done") this.counters.done += 1;

@@ -29,7 +29,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     pendingItems: store.pendingItems,
     pendingBytes: store.pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
-    blockedItems: store.counts().ready - (state.paused ? 0 : store.ready.grantable),
+    blockedItems: store.counts().ready - (state.paused ? 0 : store.limiter.runnableItems(nowMs)),
     waiters,
     oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),
     desiredProviders: options.desiredProviders,

@@ -94,7 +94,7 @@ export interface Explanation {
 export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
   const reasons = reasonsOf(state, item, nowMs);
   const isOpen = item instanceof Item && item.outcome === undefined;
-  const limits = isOpen ? limitReasons(state, item) : [];
+  const limits = isOpen ? limitReasons(state, item, nowMs) : [];
   return { state: item.state, reasons, ...(limits.length > 0 && { limits }) };
 }
 

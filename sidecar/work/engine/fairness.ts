@@ -22,14 +22,38 @@ const byOrder: HeapAccess<Queued> = {
   },
 };
 
+/** What a key, or a whole queue, uses of its limits. See limiter.ts. */
+export interface Usage {
+  /** The number of live leases. */
+  running: number;
+  /** The number of grants that have reserved a token and have not left the pod yet. */
+  unsent: number;
+  /** When the token bucket will be full. */
+  fullAtMs: number;
+}
+
 /** The state of one fairness key. */
-export class FairnessKey<T extends Queued> {
+export class FairnessKey<T extends Queued> implements Usage {
   /** Empty for the items without a key. */
   readonly name: string;
   /** One for each priority that the key has used. */
   lanes: readonly Lane<T>[] = [];
   /** Its ready, delayed and leased items. */
   openItems = 0;
+  /** The items in its lanes. */
+  queuedItems = 0;
+  /** A limit keeps its lanes out of the round. */
+  isBlocked = false;
+  running = 0;
+  unsent = 0;
+  fullAtMs = -Infinity;
+  heldUntilMs = -Infinity;
+  /** The sequence of its hold's record. */
+  holdSequence: number | undefined;
+  /** The heap that has its timer, if any. */
+  timers: IndexedHeap<FairnessKey<T>> | undefined;
+  timerIndex = -1;
+  dueMs = Infinity;
 
   constructor(name: string) {
     this.name = name;
@@ -82,7 +106,7 @@ export class Level<T extends Queued> {
 
   /** Lets a lane join, stay or leave after it has changed. */
   update(lane: Lane<T>): void {
-    const first = lane.items.peek();
+    const first = lane.key.isBlocked ? undefined : lane.items.peek();
     const isMember = lane.readyIndex >= 0;
     if (first === undefined) {
       if (isMember) this.#leave(lane);

@@ -2,7 +2,7 @@
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { Item } from "./item.ts";
+import { type Item, laneOf } from "./item.ts";
 import { deliver, leaseOf, toProvider } from "./messages.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
@@ -20,7 +20,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
   const open = !state.paused && !state.closed && !state.removed;
   if (open && store.ready.grantable > 0) {
     const touched: DemandChannel[] = [];
-    for (;;) {
+    while (store.limiter.allowsGrant) {
       const channel = channels.nextWithCredit();
       if (channel === undefined) break;
       const item = store.ready.next(nowMs);
@@ -31,7 +31,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
     for (const channel of touched) flush(state, channel);
   }
   notifyEmptyBacklog(state);
-  if (open && store.ready.grantable > 0) {
+  if (open && store.ready.grantable > 0 && store.limiter.allowsGrant) {
     for (const channel of channels.takeUnnotified())
       sendBacklog(state, channel, store.ready.grantable);
   }
@@ -63,6 +63,7 @@ function grant(
   // The delivery then waits for the write-ahead log, so a restart knows that work may have begun.
   if (state.options.queue.durability === "disk") state.store.markChanged(item);
   state.counters.granted += 1;
+  state.store.limiter.granted(laneOf(item).key, state.counters.granted);
   const delivery: Delivery = {
     $typeName: "spillway.work.v1.Delivery",
     lease: wire,

@@ -2,7 +2,6 @@ import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { DeadCounts, type DeadGroup, WorkerCounts } from "./failure-counts.ts";
-import { FairnessKeys } from "./fairness-keys.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
 import {
@@ -18,11 +17,14 @@ import {
   type Outcome,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
+import { Limiter } from "./limiter.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
 import type { ItemCounts, ItemTimes } from "./snapshot.ts";
+import { StateRecords } from "./state-records.ts";
+import type { Tickets } from "./ticket.ts";
 
 /** The states in which an item has an outcome. */
 export type EndState = FinalState | "dead";
@@ -39,7 +41,8 @@ const noChanges: ReadonlySet<number> = new Set();
  */
 export class ItemStore {
   readonly ready = new ReadyQueue();
-  readonly fairnessKeys = new FairnessKeys();
+  readonly records: StateRecords;
+  readonly limiter: Limiter;
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   readonly workers = new WorkerCounts();
   /** Whether the whole process is short of memory. */
@@ -76,6 +79,11 @@ export class ItemStore {
   #lastOrder = 0;
   #lastPosition = 0;
   #lastOutcome = 0;
+
+  constructor(tickets: Tickets) {
+    this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
+    this.limiter = new Limiter(this.ready, this.records);
+  }
 
   get pendingItems(): number {
     const { ready, leased, delayed } = this.#byState;
@@ -191,6 +199,7 @@ export class ItemStore {
     const lane = laneOf(item);
     lane.level.endTurn(lane);
     this.ready.remove(item, false);
+    this.limiter.countRunning(lane.key, 1);
     this.#setState(item, "leased");
     lease.previous = item.lease;
     if (lease.previous !== undefined) lease.previous.previous = undefined;
@@ -301,7 +310,7 @@ export class ItemStore {
     if (known.outcome !== undefined) {
       (known.state === "dead" ? this.#dead : this.#outcomes).remove(known);
     } else if (known instanceof Item) {
-      if (known.state === "leased") takeFromProvider(known);
+      if (known.state === "leased") this.#endLease(known);
       this.#close(known);
     }
     this.#remove(known);
@@ -385,6 +394,7 @@ export class ItemStore {
       this.#outcomes.nextDeadlineMs(options.retention),
       this.#dead.nextDeadlineMs(options.deadLetter),
       this.receipts.nextDeadlineMs,
+      this.limiter.nextDeadlineMs(),
     );
   }
 
@@ -411,7 +421,7 @@ export class ItemStore {
   #append(item: Item): void {
     this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
     item.position = this.#lastPosition;
-    this.ready.join(item, this.fairnessKeys.join(item));
+    this.ready.join(item, this.limiter.join(item.fairnessKey));
   }
 
   /** Takes an item out of everything that lists or counts open items. */
@@ -419,7 +429,7 @@ export class ItemStore {
     this.ready.remove(item, true);
     this.#timers.remove(item);
     this.#countPending(item, -1);
-    this.fairnessKeys.leave(laneOf(item).key);
+    this.limiter.leave(laneOf(item).key);
     item.lane = undefined;
   }
 
@@ -427,7 +437,12 @@ export class ItemStore {
     const startedAtMs = item.lease?.startedAtMs;
     if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
     if (item.lease !== undefined) this.workers.count(item.lease, nowMs);
+    this.#endLease(item);
+  }
+
+  #endLease(item: Item): void {
     takeFromProvider(item);
+    this.limiter.countRunning(laneOf(item).key, -1);
   }
 
   #makeReady(item: Item, nowMs: number): void {

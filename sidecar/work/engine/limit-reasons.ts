@@ -1,13 +1,19 @@
 /** The part of an item's explanation that comes from fairness, limits, keys and schedules. */
 import type { DemandState } from "./demand-state.ts";
 import { type Item, laneOf } from "./item.ts";
+import type { ReachedLimit } from "./limiter.ts";
 
 export type LimitReason =
+  | ReachedLimit
   /** Other fairness keys have items of the same priority, and each gets one grant in a round. */
-  { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
+  | { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
 
 /** @param item must be open. */
-export function limitReasons(_state: DemandState, item: Item): LimitReason[] {
-  const otherKeys = laneOf(item).level.size - 1;
-  return item.readyIndex >= 0 && otherKeys > 0 ? [{ code: "TAKING_TURNS", otherKeys }] : [];
+export function limitReasons({ store }: DemandState, item: Item, nowMs: number): LimitReason[] {
+  const { key, level } = laneOf(item);
+  const reasons: LimitReason[] = item.state === "ready" ? store.limiter.reached(key, nowMs) : [];
+  if (item.readyIndex >= 0 && !key.isBlocked && level.size > 1) {
+    reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
+  }
+  return reasons;
 }

@@ -14,7 +14,7 @@ export function keyFullRefusal(
 ): WorkRefusal | undefined {
   const bound = options.queue.maxItemsPerKey;
   if (bound === undefined) return undefined;
-  const value = store.fairnessKeys.openItems(fairnessKey);
+  const value = store.limiter.openItems(fairnessKey);
   if (value < bound) return undefined;
   const which = fairnessKey === undefined ? "no fairness key" : `the fairness key "${fairnessKey}"`;
   const detail =

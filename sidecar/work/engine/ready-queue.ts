@@ -36,7 +36,7 @@ export class ReadyQueue {
     this.#levels = Array.from({ length: priorityCount }, () => new Level<Item>());
   }
 
-  /** The number of items that could be granted now. */
+  /** The number of items that could be granted now, unless the whole queue is at a limit. */
   get grantable(): number {
     return this.#grantable;
   }
@@ -56,8 +56,7 @@ export class ReadyQueue {
     if (this.blockedBy(item) !== undefined) return;
     const lane = laneOf(item);
     lane.items.put(item);
-    lane.level.update(lane);
-    this.#grantable += 1;
+    this.#count(lane, 1);
   }
 
   /**
@@ -69,10 +68,17 @@ export class ReadyQueue {
     if (item.readyIndex >= 0) {
       const lane = laneOf(item);
       lane.items.remove(item);
-      lane.level.update(lane);
-      this.#grantable -= 1;
+      this.#count(lane, -1);
     }
     if (hasEnded) this.#leaveKey(item);
+  }
+
+  /** Takes the items of a key out of the round, or puts them back, without touching any. */
+  setBlocked(key: FairnessKey<Item>, isBlocked: boolean): void {
+    if (key.isBlocked === isBlocked) return;
+    key.isBlocked = isBlocked;
+    this.#grantable += isBlocked ? -key.queuedItems : key.queuedItems;
+    for (const lane of key.lanes) lane.level.update(lane);
   }
 
   /** The next item to grant, without removing it. Takes at most ten comparisons. */
@@ -124,6 +130,12 @@ export class ReadyQueue {
     const head = key.peek();
     if (head === undefined) this.#keys.delete(name);
     else if (wasHead && head.state === "ready") this.add(head);
+  }
+
+  #count(lane: Lane<Item>, change: 1 | -1): void {
+    lane.level.update(lane);
+    lane.key.queuedItems += change;
+    if (!lane.key.isBlocked) this.#grantable += change;
   }
 
   #lane(key: FairnessKey<Item>, priority: number): Lane<Item> {

@@ -68,7 +68,7 @@ export interface DemandSnapshot {
   readonly pendingBytes: number;
   /** How full the queue is, by items or by bytes, whichever is closer to its limit. */
   readonly fillPermille: number;
-  /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
+  /** Ready items that cannot be leased now: a pause, a busy key or a limit stops them. */
   readonly blockedItems: number;
   /** The number of adds that wait for capacity. */
   readonly waiters: number;

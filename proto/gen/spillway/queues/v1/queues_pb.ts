@@ -977,6 +977,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
 
   /**
    * Name of its state. `receipt`: the record is not an item, and only says which ticket an add got.
+   * `hold`, `key` and `schedule` are not items either: see sidecar/work/engine/state-records.ts.
    *
    * @generated from field: string state = 2;
    */
@@ -1207,14 +1208,14 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
   uniqueKey?: string | undefined;
 
   /**
-   * The name of the schedule that added the item, or that the record describes.
+   * The name of the schedule that the record describes.
    *
    * @generated from field: optional string schedule = 52;
    */
   schedule?: string | undefined;
 
   /**
-   * The schedule's time, in ms since 1970. It is not a duration, because it names a date.
+   * The schedule's last time, in ms since 1970. It is not a duration, because it names a date.
    *
    * @generated from field: optional double schedule_epoch_ms = 53;
    */
