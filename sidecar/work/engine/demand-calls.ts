@@ -9,6 +9,7 @@ import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { droppedOutcome } from "./ticket.ts";
+import { debouncedUntilMs } from "./unique-keys.ts";
 
 /**
  * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
@@ -42,7 +43,7 @@ export class DemandCalls {
     }
     const add: WaitingAdd = { calls: [call], request, options, contractTag, receivedAtMs: nowMs };
     if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
-    if (this.#waiting.size === 0 && this.#canAdd(request.length)) {
+    if (this.#waiting.size === 0 && this.#canAdd(add)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse") {
       this.#refuseFull(call, this.#queueFull(), nowMs);
@@ -83,7 +84,7 @@ export class DemandCalls {
         this.#waiting.remove(add);
         continue;
       }
-      if (!this.#canAdd(add.request.length)) return;
+      if (!this.#canAdd(add)) return;
       this.#waiting.remove(add);
       this.#accept(add, nowMs);
     }
@@ -124,9 +125,8 @@ export class DemandCalls {
   redrive(input: Call<"redrive">, nowMs: number): void {
     const { call, sequence } = input;
     const item = this.#state.store.get(sequence);
-    const keyFull =
-      item instanceof Item ? keyFullRefusal(this.#state, item.fairnessKey) : undefined;
-    const refusal = this.#closedRefusal() ?? keyFull;
+    const ofKeys = item instanceof Item ? this.#redriveRefusal(item) : undefined;
+    const refusal = this.#closedRefusal() ?? ofKeys;
     if (item === undefined) {
       this.#refuse(call, droppedOutcome());
     } else if (item instanceof EndedItem || item.state !== "dead") {
@@ -155,7 +155,7 @@ export class DemandCalls {
     for (const item of found) {
       if (sequences.length >= selection.limit) break;
       if (action === "discard") store.discard(item);
-      else if (keyFullRefusal(this.#state, item.fairnessKey) !== undefined) continue;
+      else if (this.#redriveRefusal(item) !== undefined) continue;
       else if (this.#waiting.size === 0 && this.#hasCapacity(item.request.length)) {
         store.redrive(item, nowMs);
       } else break;
@@ -165,10 +165,41 @@ export class DemandCalls {
     this.#reply(call, { kind: "deadItems", action, sequences, left });
   }
 
+  /** Why the keys of a dead item forbid its redrive, if they do. */
+  #redriveRefusal({ uniqueKey, fairnessKey }: Item): WorkRefusal | undefined {
+    const open = this.#state.store.ready.uniqueKeys.first(uniqueKey);
+    if (open === undefined) return keyFullRefusal(this.#state, fairnessKey);
+    const detail =
+      `The item ${open.ticket} has the same unique key and has not ended. Wait for it, or ` +
+      "cancel it first.";
+    return { code: "INVALID_ARGUMENT", detail, value: uniqueKey ?? "" };
+  }
+
+  #replaceable({ options }: WaitingAdd): Item | undefined {
+    return this.#state.store.ready.uniqueKeys.replaceable(options.uniqueKey);
+  }
+
+  #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
+    const { request, contractTag, receivedAtMs, options } = add;
+    const { traceparent = "", delayMs = 0, origin } = options;
+    const deadlineAtMs = receivedAtMs + lifetimeMs;
+    const replacement = { request, contractTag, traceparent, deadlineAtMs, lifetimeMs };
+    const readyAtMs = debouncedUntilMs(item, delayMs, receivedAtMs);
+    this.#state.store.replace(item, replacement, readyAtMs, nowMs);
+    // Without a receipt, a repeat of this add could overwrite a later request.
+    if (origin !== undefined) this.storeReceipt(origin, item.ticket, nowMs);
+    this.#replyAdded(add, item, false);
+  }
+
   #accept(add: WaitingAdd, nowMs: number): void {
     const { options } = add;
     const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
     const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
+    const replaced = this.#replaceable(add);
+    if (replaced !== undefined) {
+      this.#replace(replaced, add, deadlineMs, nowMs);
+      return;
+    }
     const sequence = this.#state.tickets.next();
     const init: ItemInit = {
       sequence,
@@ -179,6 +210,7 @@ export class DemandCalls {
       lifetimeMs: deadlineMs,
       orderingKey: options.orderingKey,
       fairnessKey: options.fairnessKey,
+      uniqueKey: options.uniqueKey,
       idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
@@ -235,10 +267,10 @@ export class DemandCalls {
    * line, so it would hold up those of all other keys.
    * @returns true if the add was refused.
    */
-  #refuseIfKeyFull({ calls, options }: WaitingAdd): boolean {
-    const refusal = keyFullRefusal(this.#state, options.fairnessKey);
-    if (refusal === undefined) return false;
-    for (const call of calls) this.#refuse(call, refusal);
+  #refuseIfKeyFull(add: WaitingAdd): boolean {
+    const refusal = keyFullRefusal(this.#state, add.options.fairnessKey);
+    if (refusal === undefined || this.#replaceable(add) !== undefined) return false;
+    for (const call of add.calls) this.#refuse(call, refusal);
     return true;
   }
 
@@ -247,7 +279,15 @@ export class DemandCalls {
   }
 
   /** A new item also needs memory. A redriven item does not, because it is already stored. */
-  #canAdd(sizeBytes: number): boolean {
+  #canAdd(add: WaitingAdd): boolean {
+    const sizeBytes = add.request.length;
+    const replaced = this.#replaceable(add);
+    if (replaced !== undefined) {
+      const { store, options } = this.#state;
+      const { maxBytes } = options.queue;
+      const room = store.isShortOfMemory ? Math.min(maxBytes, lowMemoryLimits.maxBytes) : maxBytes;
+      return sizeBytes - replaced.request.length <= Math.max(0, room - store.pendingBytes);
+    }
     const hasMemory =
       !this.#state.store.isShortOfMemory || this.#hasCapacity(sizeBytes, lowMemoryLimits);
     return hasMemory && this.#hasCapacity(sizeBytes);

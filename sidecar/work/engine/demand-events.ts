@@ -43,6 +43,12 @@ export interface AddItemOptions {
   readonly orderingKey?: string;
   /** Within a priority, keys take turns. Items without one share a key. 1 … 256 characters. */
   readonly fairnessKey?: string;
+  /**
+   * If an item with this key has never been granted, the add gets its ticket, and replaces its
+   * request, delay, deadline and trace context. Its priority and other keys stay. 1 … 256
+   * characters.
+   */
+  readonly uniqueKey?: string;
   /** W3C trace context, at most 256 characters. */
   readonly traceparent?: string;
   /** The name of the producer, which outcomes carry. At most 256 characters. */
@@ -152,7 +158,7 @@ export type DemandReply =
       /** 0 for a repeat whose item was evicted or is at another pod. The state is then `ready`. */
       readonly sequence: number;
       readonly state: ItemState;
-      /** False for a repeat, and if the idempotency key matched an existing item. */
+      /** False for a repeat, and if the idempotency key or unique key matched an item. */
       readonly created: boolean;
     }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }

@@ -15,6 +15,7 @@ import {
   type ItemState,
   laneOf,
   type Outcome,
+  type Replacement,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
 import { Limiter } from "./limiter.ts";
@@ -191,6 +192,22 @@ export class ItemStore {
     this.#append(item);
     if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
     else this.#makeReady(item, nowMs);
+  }
+
+  /** Changes an item that was never granted. It is ready at once, or delayed until `readyAtMs`. */
+  replace(item: Item, replacement: Replacement, readyAtMs: number, nowMs: number): void {
+    expectState(item, item.state === "ready" || item.state === "delayed");
+    this.#changed?.add(item.sequence);
+    this.#countPending(item, -1);
+    Object.assign(item, replacement);
+    this.#countPending(item, 1);
+    if (readyAtMs > nowMs) {
+      if (item.state === "ready") this.ready.remove(item, false);
+      // The producer's delay is not waiting time, so it must not age the item.
+      item.order = 0;
+      this.#delay(item, readyAtMs);
+    } else if (item.state === "delayed") this.#makeReady(item, nowMs);
+    else this.reschedule(item);
   }
 
   /** ready → leased. */

@@ -33,6 +33,7 @@ export function validateItem(
     validateString("idempotencyKey", options.idempotencyKey) ??
     validateString("orderingKey", options.orderingKey) ??
     validateString("fairnessKey", options.fairnessKey) ??
+    validateString("uniqueKey", options.uniqueKey) ??
     validateString("traceparent", options.traceparent) ??
     validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))

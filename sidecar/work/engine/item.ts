@@ -173,6 +173,7 @@ export interface ItemInit {
   readonly lifetimeMs: number;
   readonly orderingKey: string | undefined;
   readonly fairnessKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
   readonly idempotencyKey: string | undefined;
   /**
    * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
@@ -186,6 +187,12 @@ export interface ItemInit {
   readonly isAdopted?: boolean;
 }
 
+/** What an add with a unique key changes in an existing item. */
+export type Replacement = Pick<
+  Item,
+  "request" | "contractTag" | "traceparent" | "deadlineAtMs" | "lifetimeMs"
+>;
+
 const noAttempts: readonly Attempt[] = [];
 
 /** An item that can be granted, now or after a redrive. Only `ItemStore` changes `state`. */
@@ -198,14 +205,15 @@ export class Item implements ItemInit {
   deadlineAtMs: number;
   readonly orderingKey: string | undefined;
   readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
   readonly idempotencyKey: string | undefined;
   readonly digest: string;
-  readonly traceparent: string;
-  readonly contractTag: number;
+  traceparent: string;
+  contractTag: number;
   /** Removed when the submitter acknowledges the outcome. */
   submitter: string | undefined;
-  readonly request: Uint8Array;
-  readonly lifetimeMs: number;
+  request: Uint8Array;
+  lifetimeMs: number;
   readonly isAdopted: boolean;
   state: ItemState = "ready";
   acquired = 0;
@@ -249,6 +257,7 @@ export class Item implements ItemInit {
     this.deadlineAtMs = init.deadlineAtMs;
     this.orderingKey = init.orderingKey;
     this.fairnessKey = init.fairnessKey;
+    this.uniqueKey = init.uniqueKey;
     this.idempotencyKey = init.idempotencyKey;
     this.digest = init.digest;
     this.traceparent = init.traceparent;

@@ -5,6 +5,8 @@ import type { ReachedLimit } from "./limiter.ts";
 
 export type LimitReason =
   | ReachedLimit
+  /** An earlier item with the same unique key has not ended. */
+  | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly ticket: string }
   /** Other fairness keys have items of the same priority, and each gets one grant in a round. */
   | { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
 
@@ -12,6 +14,8 @@ export type LimitReason =
 export function limitReasons({ store }: DemandState, item: Item, nowMs: number): LimitReason[] {
   const { key, level } = laneOf(item);
   const reasons: LimitReason[] = item.state === "ready" ? store.limiter.reached(key, nowMs) : [];
+  const first = store.ready.uniqueKeys.first(item.uniqueKey) ?? item;
+  if (first !== item) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", ticket: first.ticket });
   if (item.readyIndex >= 0 && !key.isBlocked && level.size > 1) {
     reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
   }

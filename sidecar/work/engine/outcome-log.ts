@@ -184,8 +184,9 @@ function isDead(entry: Entry | undefined): entry is DeadEntry {
 }
 
 function sizeOf(known: KnownItem): number {
-  const ownBytes =
-    known instanceof EndedItem ? 0 : known.request.length + 2 * (known.fairnessKey?.length ?? 0);
+  const dead = known instanceof EndedItem ? undefined : known;
+  const ownKeyChars = (dead?.fairnessKey?.length ?? 0) + (dead?.uniqueKey?.length ?? 0);
+  const ownBytes = (dead?.request.length ?? 0) + 2 * ownKeyChars;
   const keyBytes = 2 * (known.orderingKey?.length ?? 0);
   return (
     entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)

@@ -7,10 +7,12 @@
  * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
  * depends on positions alone, which move with the items to another pod and through a restart.
+ * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/indexed-heap.ts";
 import { type FairnessKey, Lane, Level } from "./fairness.ts";
 import { type Item, laneOf } from "./item.ts";
+import { UniqueKeys } from "./unique-keys.ts";
 
 /** Waiting this long raises an item's priority by one. */
 export const agingStepMs = 30_000;
@@ -27,6 +29,7 @@ const byPosition: HeapAccess<Item> = {
 
 /** Each change costs O(log n). */
 export class ReadyQueue {
+  readonly uniqueKeys = new UniqueKeys();
   readonly #levels: readonly Level<Item>[];
   /** The open items of each ordering key. No heap is empty. */
   readonly #keys = new Map<string, IndexedHeap<Item>>();
@@ -44,6 +47,7 @@ export class ReadyQueue {
   /** Lists a new or redriven item under its keys. Its position is the highest so far. */
   join(item: Item, fairnessKey: FairnessKey<Item>): void {
     item.lane = this.#lane(fairnessKey, item.priority);
+    this.uniqueKeys.join(item);
     const name = item.orderingKey;
     if (name === undefined) return;
     const key = this.#keys.get(name) ?? new IndexedHeap<Item>(byPosition);
@@ -54,6 +58,7 @@ export class ReadyQueue {
   /** Adds an item that has become ready. */
   add(item: Item): void {
     if (this.blockedBy(item) !== undefined) return;
+    if ((this.uniqueKeys.first(item.uniqueKey) ?? item) !== item) return;
     const lane = laneOf(item);
     lane.items.put(item);
     this.#count(lane, 1);
@@ -70,7 +75,11 @@ export class ReadyQueue {
       lane.items.remove(item);
       this.#count(lane, -1);
     }
-    if (hasEnded) this.#leaveKey(item);
+    if (!hasEnded) return;
+    this.uniqueKeys.leave(item);
+    this.#leaveKey(item);
+    const next = this.uniqueKeys.first(item.uniqueKey);
+    if (next?.state === "ready" && next.readyIndex < 0) this.add(next);
   }
 
   /** Takes the items of a key out of the round, or puts them back, without touching any. */

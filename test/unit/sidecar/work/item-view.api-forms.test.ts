@@ -26,7 +26,7 @@ import type {
 } from "../../../../sidecar/work/engine/index.ts";
 
 /** The options that only the engine has. */
-type EngineOnly = "fairnessKey";
+type EngineOnly = "fairnessKey" | "uniqueKey";
 
 describe("the API's form is the engines' form", () => {
   // Equal, not only assignable to each other: a field that may be absent could be in one alone.
