@@ -8,8 +8,13 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { MovedSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { Item, ItemLease } from "./item.ts";
-import { itemFromRecord, outcomeFromRecord, readySinceOf } from "./item-record.ts";
+import { type DemandProvider, type Item, type ItemLease, leaseEnds } from "./item.ts";
+import {
+  adoptionDeliveryGap,
+  itemFromRecord,
+  outcomeFromRecord,
+  readySinceOf,
+} from "./item-record.ts";
 import type { EndState } from "./item-store.ts";
 import { maxDurationMs } from "./limits.ts";
 import { leaseOf, maxLeasesPerMessage, toProvider } from "./messages.ts";
@@ -22,6 +27,8 @@ export interface AdoptableItem {
   /** The time that the record's durations are relative to. */
   readonly recordedAtMs: number;
   readonly lease: RunningLease | undefined;
+  /** Set if the same queue continues here. The item then retains its numbers and its lease. */
+  readonly sequence?: number;
 }
 
 const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
@@ -36,12 +43,13 @@ export function inQueueOrder(items: readonly AdoptableItem[]): AdoptableItem[] {
  */
 export function adoptItem(
   state: DemandState,
-  { record, recordedAtMs, lease }: AdoptableItem,
+  adoptable: AdoptableItem,
   nowMs: number,
 ): Item | undefined {
+  const { record, recordedAtMs, lease } = adoptable;
   const { store, tickets } = state;
   if (store.adoptedSequence(record.ticket) !== undefined) return undefined;
-  const sequence = tickets.next();
+  const sequence = adoptable.sequence ?? tickets.next();
   if (isStateRecord(record)) {
     adoptStateRecord(state, { record, recordedAtMs, sequence });
     return undefined;
@@ -54,6 +62,10 @@ export function adoptItem(
   store.add(item, lease === undefined ? recordedAtMs + readyInMs : nowMs, nowMs);
   // Priority aging continues from the previous queue.
   if (item.state === "ready") item.readySinceMs = readySinceOf(record, recordedAtMs);
+  if (adoptable.sequence !== undefined) {
+    continueItem(state, item, adoptable, nowMs);
+    return item;
+  }
   const end = endStates.find((it) => it === record.state);
   const outcome = outcomeFromRecord(record.outcome);
   if (end !== undefined && outcome !== undefined) store.end(item, end, outcome, nowMs);
@@ -70,6 +82,44 @@ export function adoptItem(
 function adoptStateRecord({ store }: DemandState, adopted: AdoptedRecord): void {
   if (store.records.adoptedSequence(adopted.record.ticket) !== undefined) return;
   if (adopted.record.state === "hold") store.limiter.adoptHold(adopted);
+}
+
+/** The order in which the same queue is restored: open items by position, then the outcomes. */
+export function inRestoreOrder(items: readonly AdoptableItem[]): AdoptableItem[] {
+  return items.toSorted(
+    ({ record: one }, { record: other }) =>
+      (one.outcomeNumber ?? 0) - (other.outcomeNumber ?? 0) || one.position - other.position,
+  );
+}
+
+/**
+ * Gives an item of the same queue its lease and its outcome back. A live lease lasts a whole
+ * duration from now, because renewals are not records. An ended one lets the queue recognize a
+ * settlement that is sent again.
+ */
+function continueItem(state: DemandState, item: Item, from: AdoptableItem, nowMs: number): void {
+  const { store, channels } = state;
+  const { record, recordedAtMs } = from;
+  item.delivery -= adoptionDeliveryGap;
+  const last = record.lease;
+  if (last !== undefined && record.state === "leased" && item.state === "ready") {
+    item.acquired = Math.max(0, item.acquired - 1);
+    const runningMs = last.runningMs && last.runningMs + nowMs - recordedAtMs;
+    resumeLease(state, item, { ...last, runningMs }, nowMs);
+  } else if (last !== undefined) {
+    const peer = { nodeId: last.nodeId, incarnation: Number(last.incarnation) };
+    const provider = channels.provider(peer, last.capability);
+    item.lease = newLease(state, item, { ...provider, ...peer }, nowMs);
+    item.lease.end = leaseEnds.find((it) => it === last.end) ?? "withdrawn";
+    channels.release(provider);
+    if (record.worker !== "") item.attempts = item.attempts.filter(({ end }) => end !== "done");
+    if (record.worker !== "") item.lease.startedAtMs = recordedAtMs - record.startedMsAgo;
+  }
+  const end = endStates.find((it) => it === record.state);
+  const outcome = outcomeFromRecord(record.outcome);
+  if (end === undefined || outcome === undefined) return;
+  store.skipOutcomes((record.outcomeNumber ?? 1) - 1);
+  store.end(item, end, outcome, recordedAtMs - (record.endedMsAgo ?? 0));
 }
 
 /** An item may return to a queue that has only its receipt. One ticket must identify one record. */
@@ -132,24 +182,34 @@ function resumeLease(state: DemandState, item: Item, running: RunningLease, nowM
   const incarnation = Number(running.incarnation);
   const provider = state.channels.provider({ nodeId, incarnation }, capability);
   if (provider.incarnation !== incarnation) return;
-  const { durationMs, maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
-  const lease: ItemLease = {
-    wire: leaseOf(item.sequence, item.delivery),
-    provider,
-    isMoved: true,
-    startedAtMs: undefined,
-    channelId: undefined,
-    untilMs: nowMs + durationMs,
-    runtimeUntilMs: Infinity,
-    progressUntilMs: Infinity,
-    progress: undefined,
-    end: undefined,
-    previous: undefined,
-  };
+  const { maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
+  const lease = newLease(state, item, provider, nowMs);
   state.store.lease(item, lease);
   if (runningMs === undefined) return;
   state.store.start(item, lease, nowMs - runningMs);
   lease.runtimeUntilMs = nowMs - runningMs + maxRuntimeMs;
   lease.progressUntilMs = nowMs + progressTimeoutMs;
   state.store.reschedule(item);
+}
+
+function newLease(
+  state: DemandState,
+  item: Item,
+  provider: DemandProvider,
+  nowMs: number,
+): ItemLease {
+  return {
+    wire: leaseOf(item.sequence, item.delivery),
+    provider,
+    // In a replicated queue the lease has the same identifier as before, so Hello lists it.
+    isMoved: !state.isReplicated,
+    startedAtMs: undefined,
+    channelId: undefined,
+    untilMs: nowMs + state.options.lease.durationMs,
+    runtimeUntilMs: Infinity,
+    progressUntilMs: Infinity,
+    progress: undefined,
+    end: undefined,
+    previous: undefined,
+  };
 }

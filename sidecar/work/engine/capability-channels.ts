@@ -5,7 +5,7 @@
 import type { Admit, Providers, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { leaseKey, type PoolChannel, type Target, type TargetRefusal } from "./held-lease.ts";
-import { renewLeases, resendPending } from "./lease-renewal.ts";
+import { handleRenewed, renewLeases, resendPending } from "./lease-renewal.ts";
 import { observeIncarnation } from "./lost-queue.ts";
 import { maxLeasesPerMessage, toDemand } from "./messages.ts";
 import { maxLeaseMs } from "./limits.ts";
@@ -41,6 +41,7 @@ export function openChannel(state: CapabilityState, target: Target, nowMs: numbe
     backlog: 0,
     creditAtMs: nowMs,
     renewAtMs: Infinity,
+    acknowledgedMs: nowMs,
     helloDeadlineMs: nowMs + helloTimeoutMs,
   };
   target.channel = channel;
@@ -117,6 +118,10 @@ export function handleAdmit(
     if (lease.phase !== "running" || renewedKeys.has(leaseKey(lease.wire))) continue;
     const detail = "the demand gave it to others while the connection was lost";
     state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
+  }
+  if (target.term > 0) {
+    handleRenewed(state, channel, { leases: admit.kept, sentAtMs: channel.acknowledgedMs }, nowMs);
+    channel.renewAtMs = channel.acknowledgedMs + target.leaseDurationMs / 3;
   }
   resendPending(state, channel, nowMs);
   if (state.notReady !== undefined) state.sendNotReady(channel);

@@ -25,6 +25,8 @@ export interface Candidate {
   readonly rttMs?: number;
   /** The node is only known from announcements, so it may not exist. */
   readonly isUnverified?: boolean;
+  /** Only for a replicated queue: the number of the term in which this node is its primary. */
+  readonly term?: number;
 }
 
 /** An item as the application receives it. */

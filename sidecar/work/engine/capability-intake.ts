@@ -119,6 +119,7 @@ function park(
     ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
   };
+  const { term, leaseDurationMs } = channel.target;
   const lease: HeldLease = {
     token,
     wire: delivery.lease,
@@ -127,7 +128,7 @@ function park(
     phase: "parked",
     presence: undefined,
     autoRenewed: false,
-    untilMs: nowMs + channel.target.leaseDurationMs,
+    untilMs: (term > 0 ? channel.acknowledgedMs : nowMs) + leaseDurationMs,
     settlement: undefined,
     endReason: undefined,
     endDetail: "",
@@ -137,6 +138,8 @@ function park(
   };
   state.parked.push(lease);
   state.leases.add(lease);
+  // The grant has waited for a backup, and might end before its first renewal.
+  if (lease.untilMs <= nowMs + leaseDurationMs / 3) releaseParked(state, lease, "it came too late");
   return true;
 }
 

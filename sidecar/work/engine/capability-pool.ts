@@ -34,7 +34,7 @@ import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { hoardingDeadlineMs, leaveCreditHoarders } from "./credit-hoarding.ts";
-import { renewLeases } from "./lease-renewal.ts";
+import { handleRenewed, renewLeases } from "./lease-renewal.ts";
 import { abandonSettlement, observeIncarnation } from "./lost-queue.ts";
 import {
   leaveSurplus,
@@ -123,7 +123,7 @@ export class CapabilityPool {
     const state = this.#state;
     switch (input.type) {
       case "candidates":
-        setCandidates(state, input.candidates);
+        setCandidates(state, input.candidates, nowMs);
         state.placementDirty = true;
         return;
       case "connectionUp":
@@ -274,6 +274,9 @@ export class CapabilityPool {
       case "providers":
         updateProviderCounts(channel.target, kind.value);
         return;
+      case "renewed":
+        handleRenewed(state, channel, kind.value, nowMs);
+        return;
       case "moved":
         handleMoved(state, channel, kind.value, nowMs);
         return;
@@ -288,7 +291,8 @@ export class CapabilityPool {
     state.placementDirty = true;
     for (const target of state.targets.values()) {
       if (target.nodeId !== nodeId) continue;
-      observeIncarnation(state, target, incarnation, nowMs);
+      // The leases of a replicated queue outlive its node. Only Admit tells whether it was lost.
+      if (target.term === 0) observeIncarnation(state, target, incarnation, nowMs);
       if (target.leases.size > 0) target.retryAtMs = nowMs;
     }
   }

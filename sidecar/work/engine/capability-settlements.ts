@@ -157,7 +157,9 @@ function handleHeartbeat(
   nowMs: number,
 ): void {
   if (lease.phase === "running") {
-    if (state.trySend(lease.target, renewMessage([lease.wire], true, heartbeat.progress))) {
+    const sentAtMs = lease.target.term > 0 ? nowMs : undefined;
+    const renew = renewMessage([lease.wire], true, heartbeat.progress, sentAtMs);
+    if (state.trySend(lease.target, renew) && sentAtMs === undefined) {
       lease.untilMs = nowMs + lease.target.leaseDurationMs;
       state.leases.schedule(lease, lease.untilMs);
     }

@@ -33,7 +33,7 @@ export class DemandCalls {
   }
 
   add(input: Call<"add">, nowMs: number): void {
-    const { call, request, options, contractTag = 0 } = input;
+    const { call, request, options, ticket, contractTag = 0 } = input;
     if (options.origin !== undefined && this.#replyToRepeat(call, options.origin)) return;
     const { queue } = this.#state.options;
     const refusal = input.refusal ?? this.#closedRefusal() ?? validateItem(request, options, queue);
@@ -41,7 +41,14 @@ export class DemandCalls {
       this.#refuse(call, refusal);
       return;
     }
-    const add: WaitingAdd = { calls: [call], request, options, contractTag, receivedAtMs: nowMs };
+    const add: WaitingAdd = {
+      calls: [call],
+      request,
+      options,
+      contractTag,
+      ticket,
+      receivedAtMs: nowMs,
+    };
     if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
     if (this.#waiting.size === 0 && this.#canAdd(add)) {
       this.#accept(add, nowMs);
@@ -58,7 +65,9 @@ export class DemandCalls {
     const ticket = store.receipts.find(id)?.ticket;
     if (ticket === undefined) return undefined;
     const own = tickets.resolve(ticket);
-    const item = store.get(store.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
+    const found = store.get(store.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
+    // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
+    const item = found && ticketOf(found, tickets) === ticket ? found : undefined;
     const { sequence = 0, state = "ready" } = item ?? {};
     return { kind: "added", ticket, sequence, state, created: false };
   }
@@ -203,7 +212,8 @@ export class DemandCalls {
     const sequence = this.#state.tickets.next();
     const init: ItemInit = {
       sequence,
-      ticket: this.#state.tickets.write(sequence),
+      ticket: add.ticket ?? this.#state.tickets.write(sequence),
+      isAdopted: add.ticket !== undefined,
       priority: options.priority ?? defaultPriority,
       createdAtMs: Math.round(add.receivedAtMs),
       deadlineAtMs: add.receivedAtMs + deadlineMs,

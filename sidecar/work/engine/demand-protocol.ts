@@ -159,6 +159,7 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   }
   const { durationMs, progressTimeoutMs } = state.options.lease;
   const progress = progressOf(renew, nowMs);
+  const renewed: Lease[] = [];
   for (const lease of renew.leases) {
     const item = heldItem(state, channel, lease);
     if (item?.lease === undefined) {
@@ -171,7 +172,12 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
       item.lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
     }
     if (progress !== undefined) item.lease.progress = progress;
+    renewed.push(lease);
   }
+  const { sentAtMs } = renew;
+  if (sentAtMs === undefined) return;
+  const value = { $typeName: "spillway.work.v1.Renewed", leases: renewed, sentAtMs } as const;
+  state.send(channel.id, toProvider({ case: "renewed", value }));
 }
 
 /** A provider's settlement of one lease. */

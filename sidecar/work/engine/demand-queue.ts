@@ -71,7 +71,13 @@ import {
   reviewAdmissions,
   sendLeaseDuration,
 } from "./provider-admission.ts";
-import { adoptItem, type AdoptableItem, runningLeases, sendMoved } from "./adoption.ts";
+import {
+  adoptItem,
+  type AdoptableItem,
+  inRestoreOrder,
+  runningLeases,
+  sendMoved,
+} from "./adoption.ts";
 import type { Age } from "./age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
 import type { DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
@@ -92,7 +98,7 @@ import {
 } from "./item.ts";
 import { sameContract } from "./contract-cache.ts";
 import { failureOf, lastAttempts } from "./item-attempts.ts";
-import { toRecord } from "./item-record.ts";
+import { addContinuation, toRecord } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
@@ -100,6 +106,12 @@ import type { AddedTicket, AddId } from "./receipts.ts";
 import type { DemandSnapshot, ItemPage, OutcomeEntry, ItemTimes, QueueTally } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
+
+/** The counters that the next primary of a replicated queue continues. */
+export interface QueueNumbers {
+  readonly lastSequence: number;
+  readonly lastOutcome: number;
+}
 
 /** The minimum interval between announcements of changed provider counts. */
 const announcePeriodMs = 200;
@@ -353,9 +365,37 @@ export class DemandQueue {
   record(sequence: number, nowMs: number): ItemRecord | undefined {
     const { store } = this.#state;
     const item = store.get(sequence);
-    return item === undefined
-      ? (store.receipts.record(sequence) ?? store.records.record(sequence, nowMs))
-      : toRecord(item, this.#state, nowMs);
+    if (item === undefined) {
+      return store.receipts.record(sequence) ?? store.records.record(sequence, nowMs);
+    }
+    const record = toRecord(item, this.#state, nowMs);
+    if (this.#state.isReplicated) addContinuation(record, item, nowMs);
+    return record;
+  }
+
+  /** The last numbers that were used. The records that had them may be gone. */
+  get numbers(): QueueNumbers {
+    return { lastSequence: this.#state.tickets.last, lastOutcome: this.#state.store.lastOutcome };
+  }
+
+  /**
+   * Continues a replicated queue from its replica. Call this once, before the first tick.
+   * @param items each with its `sequence`.
+   */
+  restore(items: readonly AdoptableItem[], numbers: QueueNumbers, nowMs: number): void {
+    this.#state.tickets.skip(numbers.lastSequence);
+    this.adopt(inRestoreOrder(items), nowMs);
+    this.#state.store.skipOutcomes(numbers.lastOutcome);
+    this.markStalled(nowMs);
+    this.dropTokens(nowMs);
+  }
+
+  /**
+   * Notes that renewals could not be acknowledged until now. A lease that lapses without a later
+   * renewal counts as no attempt.
+   */
+  markStalled(nowMs: number): void {
+    this.#state.settler.stalledAtMs = nowMs;
   }
 
   /** The live leases, in the form that a hand-over sends them. */

@@ -61,7 +61,9 @@ function grant(
     previous: undefined,
   });
   // The delivery then waits for the write-ahead log, so a restart knows that work may have begun.
-  if (state.options.queue.durability === "disk") state.store.markChanged(item);
+  // In a replicated queue it waits for the backup, so the next primary knows what runs.
+  const isRecorded = state.isReplicated || state.options.queue.durability === "disk";
+  if (isRecorded) state.store.markChanged(item);
   state.counters.granted += 1;
   state.store.limiter.granted(laneOf(item).key, state.counters.granted);
   const delivery: Delivery = {

@@ -40,6 +40,8 @@ export interface HeldLease {
   autoRenewed: boolean;
   /** When the lease expires, as far as the provider knows. */
   untilMs: number;
+  /** A replicated queue has acknowledged a renewal of it. */
+  wasRenewed?: true;
   settlement: PendingSettlement | undefined;
   endReason: LeaseEndReason | undefined;
   /** A description of why the lease ended. Empty before that. */
@@ -75,6 +77,11 @@ export interface PoolChannel {
    */
   creditAtMs: number;
   renewAtMs: number;
+  /**
+   * When the last Hello or Renew was sent that a replicated queue has responded to, or at first the
+   * pending Hello. Every later delivery was granted after this.
+   */
+  acknowledgedMs: number;
   /** When the Hello times out. */
   helloDeadlineMs: number;
 }
@@ -85,7 +92,10 @@ export type TargetRefusal = "full" | "draining" | "incompatible";
 /** A provider's record of one demand on its route. */
 export interface Target {
   readonly key: string;
-  readonly nodeId: NodeId;
+  /** Changes only for a replicated queue, whose target follows its primary. */
+  nodeId: NodeId;
+  /** The highest known term of a replicated queue. 0 for any other queue. */
+  term: number;
   readonly demand: string;
   /** False once the demand is no longer announced. */
   announced: boolean;

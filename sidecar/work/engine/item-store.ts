@@ -109,6 +109,11 @@ export class ItemStore {
     return this.#lastOutcome;
   }
 
+  /** Lets a restored queue continue the numbers of its outcomes. They never go back. */
+  skipOutcomes(through: number): void {
+    this.#lastOutcome = Math.max(this.#lastOutcome, through);
+  }
+
   get deadLettersDropped(): number {
     return this.#dead.dropped;
   }

@@ -110,7 +110,9 @@ export interface ItemSnapshot {
  * How a lease ended. `lapsed` means that it expired or its provider was lost, so a late complete
  * may still be accepted.
  */
-export type LeaseEnd = "complete" | "fail" | "reject" | "release" | "lapsed" | "withdrawn";
+export type LeaseEnd = (typeof leaseEnds)[number];
+
+export const leaseEnds = ["complete", "fail", "reject", "release", "lapsed", "withdrawn"] as const;
 
 /**
  * One delivery of an item to a provider. It is live while the item is `leased` and this is the
@@ -136,6 +138,8 @@ export interface ItemLease {
   progress: Progress | undefined;
   /** Undefined exactly while the lease is live. */
   end: LeaseEnd | undefined;
+  /** It lapsed after the start, but no failed attempt was counted. */
+  isInterrupted?: true;
   /** The previous delivery (only one), so that a duplicate of its settlement is recognized. */
   previous: ItemLease | undefined;
 }
@@ -307,8 +311,9 @@ export class EndedItem {
   /** When the last delivery was started, rounded. */
   readonly startedAtMs: number;
   readonly attempts: readonly Attempt[];
-  readonly #delivery: number;
-  readonly #end: LeaseEnd | undefined;
+  /** The number of the last delivery, or 0, and how it ended. */
+  readonly delivery: number;
+  readonly end: LeaseEnd | undefined;
   readonly #previous: ItemLease | undefined;
 
   /** @param item must be in a final state and have its outcome. */
@@ -336,15 +341,15 @@ export class EndedItem {
     this.provider = lease?.provider;
     this.startedAtMs = Math.round(lease?.startedAtMs ?? nowMs);
     this.attempts = item.attempts;
-    this.#delivery = lease?.wire.delivery ?? 0;
-    this.#end = lease?.end;
+    this.delivery = lease?.wire.delivery ?? 0;
+    this.end = lease?.end;
     this.#previous = lease?.previous;
   }
 
   /** Finds a delivery by its number. Only the last two are known. */
   findDelivery(delivery: number): PastDelivery | undefined {
-    if (this.provider !== undefined && this.#delivery === delivery) {
-      return { provider: this.provider, end: this.#end };
+    if (this.provider !== undefined && this.delivery === delivery) {
+      return { provider: this.provider, end: this.end };
     }
     const previous = this.#previous;
     return previous?.wire.delivery === delivery ? previous : undefined;

@@ -1,7 +1,14 @@
-/** Renews a provider's leases, and resends their messages after a reconnect. */
-import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+/**
+ * Renews a provider's leases, and resends their messages after a reconnect.
+ *
+ * A replicated queue promises that valid leases never overlap. So its leases are not extended when
+ * a Renew is sent, but when it is acknowledged, and then from the time of sending. A delivery may
+ * have been held back, so its lease counts from the last acknowledged Renew before it. Therefore
+ * Renew is also sent without leases, and each new lease is renewed once.
+ */
+import type { Lease, Renewed, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { CapabilityState } from "./capability-state.ts";
-import type { PoolChannel } from "./held-lease.ts";
+import { leaseKey, type PoolChannel } from "./held-lease.ts";
 import { maxLeasesPerMessage, toDemand } from "./messages.ts";
 
 /**
@@ -17,14 +24,18 @@ export function renewLeases(
   const { target } = channel;
   channel.renewAtMs = nowMs + target.leaseDurationMs / 3;
   let leases: Lease[] = [];
+  const sentAtMs = target.term > 0 ? nowMs : undefined;
   const flush = (): void => {
-    if (leases.length > 0) state.send(channel, renewMessage(leases, false));
+    if (leases.length > 0 || sentAtMs !== undefined)
+      state.send(channel, renewMessage(leases, false, "", sentAtMs));
     leases = [];
   };
   for (const lease of target.leases.values()) {
-    if (lease.phase !== "running" || (onlyAutoRenewed && !lease.autoRenewed)) continue;
+    const isNew = sentAtMs !== undefined && lease.wasRenewed !== true;
+    const isDue = !onlyAutoRenewed || lease.autoRenewed || isNew;
+    if (lease.phase !== "running" || !isDue) continue;
     leases.push(lease.wire);
-    if (lease.autoRenewed) {
+    if (lease.autoRenewed && sentAtMs === undefined) {
       lease.untilMs = nowMs + target.leaseDurationMs;
       state.leases.schedule(lease, lease.untilMs);
     }
@@ -33,15 +44,40 @@ export function renewLeases(
   flush();
 }
 
+/** Extends the leases whose renewal a replicated queue has acknowledged. */
+export function handleRenewed(
+  state: CapabilityState,
+  channel: PoolChannel,
+  { leases, sentAtMs }: Pick<Renewed, "leases" | "sentAtMs">,
+  nowMs: number,
+): void {
+  if (!(sentAtMs >= channel.acknowledgedMs && sentAtMs <= nowMs)) return;
+  channel.acknowledgedMs = sentAtMs;
+  for (const wire of leases) {
+    const lease = channel.target.leases.get(leaseKey(wire));
+    if (lease?.phase !== "running") continue;
+    lease.wasRenewed = true;
+    lease.untilMs = sentAtMs + channel.target.leaseDurationMs;
+    state.leases.schedule(lease, lease.untilMs);
+  }
+}
+
 /**
  * Builds a Renew message.
  * @param progress whether this is a heartbeat from the application itself.
  * @param progressText the application's description of its progress.
+ * @param sentAtMs asks for an acknowledgement.
  */
-export function renewMessage(leases: Lease[], progress: boolean, progressText = ""): ToDemand {
+export function renewMessage(
+  leases: Lease[],
+  progress: boolean,
+  progressText = "",
+  sentAtMs?: number,
+): ToDemand {
+  const value = { $typeName: "spillway.work.v1.Renew", leases, progress, progressText } as const;
   return toDemand({
     case: "renew",
-    value: { $typeName: "spillway.work.v1.Renew", leases, progress, progressText },
+    value: sentAtMs === undefined ? value : { ...value, sentAtMs },
   });
 }
 
@@ -50,7 +86,7 @@ export function resendPending(state: CapabilityState, channel: PoolChannel, nowM
   for (const lease of channel.target.leases.values()) {
     if (lease.phase === "running") {
       state.sendStarted(lease);
-      if (lease.autoRenewed) {
+      if (lease.autoRenewed && channel.target.term === 0) {
         lease.untilMs = nowMs + channel.target.leaseDurationMs;
         state.leases.schedule(lease, lease.untilMs);
       }

@@ -53,16 +53,16 @@
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Candidate } from "./capability-events.ts";
-import { closeChannel, openChannel } from "./capability-channels.ts";
+import { abandonChannel, closeChannel, openChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { Target } from "./held-lease.ts";
 import {
+  candidateKey,
   chosenCount,
   recordAttempt,
   removeIfUnused,
   newTarget,
   hasLiveLeases,
-  targetKey,
 } from "./target.ts";
 import { chooseByWeight, medianOf, rankGroup, type RankGroup, scoreOf } from "./ranking.ts";
 
@@ -73,20 +73,26 @@ const connectTimeoutMs = 10_000;
 const maxTargets = 10_000;
 
 /** Replaces the list of announced demands. */
-export function setCandidates(state: CapabilityState, candidates: readonly Candidate[]): void {
+export function setCandidates(
+  state: CapabilityState,
+  candidates: readonly Candidate[],
+  nowMs: number,
+): void {
   for (const target of state.targets.values()) target.announced = false;
   // Unverified nodes come last, so that `maxTargets` cuts them off first.
   const ordered = candidates.toSorted(
     (one, other) => Number(one.isUnverified ?? false) - Number(other.isUnverified ?? false),
   );
   for (const candidate of ordered.slice(0, maxTargets)) {
-    const key = targetKey(candidate.nodeId, candidate.demand);
+    const key = candidateKey(candidate);
     let target = state.targets.get(key);
     if (target === undefined) {
       target = newTarget(candidate);
       state.targets.set(key, target);
     }
     target.announced = true;
+    if ((candidate.term ?? 0) < target.term) continue;
+    if (candidate.term !== undefined) followPrimary(state, target, candidate, nowMs);
     target.announcedRttMs = candidate.rttMs;
     target.isUnverified = candidate.isUnverified ?? false;
     // A joined channel has more recent counts than announcements.
@@ -96,6 +102,26 @@ export function setCandidates(state: CapabilityState, candidates: readonly Candi
     target.connected = candidate.connected;
   }
   for (const target of state.targets.values()) removeIfUnused(state, target);
+}
+
+/**
+ * Moves a replicated queue's target to the primary of a later term, with its leases. The channel to
+ * the former primary is closed, so its grants are never taken.
+ */
+function followPrimary(
+  state: CapabilityState,
+  target: Target,
+  { nodeId, term = 0 }: Candidate,
+  nowMs: number,
+): void {
+  if (term === target.term) return;
+  target.term = term;
+  if (nodeId === target.nodeId) return;
+  if (target.channel !== undefined) abandonChannel(state, target.channel, "the primary changed");
+  target.nodeId = nodeId;
+  target.errorRate = 0;
+  target.retryAtMs = nowMs;
+  target.chosenAtMs = nowMs;
 }
 
 /** Gives up on unreachable demands, chooses new ones, and opens the channels that are due. */

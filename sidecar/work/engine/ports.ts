@@ -31,6 +31,11 @@ export interface DemandComponents {
   readonly results?: PayloadCheck;
   /** Not called if both contracts have the same hash. */
   readonly compareContracts: ContractComparer;
+  /**
+   * Only for a replicated queue: its identity, which is the same at every primary. Providers see it
+   * instead of the node's incarnation, so their leases outlive the node.
+   */
+  readonly queueId?: number;
 }
 
 export interface CapabilityComponents {

@@ -189,7 +189,7 @@ function renewHeld(
 ): Lease[] {
   const held = new Set<Item>();
   const renewed: Lease[] = [];
-  if (Number(hello.heldOfIncarnation) === state.components.self.incarnation) {
+  if (Number(hello.heldOfIncarnation) === state.incarnation) {
     for (const lease of hello.held) {
       const item = state.store.get(Number(lease.sequence));
       if (item?.state !== "leased" || item.lease?.provider !== provider) continue;
@@ -226,7 +226,7 @@ function sendAdmit(state: DemandState, channel: DemandChannel, renewed: Lease[])
       case: "admit",
       value: {
         $typeName: "spillway.work.v1.Admit",
-        incarnation: BigInt(state.components.self.incarnation),
+        incarnation: BigInt(state.incarnation),
         leaseDurationMs: lease.durationMs,
         maxRuntimeMs: lease.maxRuntimeMs,
         kept: renewed,

@@ -18,7 +18,7 @@ const replicaTtlMs = 3_600_000;
 const maxIncarnations = 10;
 
 /** An item's record, with the number of the replica that it was sent for. */
-interface ReplicatedItem {
+export interface ReplicatedItem {
   readonly record: ItemRecord;
   readonly recordedAtMs: number;
   readonly replicaNumber: number;
@@ -72,11 +72,8 @@ export class ReplicaStore {
     const replica = this.get(primary) ?? this.#create(primary);
     const { items } = replica;
     replica.lostAtMs = Infinity;
-    for (const { sequence, item: record } of records) {
-      if (record === undefined) items.delete(Number(sequence));
-      else items.set(Number(sequence), { record, recordedAtMs: nowMs, replicaNumber });
-      replica.hasReceipts ||= record !== undefined && isReceipt(record);
-    }
+    storeRecords(items, { copy: replicaNumber, records }, nowMs);
+    replica.hasReceipts ||= records.some(({ item }) => item !== undefined && isReceipt(item));
     if (!isWhole || replicaNumber <= replica.completeNumber) return;
     replica.completeNumber = replicaNumber;
     for (const [sequence, it] of items)
@@ -150,6 +147,18 @@ export class ReplicaStore {
         lease: running.get(sequence),
       }));
     return inQueueOrder(adoptable);
+  }
+}
+
+/** Applies changed and deleted records to the items of a replica, which are indexed by sequence. */
+export function storeRecords(
+  items: Map<number, ReplicatedItem>,
+  { copy: replicaNumber, records }: Pick<Records, "copy" | "records">,
+  nowMs: number,
+): void {
+  for (const { sequence, item: record } of records) {
+    if (record === undefined) items.delete(Number(sequence));
+    else items.set(Number(sequence), { record, recordedAtMs: nowMs, replicaNumber });
   }
 }
 

@@ -26,6 +26,8 @@ export interface FailedAttempt {
  * store, and sends no messages.
  */
 export class Settler {
+  /** When a replicated queue was last unable to acknowledge renewals. */
+  stalledAtMs = -Infinity;
   readonly #store: ItemStore;
   readonly #random: Random;
   readonly #listener: SettlerListener;
@@ -39,7 +41,8 @@ export class Settler {
 
   /** Records the result. The lease may have lapsed, as long as no other provider holds the item. */
   complete(item: Item, lease: ItemLease, result: Uint8Array, nowMs: number): void {
-    if (lease.end === "lapsed" && lease.startedAtMs !== undefined) this.#store.retractFailure(item);
+    const hasFailed = lease.startedAtMs !== undefined && lease.isInterrupted !== true;
+    if (lease.end === "lapsed" && hasFailed) this.#store.retractFailure(item);
     lease.end = "complete";
     // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
     const copy = this.#results.copy(result, 0, result.length);
@@ -93,7 +96,10 @@ export class Settler {
     }
   }
 
-  /** The lease expired or its provider was lost. This counts as an attempt only after the start. */
+  /**
+   * The lease expired or its provider was lost. This counts as an attempt only after the start, and
+   * not if the queue itself may have been the cause.
+   */
   lapse(
     item: Item,
     reason: string,
@@ -102,8 +108,14 @@ export class Settler {
     const lease = item.lease;
     if (lease === undefined) return;
     if (lease.startedAtMs !== undefined) {
-      this.fail(item, "lapsed", { error: undefined, reason, delayMs: undefined }, at);
-      return;
+      const isRenewedSinceStall = lease.untilMs > this.stalledAtMs + at.options.lease.durationMs;
+      if (isRenewedSinceStall) {
+        this.fail(item, "lapsed", { error: undefined, reason, delayMs: undefined }, at);
+        return;
+      }
+      item.interrupted += 1;
+      // A late result must not take back the failure of an earlier attempt.
+      lease.isInterrupted = true;
     }
     lease.end = "lapsed";
     this.#store.requeue(item, at.nowMs, at.nowMs);

@@ -14,8 +14,9 @@ const errorWeight = 0.2;
 
 export function newTarget(candidate: Candidate): Target {
   return {
-    key: targetKey(candidate.nodeId, candidate.demand),
+    key: candidateKey(candidate),
     nodeId: candidate.nodeId,
+    term: candidate.term ?? 0,
     demand: candidate.demand,
     announced: true,
     desired: candidate.desired,
@@ -42,6 +43,11 @@ export function targetKey(nodeId: NodeId, demand: string): string {
   return `${nodeId}/${demand}`;
 }
 
+/** A replicated queue is one target, whichever node has it. */
+export function candidateKey({ nodeId, demand, term }: Candidate): string {
+  return targetKey(term === undefined ? nodeId : "", demand);
+}
+
 /** Removes a target that is no longer announced and has neither a channel nor leases. */
 export function removeIfUnused(state: CapabilityState, target: Target): void {
   if (target.announced || target.channel !== undefined || target.leases.size > 0) return;
@@ -59,7 +65,9 @@ export function recordAttempt(
   if (!failed) return;
   target.chosen = false;
   state.placementDirty = true;
-  const ceilingMs = Math.min(retryMaxMs, retryBaseMs * 2 ** (10 * target.errorRate));
+  // A replicated queue has no other node to turn to, and its leases run out meanwhile.
+  const maxMs = target.term > 0 ? retryBaseMs : retryMaxMs;
+  const ceilingMs = Math.min(maxMs, retryBaseMs * 2 ** (10 * target.errorRate));
   target.retryAtMs = nowMs + Math.round(ceilingMs * (0.5 + 0.5 * state.components.random.next()));
 }
 

@@ -103,6 +103,16 @@ export class Tickets {
     return this.#counter.last;
   }
 
+  /** The last sequence that was issued or skipped. */
+  get last(): number {
+    return this.#counter.last;
+  }
+
+  /** Makes all later sequences higher than this one. */
+  skip(through: number): void {
+    this.#counter.last = Math.max(this.#counter.last, through);
+  }
+
   /** What `parseTicket` would return for the ticket with this sequence. */
   partsOf(sequence: number): TicketParts {
     const { nodeId, incarnation } = this.#self;

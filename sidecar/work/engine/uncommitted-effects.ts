@@ -9,16 +9,18 @@ export interface CommitPosition {
   readonly write: number;
 }
 
+type HeldEffect = ReplicatedQueueEffect | { readonly type: "sendToPod" };
+
 /** The effects of one tick, and the position that must be committed before they are released. */
-interface HeldTick extends CommitPosition {
-  readonly effects: readonly ReplicatedQueueEffect[];
+interface HeldTick<Effect> extends CommitPosition {
+  readonly effects: readonly Effect[];
 }
 
 /**
  * Replies and other effects that wait until the backup and the log have committed their changes.
  */
-export class UncommittedEffects {
-  #ticks: HeldTick[] = [];
+export class UncommittedEffects<Effect extends HeldEffect = ReplicatedQueueEffect> {
+  #ticks: HeldTick<Effect>[] = [];
   #bytes = 0;
 
   get isEmpty(): boolean {
@@ -31,14 +33,14 @@ export class UncommittedEffects {
   }
 
   /** Holds the effects of a tick, behind those of earlier ticks. */
-  add(effects: readonly ReplicatedQueueEffect[], { tick, write }: CommitPosition): void {
+  add(effects: readonly Effect[], { tick, write }: CommitPosition): void {
     if (effects.length === 0) return;
     this.#count(effects, 1);
     this.#ticks.push({ tick, write, effects });
   }
 
   /** Removes and returns the effects that are committed, in order. */
-  release(committed: CommitPosition): ReplicatedQueueEffect[] {
+  release(committed: CommitPosition): Effect[] {
     const isReady = ({ tick, write }: CommitPosition): boolean =>
       tick <= committed.tick && write <= committed.write;
     const firstHeld = this.#ticks.findIndex((it) => !isReady(it));
@@ -49,19 +51,19 @@ export class UncommittedEffects {
   }
 
   /** Discards the effects that do not match. */
-  retain(matches: (effect: ReplicatedQueueEffect) => boolean): void {
+  retain(matches: (effect: Effect) => boolean): void {
     const ticks = this.#ticks;
     this.#ticks = [];
     this.#bytes = 0;
     for (const held of ticks) this.add(held.effects.filter(matches), held);
   }
 
-  #count(effects: readonly ReplicatedQueueEffect[], sign: 1 | -1): void {
+  #count(effects: readonly Effect[], sign: 1 | -1): void {
     for (const effect of effects) this.#bytes += sign * sizeOf(effect);
   }
 }
 
-function sizeOf(effect: ReplicatedQueueEffect): number {
+function sizeOf(effect: HeldEffect): number {
   if (effect.type === "outcome") {
     const { outcome } = effect.item;
     return outcome?.kind === "result" ? outcome.result.length : 0;

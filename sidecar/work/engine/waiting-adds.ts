@@ -9,6 +9,7 @@ export interface WaitingAdd {
   readonly request: Uint8Array;
   readonly options: AddItemOptions;
   readonly contractTag: number;
+  readonly ticket?: string | undefined;
   readonly receivedAtMs: number;
 }
 

@@ -137,6 +137,7 @@ function itemSize(item: Item): number {
   const texts = [ticket, submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey];
   const hasEmpty = texts.includes("");
   const hasError = item.errors.length > 0 || (item.outcome && item.outcome.kind.case !== "result");
+  if ((item.lease ?? item.outcomeNumber ?? item.endedMsAgo) !== undefined) return NaN;
   if (rare !== undefined || hasEmpty || hasError === true) return NaN;
   const sizes = new FieldSizes();
   writeItem(sizes, item);

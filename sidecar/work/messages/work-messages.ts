@@ -158,6 +158,8 @@ function validateToProvider(message: ToProvider): string | undefined {
         tooLong("node", kind.value.nodeId, workMessageLimits.nameLength) ??
         validateIncarnation(kind.value.incarnation)
       );
+    case "renewed":
+      return tooMany("leases", kind.value.leases.length, workMessageLimits.leases);
     case "settled":
       return (
         tooMany("leases", kind.value.leases.length, workMessageLimits.leases) ??

@@ -14,7 +14,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file spillway/work/v1/work.proto.
  */
 export const file_spillway_work_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChtzcGlsbHdheS93b3JrL3YxL3dvcmsucHJvdG8SEHNwaWxsd2F5LndvcmsudjEizAMKCFRvRGVtYW5kEigKBWhlbGxvGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5IZWxsb0gAEioKBmNyZWRpdBgCIAEoCzIYLnNwaWxsd2F5LndvcmsudjEuQ3JlZGl0SAASLAoHc3RhcnRlZBgDIAEoCzIZLnNwaWxsd2F5LndvcmsudjEuU3RhcnRlZEgAEi4KCGNvbXBsZXRlGAQgASgLMhouc3BpbGx3YXkud29yay52MS5Db21wbGV0ZUgAEiYKBGZhaWwYBSABKAsyFi5zcGlsbHdheS53b3JrLnYxLkZhaWxIABIqCgZyZWplY3QYBiABKAsyGC5zcGlsbHdheS53b3JrLnYxLlJlamVjdEgAEiwKB3JlbGVhc2UYByABKAsyGS5zcGlsbHdheS53b3JrLnYxLlJlbGVhc2VIABIoCgVyZW5ldxgIIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuUmVuZXdIABIoCgVsZWF2ZRgJIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhdmVIABIuCghvYnN0YWNsZRgKIAEoCzIaLnNwaWxsd2F5LndvcmsudjEuT2JzdGFjbGVIAEIGCgRraW5kIpcECgpUb1Byb3ZpZGVyEigKBWFkbWl0GAEgASgLMhcuc3BpbGx3YXkud29yay52MS5BZG1pdEgAEiYKBGZ1bGwYAiABKAsyFi5zcGlsbHdheS53b3JrLnYxLkZ1bGxIABIuCghkcmFpbmluZxgDIAEoCzIaLnNwaWxsd2F5LndvcmsudjEuRHJhaW5pbmdIABI2CgxpbmNvbXBhdGlibGUYBCABKAsyHi5zcGlsbHdheS53b3JrLnYxLkluY29tcGF0aWJsZUgAEiwKB2RlbGl2ZXIYBSABKAsyGS5zcGlsbHdheS53b3JrLnYxLkRlbGl2ZXJIABIsCgdzZXR0bGVkGAYgASgLMhkuc3BpbGx3YXkud29yay52MS5TZXR0bGVkSAASKgoGY2FuY2VsGAcgASgLMhguc3BpbGx3YXkud29yay52MS5DYW5jZWxIABIsCgdiYWNrbG9nGAggASgLMhkuc3BpbGx3YXkud29yay52MS5CYWNrbG9nSAASNQoMY3JlZGl0X3Rha2VuGAkgASgLMh0uc3BpbGx3YXkud29yay52MS5DcmVkaXRUYWtlbkgAEjAKCXByb3ZpZGVycxgKIAEoCzIbLnNwaWxsd2F5LndvcmsudjEuUHJvdmlkZXJzSAASKAoFbW92ZWQYCyABKAsyFy5zcGlsbHdheS53b3JrLnYxLk1vdmVkSABCBgoEa2luZCLTAQoFSGVsbG8SDgoGZGVtYW5kGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSFQoNY29udHJhY3RfaGFzaBgEIAEoDBISCgpjYXBhYmlsaXR5GAUgASgJEhAKCGNhcGFjaXR5GAYgASgNEiUKBGhlbGQYByADKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEhsKE2hlbGRfb2ZfaW5jYXJuYXRpb24YCCABKAQSFgoOZGVzY3JpcHRvcl9zZXQYCSABKAwiKwoFTGVhc2USEAoIc2VxdWVuY2UYASABKAQSEAoIZGVsaXZlcnkYAiABKA0iKQoGQ3JlZGl0Eg0KBWxpbWl0GAEgASgEEhAKCHJldmlzaW9uGAIgASgNIjIKB1N0YXJ0ZWQSJwoGbGVhc2VzGAEgAygLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZSJCCghDb21wbGV0ZRImCgVsZWFzZRgBIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2USDgoGcmVzdWx0GAIgASgMIq8BCgRGYWlsEiYKBWxlYXNlGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIxCgVlcnJvchgCIAEoCzIiLnNwaWxsd2F5LndvcmsudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgDIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGDIgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJjCgZSZWplY3QSJgoFbGVhc2UYASABKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEjEKBWVycm9yGAIgASgLMiIuc3BpbGx3YXkud29yay52MS5BcHBsaWNhdGlvbkVycm9yImUKB1JlbGVhc2USJgoFbGVhc2UYASABKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEg4KBnJlYXNvbhgCIAEoCRIVCghkZWxheV9tcxgDIAEoDUgAiAEBQgsKCV9kZWxheV9tcyJZCgVSZW5ldxInCgZsZWFzZXMYASADKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEhAKCHByb2dyZXNzGAIgASgIEhUKDXByb2dyZXNzX3RleHQYAyABKAkiFwoFTGVhdmUSDgoGcmVhc29uGAEgASgJIlYKCE9ic3RhY2xlEiwKBGtpbmQYASABKA4yHi5zcGlsbHdheS53b3JrLnYxLk9ic3RhY2xlS2luZBIMCgRwb3J0GAIgASgNEg4KBmRldGFpbBgDIAEoCSJVChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCSKmAQoFQWRtaXQSEwoLaW5jYXJuYXRpb24YASABKAQSGQoRbGVhc2VfZHVyYXRpb25fbXMYAiABKA0SFgoObWF4X3J1bnRpbWVfbXMYAyABKA0SJQoEa2VwdBgEIAMoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2USLgoJcHJvdmlkZXJzGAUgASgLMhsuc3BpbGx3YXkud29yay52MS5Qcm92aWRlcnMiTgoERnVsbBIWCg5yZXRyeV9hZnRlcl9tcxgBIAEoDRIuCglwcm92aWRlcnMYAiABKAsyGy5zcGlsbHdheS53b3JrLnYxLlByb3ZpZGVycyIaCghEcmFpbmluZxIOCgZyZWFzb24YASABKAkiMAoMSW5jb21wYXRpYmxlEg4KBnJlYXNvbhgBIAEoCRIQCghkZXNjcmliZRgCIAEoCCI0CgdEZWxpdmVyEikKBWl0ZW1zGAEgAygLMhouc3BpbGx3YXkud29yay52MS5EZWxpdmVyeSK5AQoIRGVsaXZlcnkSJgoFbGVhc2UYASABKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEg8KB2F0dGVtcHQYBCABKA0SGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARITCgt0cmFjZXBhcmVudBgGIAEoCRIUCgxjb250cmFjdF90YWcYByABKA1CDgoMX2RlYWRsaW5lX21zInIKB1NldHRsZWQSJwoGbGVhc2VzGAEgAygLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIvCgZzdGF0dXMYAiABKA4yHy5zcGlsbHdheS53b3JrLnYxLlNldHRsZWRTdGF0dXMSDQoFc3RhdGUYAyABKAkiQAoGQ2FuY2VsEiYKBWxlYXNlGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIOCgZyZWFzb24YAiABKAkiGAoHQmFja2xvZxINCgVyZWFkeRgBIAEoDSIyCgtDcmVkaXRUYWtlbhIQCghyZXZpc2lvbhgBIAEoDRIRCglkZWxpdmVyZWQYAiABKAQiWwoFTW92ZWQSDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIsCgZsZWFzZXMYAyADKAsyHC5zcGlsbHdheS53b3JrLnYxLk1vdmVkTGVhc2UiWAoKTW92ZWRMZWFzZRIlCgRmcm9tGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIjCgJ0bxgCIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2UiPAoJUHJvdmlkZXJzEg8KB2Rlc2lyZWQYASABKA0SCwoDbWF4GAIgASgNEhEKCWNvbm5lY3RlZBgDIAEoDSJeCgZUaWNrZXQSDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIMCgRtYXJrGAQgASgGEg4KBmRlbWFuZBgFIAEoCSI8CgpMZWFzZVRva2VuEhAKCGRlbGl2ZXJ5GAEgASgNEhwKFHByb3ZpZGVyX2luY2FybmF0aW9uGAIgASgEKmsKDE9ic3RhY2xlS2luZBIdChlPQlNUQUNMRV9LSU5EX1VOU1BFQ0lGSUVEEAASHwobT0JTVEFDTEVfS0lORF9OT1RfTElTVEVOSU5HEAESGwoXT0JTVEFDTEVfS0lORF9OT1RfUkVBRFkQAiquAQoNU2V0dGxlZFN0YXR1cxIeChpTRVRUTEVEX1NUQVRVU19VTlNQRUNJRklFRBAAEhsKF1NFVFRMRURfU1RBVFVTX0FDQ0VQVEVEEAESHgoaU0VUVExFRF9TVEFUVVNfU1RBTEVfTEVBU0UQAhIhCh1TRVRUTEVEX1NUQVRVU19JTlZBTElEX1JFU1VMVBADEh0KGVNFVFRMRURfU1RBVFVTX0xFQVNFX0xPU1QQBGIGcHJvdG8z");
+  fileDesc("ChtzcGlsbHdheS93b3JrL3YxL3dvcmsucHJvdG8SEHNwaWxsd2F5LndvcmsudjEizAMKCFRvRGVtYW5kEigKBWhlbGxvGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5IZWxsb0gAEioKBmNyZWRpdBgCIAEoCzIYLnNwaWxsd2F5LndvcmsudjEuQ3JlZGl0SAASLAoHc3RhcnRlZBgDIAEoCzIZLnNwaWxsd2F5LndvcmsudjEuU3RhcnRlZEgAEi4KCGNvbXBsZXRlGAQgASgLMhouc3BpbGx3YXkud29yay52MS5Db21wbGV0ZUgAEiYKBGZhaWwYBSABKAsyFi5zcGlsbHdheS53b3JrLnYxLkZhaWxIABIqCgZyZWplY3QYBiABKAsyGC5zcGlsbHdheS53b3JrLnYxLlJlamVjdEgAEiwKB3JlbGVhc2UYByABKAsyGS5zcGlsbHdheS53b3JrLnYxLlJlbGVhc2VIABIoCgVyZW5ldxgIIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuUmVuZXdIABIoCgVsZWF2ZRgJIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhdmVIABIuCghvYnN0YWNsZRgKIAEoCzIaLnNwaWxsd2F5LndvcmsudjEuT2JzdGFjbGVIAEIGCgRraW5kIsUECgpUb1Byb3ZpZGVyEigKBWFkbWl0GAEgASgLMhcuc3BpbGx3YXkud29yay52MS5BZG1pdEgAEiYKBGZ1bGwYAiABKAsyFi5zcGlsbHdheS53b3JrLnYxLkZ1bGxIABIuCghkcmFpbmluZxgDIAEoCzIaLnNwaWxsd2F5LndvcmsudjEuRHJhaW5pbmdIABI2CgxpbmNvbXBhdGlibGUYBCABKAsyHi5zcGlsbHdheS53b3JrLnYxLkluY29tcGF0aWJsZUgAEiwKB2RlbGl2ZXIYBSABKAsyGS5zcGlsbHdheS53b3JrLnYxLkRlbGl2ZXJIABIsCgdzZXR0bGVkGAYgASgLMhkuc3BpbGx3YXkud29yay52MS5TZXR0bGVkSAASKgoGY2FuY2VsGAcgASgLMhguc3BpbGx3YXkud29yay52MS5DYW5jZWxIABIsCgdiYWNrbG9nGAggASgLMhkuc3BpbGx3YXkud29yay52MS5CYWNrbG9nSAASNQoMY3JlZGl0X3Rha2VuGAkgASgLMh0uc3BpbGx3YXkud29yay52MS5DcmVkaXRUYWtlbkgAEjAKCXByb3ZpZGVycxgKIAEoCzIbLnNwaWxsd2F5LndvcmsudjEuUHJvdmlkZXJzSAASKAoFbW92ZWQYCyABKAsyFy5zcGlsbHdheS53b3JrLnYxLk1vdmVkSAASLAoHcmVuZXdlZBgoIAEoCzIZLnNwaWxsd2F5LndvcmsudjEuUmVuZXdlZEgAQgYKBGtpbmQi0wEKBUhlbGxvEg4KBmRlbWFuZBgBIAEoCRIPCgdyZXF1ZXN0GAIgASgJEhAKCHJlc3BvbnNlGAMgASgJEhUKDWNvbnRyYWN0X2hhc2gYBCABKAwSEgoKY2FwYWJpbGl0eRgFIAEoCRIQCghjYXBhY2l0eRgGIAEoDRIlCgRoZWxkGAcgAygLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIbChNoZWxkX29mX2luY2FybmF0aW9uGAggASgEEhYKDmRlc2NyaXB0b3Jfc2V0GAkgASgMIisKBUxlYXNlEhAKCHNlcXVlbmNlGAEgASgEEhAKCGRlbGl2ZXJ5GAIgASgNIikKBkNyZWRpdBINCgVsaW1pdBgBIAEoBBIQCghyZXZpc2lvbhgCIAEoDSIyCgdTdGFydGVkEicKBmxlYXNlcxgBIAMoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2UiQgoIQ29tcGxldGUSJgoFbGVhc2UYASABKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEg4KBnJlc3VsdBgCIAEoDCKvAQoERmFpbBImCgVsZWFzZRgBIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2USMQoFZXJyb3IYAiABKAsyIi5zcGlsbHdheS53b3JrLnYxLkFwcGxpY2F0aW9uRXJyb3ISFQoIZGVsYXlfbXMYAyABKA1IAIgBARIYCgtob2xkX2tleV9tcxgyIAEoDUgBiAEBQgsKCV9kZWxheV9tc0IOCgxfaG9sZF9rZXlfbXMiYwoGUmVqZWN0EiYKBWxlYXNlGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIxCgVlcnJvchgCIAEoCzIiLnNwaWxsd2F5LndvcmsudjEuQXBwbGljYXRpb25FcnJvciJlCgdSZWxlYXNlEiYKBWxlYXNlGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIOCgZyZWFzb24YAiABKAkSFQoIZGVsYXlfbXMYAyABKA1IAIgBAUILCglfZGVsYXlfbXMigQEKBVJlbmV3EicKBmxlYXNlcxgBIAMoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2USEAoIcHJvZ3Jlc3MYAiABKAgSFQoNcHJvZ3Jlc3NfdGV4dBgDIAEoCRIXCgpzZW50X2F0X21zGCggASgBSACIAQFCDQoLX3NlbnRfYXRfbXMiRgoHUmVuZXdlZBInCgZsZWFzZXMYASADKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEhIKCnNlbnRfYXRfbXMYAiABKAEiFwoFTGVhdmUSDgoGcmVhc29uGAEgASgJIlYKCE9ic3RhY2xlEiwKBGtpbmQYASABKA4yHi5zcGlsbHdheS53b3JrLnYxLk9ic3RhY2xlS2luZBIMCgRwb3J0GAIgASgNEg4KBmRldGFpbBgDIAEoCSJVChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCSKmAQoFQWRtaXQSEwoLaW5jYXJuYXRpb24YASABKAQSGQoRbGVhc2VfZHVyYXRpb25fbXMYAiABKA0SFgoObWF4X3J1bnRpbWVfbXMYAyABKA0SJQoEa2VwdBgEIAMoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2USLgoJcHJvdmlkZXJzGAUgASgLMhsuc3BpbGx3YXkud29yay52MS5Qcm92aWRlcnMiTgoERnVsbBIWCg5yZXRyeV9hZnRlcl9tcxgBIAEoDRIuCglwcm92aWRlcnMYAiABKAsyGy5zcGlsbHdheS53b3JrLnYxLlByb3ZpZGVycyIaCghEcmFpbmluZxIOCgZyZWFzb24YASABKAkiMAoMSW5jb21wYXRpYmxlEg4KBnJlYXNvbhgBIAEoCRIQCghkZXNjcmliZRgCIAEoCCI0CgdEZWxpdmVyEikKBWl0ZW1zGAEgAygLMhouc3BpbGx3YXkud29yay52MS5EZWxpdmVyeSK5AQoIRGVsaXZlcnkSJgoFbGVhc2UYASABKAsyFy5zcGlsbHdheS53b3JrLnYxLkxlYXNlEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEg8KB2F0dGVtcHQYBCABKA0SGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARITCgt0cmFjZXBhcmVudBgGIAEoCRIUCgxjb250cmFjdF90YWcYByABKA1CDgoMX2RlYWRsaW5lX21zInIKB1NldHRsZWQSJwoGbGVhc2VzGAEgAygLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIvCgZzdGF0dXMYAiABKA4yHy5zcGlsbHdheS53b3JrLnYxLlNldHRsZWRTdGF0dXMSDQoFc3RhdGUYAyABKAkiQAoGQ2FuY2VsEiYKBWxlYXNlGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIOCgZyZWFzb24YAiABKAkiGAoHQmFja2xvZxINCgVyZWFkeRgBIAEoDSIyCgtDcmVkaXRUYWtlbhIQCghyZXZpc2lvbhgBIAEoDRIRCglkZWxpdmVyZWQYAiABKAQiWwoFTW92ZWQSDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIsCgZsZWFzZXMYAyADKAsyHC5zcGlsbHdheS53b3JrLnYxLk1vdmVkTGVhc2UiWAoKTW92ZWRMZWFzZRIlCgRmcm9tGAEgASgLMhcuc3BpbGx3YXkud29yay52MS5MZWFzZRIjCgJ0bxgCIAEoCzIXLnNwaWxsd2F5LndvcmsudjEuTGVhc2UiPAoJUHJvdmlkZXJzEg8KB2Rlc2lyZWQYASABKA0SCwoDbWF4GAIgASgNEhEKCWNvbm5lY3RlZBgDIAEoDSJeCgZUaWNrZXQSDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIMCgRtYXJrGAQgASgGEg4KBmRlbWFuZBgFIAEoCSI8CgpMZWFzZVRva2VuEhAKCGRlbGl2ZXJ5GAEgASgNEhwKFHByb3ZpZGVyX2luY2FybmF0aW9uGAIgASgEKmsKDE9ic3RhY2xlS2luZBIdChlPQlNUQUNMRV9LSU5EX1VOU1BFQ0lGSUVEEAASHwobT0JTVEFDTEVfS0lORF9OT1RfTElTVEVOSU5HEAESGwoXT0JTVEFDTEVfS0lORF9OT1RfUkVBRFkQAiquAQoNU2V0dGxlZFN0YXR1cxIeChpTRVRUTEVEX1NUQVRVU19VTlNQRUNJRklFRBAAEhsKF1NFVFRMRURfU1RBVFVTX0FDQ0VQVEVEEAESHgoaU0VUVExFRF9TVEFUVVNfU1RBTEVfTEVBU0UQAhIhCh1TRVRUTEVEX1NUQVRVU19JTlZBTElEX1JFU1VMVBADEh0KGVNFVFRMRURfU1RBVFVTX0xFQVNFX0xPU1QQBGIGcHJvdG8z");
 
 /**
  * Provider to demand.
@@ -220,6 +220,14 @@ export type ToProvider = Message<"spillway.work.v1.ToProvider"> & {
      */
     value: Moved;
     case: "moved";
+  } | {
+    /**
+     * The response to a Renew that has `sent_at_ms`.
+     *
+     * @generated from field: spillway.work.v1.Renewed renewed = 40;
+     */
+    value: Renewed;
+    case: "renewed";
   } | { case: undefined; value?: undefined };
 };
 
@@ -547,6 +555,13 @@ export type Renew = Message<"spillway.work.v1.Renew"> & {
    * @generated from field: string progress_text = 3;
    */
   progressText: string;
+
+  /**
+   * Only for a replicated queue: the provider's own clock, which Renewed repeats.
+   *
+   * @generated from field: optional double sent_at_ms = 40;
+   */
+  sentAtMs?: number | undefined;
 };
 
 /**
@@ -555,6 +570,34 @@ export type Renew = Message<"spillway.work.v1.Renew"> & {
  */
 export const RenewSchema: GenMessage<Renew> = /*@__PURE__*/
   messageDesc(file_spillway_work_v1_work, 10);
+
+/**
+ * See ToProvider.renewed.
+ *
+ * @generated from message spillway.work.v1.Renewed
+ */
+export type Renewed = Message<"spillway.work.v1.Renewed"> & {
+  /**
+   * The leases of the Renew that are still alive.
+   *
+   * @generated from field: repeated spillway.work.v1.Lease leases = 1;
+   */
+  leases: Lease[];
+
+  /**
+   * As in the Renew. These leases, and all that are delivered later, last from this time at least.
+   *
+   * @generated from field: double sent_at_ms = 2;
+   */
+  sentAtMs: number;
+};
+
+/**
+ * Describes the message spillway.work.v1.Renewed.
+ * Use `create(RenewedSchema)` to create a new message.
+ */
+export const RenewedSchema: GenMessage<Renewed> = /*@__PURE__*/
+  messageDesc(file_spillway_work_v1_work, 11);
 
 /**
  * See ToDemand.leave.
@@ -575,7 +618,7 @@ export type Leave = Message<"spillway.work.v1.Leave"> & {
  * Use `create(LeaveSchema)` to create a new message.
  */
 export const LeaveSchema: GenMessage<Leave> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 11);
+  messageDesc(file_spillway_work_v1_work, 12);
 
 /**
  * The not-ready reason: why a provider's application cannot take items. Sent after Admit if there
@@ -611,7 +654,7 @@ export type Obstacle = Message<"spillway.work.v1.Obstacle"> & {
  * Use `create(ObstacleSchema)` to create a new message.
  */
 export const ObstacleSchema: GenMessage<Obstacle> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 12);
+  messageDesc(file_spillway_work_v1_work, 13);
 
 /**
  * An error that the application raised, as the producer sees it.
@@ -653,7 +696,7 @@ export type ApplicationError = Message<"spillway.work.v1.ApplicationError"> & {
  * Use `create(ApplicationErrorSchema)` to create a new message.
  */
 export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 13);
+  messageDesc(file_spillway_work_v1_work, 14);
 
 /**
  * See ToProvider.admit.
@@ -662,7 +705,7 @@ export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*
  */
 export type Admit = Message<"spillway.work.v1.Admit"> & {
   /**
-   * Incarnation of the demand's node.
+   * Incarnation of the demand's node, or the id of a replicated queue.
    *
    * @generated from field: uint64 incarnation = 1;
    */
@@ -702,7 +745,7 @@ export type Admit = Message<"spillway.work.v1.Admit"> & {
  * Use `create(AdmitSchema)` to create a new message.
  */
 export const AdmitSchema: GenMessage<Admit> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 14);
+  messageDesc(file_spillway_work_v1_work, 15);
 
 /**
  * See ToProvider.full.
@@ -730,7 +773,7 @@ export type Full = Message<"spillway.work.v1.Full"> & {
  * Use `create(FullSchema)` to create a new message.
  */
 export const FullSchema: GenMessage<Full> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 15);
+  messageDesc(file_spillway_work_v1_work, 16);
 
 /**
  * See ToProvider.draining.
@@ -751,7 +794,7 @@ export type Draining = Message<"spillway.work.v1.Draining"> & {
  * Use `create(DrainingSchema)` to create a new message.
  */
 export const DrainingSchema: GenMessage<Draining> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 16);
+  messageDesc(file_spillway_work_v1_work, 17);
 
 /**
  * See ToProvider.incompatible.
@@ -779,7 +822,7 @@ export type Incompatible = Message<"spillway.work.v1.Incompatible"> & {
  * Use `create(IncompatibleSchema)` to create a new message.
  */
 export const IncompatibleSchema: GenMessage<Incompatible> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 17);
+  messageDesc(file_spillway_work_v1_work, 18);
 
 /**
  * See ToProvider.deliver.
@@ -800,7 +843,7 @@ export type Deliver = Message<"spillway.work.v1.Deliver"> & {
  * Use `create(DeliverSchema)` to create a new message.
  */
 export const DeliverSchema: GenMessage<Deliver> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 18);
+  messageDesc(file_spillway_work_v1_work, 19);
 
 /**
  * One leased item.
@@ -864,7 +907,7 @@ export type Delivery = Message<"spillway.work.v1.Delivery"> & {
  * Use `create(DeliverySchema)` to create a new message.
  */
 export const DeliverySchema: GenMessage<Delivery> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 19);
+  messageDesc(file_spillway_work_v1_work, 20);
 
 /**
  * See ToProvider.settled.
@@ -899,7 +942,7 @@ export type Settled = Message<"spillway.work.v1.Settled"> & {
  * Use `create(SettledSchema)` to create a new message.
  */
 export const SettledSchema: GenMessage<Settled> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 20);
+  messageDesc(file_spillway_work_v1_work, 21);
 
 /**
  * See ToProvider.cancel.
@@ -927,7 +970,7 @@ export type Cancel = Message<"spillway.work.v1.Cancel"> & {
  * Use `create(CancelSchema)` to create a new message.
  */
 export const CancelSchema: GenMessage<Cancel> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 21);
+  messageDesc(file_spillway_work_v1_work, 22);
 
 /**
  * See ToProvider.backlog.
@@ -948,7 +991,7 @@ export type Backlog = Message<"spillway.work.v1.Backlog"> & {
  * Use `create(BacklogSchema)` to create a new message.
  */
 export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 22);
+  messageDesc(file_spillway_work_v1_work, 23);
 
 /**
  * See ToProvider.credit_taken.
@@ -976,7 +1019,7 @@ export type CreditTaken = Message<"spillway.work.v1.CreditTaken"> & {
  * Use `create(CreditTakenSchema)` to create a new message.
  */
 export const CreditTakenSchema: GenMessage<CreditTaken> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 23);
+  messageDesc(file_spillway_work_v1_work, 24);
 
 /**
  * See ToProvider.moved.
@@ -1011,7 +1054,7 @@ export type Moved = Message<"spillway.work.v1.Moved"> & {
  * Use `create(MovedSchema)` to create a new message.
  */
 export const MovedSchema: GenMessage<Moved> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 24);
+  messageDesc(file_spillway_work_v1_work, 25);
 
 /**
  * The ids of a lease before and after a hand-over.
@@ -1039,7 +1082,7 @@ export type MovedLease = Message<"spillway.work.v1.MovedLease"> & {
  * Use `create(MovedLeaseSchema)` to create a new message.
  */
 export const MovedLeaseSchema: GenMessage<MovedLease> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 25);
+  messageDesc(file_spillway_work_v1_work, 26);
 
 /**
  * Providers of a demand.
@@ -1074,7 +1117,7 @@ export type Providers = Message<"spillway.work.v1.Providers"> & {
  * Use `create(ProvidersSchema)` to create a new message.
  */
 export const ProvidersSchema: GenMessage<Providers> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 26);
+  messageDesc(file_spillway_work_v1_work, 27);
 
 /**
  * A ticket's contents; users see its base64url and must not look inside.
@@ -1124,7 +1167,7 @@ export type Ticket = Message<"spillway.work.v1.Ticket"> & {
  * Use `create(TicketSchema)` to create a new message.
  */
 export const TicketSchema: GenMessage<Ticket> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 27);
+  messageDesc(file_spillway_work_v1_work, 28);
 
 /**
  * What follows the ticket and a dot in a lease as an application sees it (base64url, opaque).
@@ -1152,7 +1195,7 @@ export type LeaseToken = Message<"spillway.work.v1.LeaseToken"> & {
  * Use `create(LeaseTokenSchema)` to create a new message.
  */
 export const LeaseTokenSchema: GenMessage<LeaseToken> = /*@__PURE__*/
-  messageDesc(file_spillway_work_v1_work, 28);
+  messageDesc(file_spillway_work_v1_work, 29);
 
 /**
  * The kinds of not-ready reasons.

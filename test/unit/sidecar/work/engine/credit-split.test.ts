@@ -145,6 +145,7 @@ function newChannel(id: number): PoolChannel {
     backlog: 0,
     creditAtMs: 0,
     renewAtMs: Infinity,
+    acknowledgedMs: 0,
     helloDeadlineMs: Infinity,
   };
 }

@@ -56,6 +56,7 @@ const rare = [
   ...[{ ticket: "" }, { submitter: "" }, { orderingKey: "" }, { idempotencyKey: "" }],
   ...[{ fairnessKey: "" }, { uniqueKey: "" }],
   ...[{ schedule: "nightly" }, { scheduleEpochMs: 0 }, { skippedTimes: 0 }],
+  ...[{ lease: {} }, { outcomeNumber: 1 }, { endedMsAgo: 0 }],
   { submitter: "Zoë" },
 ] as object[];
 const anyItem = fc.oneof(
