@@ -82,6 +82,7 @@ export function adoptItem(
 function adoptStateRecord({ store }: DemandState, adopted: AdoptedRecord): void {
   if (store.records.adoptedSequence(adopted.record.ticket) !== undefined) return;
   if (adopted.record.state === "hold") store.limiter.adoptHold(adopted);
+  if (adopted.record.state === "key") store.retainedKeys.adopt(adopted);
 }
 
 /** The order in which the same queue is restored: open items by position, then the outcomes. */

@@ -61,15 +61,8 @@ export class DemandCalls {
 
   /** The reply to an add that has a receipt. */
   findAdd(id: AddId): DemandReply | undefined {
-    const { store, tickets } = this.#state;
-    const ticket = store.receipts.find(id)?.ticket;
-    if (ticket === undefined) return undefined;
-    const own = tickets.resolve(ticket);
-    const found = store.get(store.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
-    // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
-    const item = found && ticketOf(found, tickets) === ticket ? found : undefined;
-    const { sequence = 0, state = "ready" } = item ?? {};
-    return { kind: "added", ticket, sequence, state, created: false };
+    const ticket = this.#state.store.receipts.find(id)?.ticket;
+    return ticket === undefined ? undefined : this.#knownReply(ticket);
   }
 
   /** Stores the receipt of an add that has created no item here. */
@@ -174,6 +167,12 @@ export class DemandCalls {
     this.#reply(call, { kind: "deadItems", action, sequences, left });
   }
 
+  /** The reply to an add that already has this ticket. */
+  #knownReply(ticket: string, item = this.#state.store.byTicket(ticket)): DemandReply {
+    const { sequence = 0, state = "ready" } = item ?? {};
+    return { kind: "added", ticket, sequence, state, created: false };
+  }
+
   /** Why the keys of a dead item forbid its redrive, if they do. */
   #redriveRefusal({ uniqueKey, fairnessKey }: Item): WorkRefusal | undefined {
     const open = this.#state.store.ready.uniqueKeys.first(uniqueKey);
@@ -190,12 +189,16 @@ export class DemandCalls {
 
   #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
-    const { traceparent = "", delayMs = 0, origin } = options;
+    const { traceparent = "", delayMs = 0, origin, idempotencyKey: key } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
     const replacement = { request, contractTag, traceparent, deadlineAtMs, lifetimeMs };
     const readyAtMs = debouncedUntilMs(item, delayMs, receivedAtMs);
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
-    // Without a receipt, a repeat of this add could overwrite a later request.
+    // Without its key or a receipt, a repeat of this add could overwrite a later request.
+    if (key !== undefined) {
+      const keyed = { key, digest: this.#digestOf(add), ticket: item.ticket, addedAtMs: nowMs };
+      this.#state.store.retainedKeys.add(keyed);
+    }
     if (origin !== undefined) this.storeReceipt(origin, item.ticket, nowMs);
     this.#replyAdded(add, item, false);
   }
@@ -255,19 +258,24 @@ export class DemandCalls {
    */
   #replyToDuplicate(add: WaitingAdd, nowMs: number): boolean {
     const { idempotencyKey: key, origin } = add.options;
-    const item = key === undefined ? undefined : this.#state.store.byKey(key);
-    if (item === undefined) return false;
-    if (item.digest === this.#digestOf(add)) {
-      // The key expires with the outcome and is local to this pod, so a repeat needs a receipt.
-      if (origin !== undefined)
-        this.storeReceipt(origin, ticketOf(item, this.#state.tickets), nowMs);
-      this.#replyAdded(add, item, false);
+    if (key === undefined) return false;
+    const { store, tickets } = this.#state;
+    const item = store.byKey(key);
+    const first =
+      item === undefined
+        ? store.retainedKeys.get(key)
+        : { digest: item.digest, ticket: ticketOf(item, tickets) };
+    if (first === undefined) return false;
+    if (first.digest === this.#digestOf(add)) {
+      // The key may expire with the outcome and be local to this pod, so a repeat needs a receipt.
+      if (origin !== undefined) this.storeReceipt(origin, first.ticket, nowMs);
+      for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, item));
       return true;
     }
     const detail =
       "The idempotency key was already used for another request. Use a new key for new work.";
     for (const call of add.calls) {
-      this.#refuse(call, { code: "IDEMPOTENCY_CONFLICT", detail, value: key ?? "" });
+      this.#refuse(call, { code: "IDEMPOTENCY_CONFLICT", detail, value: key });
     }
     return true;
   }

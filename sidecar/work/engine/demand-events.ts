@@ -29,8 +29,8 @@ export interface AddOrigin {
 /** The options of an add. Durations count from now. */
 export interface AddItemOptions {
   /**
-   * Adds with the same key get the same ticket while the item or its outcome is retained. 1 … 256
-   * characters.
+   * Adds with the same key get the same ticket while the item or its outcome is retained, and
+   * within `retention.keys`. 1 … 256 characters.
    */
   readonly idempotencyKey?: string;
   /** 0 … 9, where 9 is the most urgent. The default is 4. */

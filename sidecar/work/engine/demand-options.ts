@@ -6,6 +6,7 @@ import { largestPayloadBytes } from "./limits.ts";
 export interface DemandOptions extends DemandSettings {
   readonly queue: DemandSettings["queue"] & typeof waitingLimits & KeyCapacity;
   readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
+  readonly retention: DemandSettings["retention"] & KeyRetention;
   /** The most live leases. Whole numbers from 1. */
   readonly maxRunning?: Scoped<number>;
   /** The most grants, including those of retries. `burst` is a whole number. */
@@ -22,6 +23,14 @@ interface Scoped<T> {
 interface KeyCapacity {
   /** The most open items of one fairness key. If absent, one key may fill the queue. */
   readonly maxItemsPerKey?: number;
+}
+
+interface KeyRetention {
+  /**
+   * How many idempotency keys outlive their outcomes, and for how long after their add. If absent,
+   * keys go with their outcomes.
+   */
+  readonly keys?: { readonly maxItems: number; readonly maxAgeMs: number };
 }
 
 const mebibyte = 1_048_576;

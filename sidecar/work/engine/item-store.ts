@@ -18,11 +18,13 @@ import {
   type Replacement,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
+import { ticketOf } from "./item-snapshot.ts";
 import { Limiter } from "./limiter.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
+import { RetainedKeys } from "./retained-keys.ts";
 import type { ItemCounts, ItemTimes } from "./snapshot.ts";
 import { StateRecords } from "./state-records.ts";
 import type { Tickets } from "./ticket.ts";
@@ -44,10 +46,14 @@ export class ItemStore {
   readonly ready = new ReadyQueue();
   readonly records: StateRecords;
   readonly limiter: Limiter;
+  readonly retainedKeys: RetainedKeys;
   readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
   readonly workers = new WorkerCounts();
   /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
+  readonly #tickets: Tickets;
+  /** Whether `retention.keys` was set at the beginning of this tick. */
+  #retainsKeys = false;
   readonly #items = new SequenceMap<KnownItem>();
   readonly #keys = new ChurnMap<string, KnownItem>();
   readonly #timers = new IndexedHeap<Item>({
@@ -84,6 +90,8 @@ export class ItemStore {
   constructor(tickets: Tickets) {
     this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
     this.limiter = new Limiter(this.ready, this.records);
+    this.retainedKeys = new RetainedKeys(this.records);
+    this.#tickets = tickets;
   }
 
   get pendingItems(): number {
@@ -157,6 +165,14 @@ export class ItemStore {
   /** The item that was added with this idempotency key, while it is retained. */
   byKey(idempotencyKey: string): KnownItem | undefined {
     return this.#keys.get(idempotencyKey);
+  }
+
+  /** The item with this ticket, while it is retained. */
+  byTicket(ticket: string): KnownItem | undefined {
+    const own = this.#tickets.resolve(ticket);
+    const found = this.get(this.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
+    // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
+    return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
   }
 
   /** The sequence of the item that was adopted with this ticket, while it is retained. */
@@ -359,9 +375,11 @@ export class ItemStore {
 
   /** Evicts whatever exceeds the retention limits. */
   trim(options: DemandOptions, nowMs: number): void {
+    this.#retainsKeys = options.retention.keys !== undefined;
     for (const item of this.#outcomes.trim(options.retention, nowMs)) this.#remove(item);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
     this.receipts.expire(nowMs);
+    this.retainedKeys.trim(options, nowMs);
   }
 
   /** Evicts the oldest outcomes, or the oldest dead items if those use more memory. */
@@ -417,6 +435,7 @@ export class ItemStore {
       this.#dead.nextDeadlineMs(options.deadLetter),
       this.receipts.nextDeadlineMs,
       this.limiter.nextDeadlineMs(),
+      this.retainedKeys.nextDeadlineMs(options),
     );
   }
 
@@ -485,7 +504,7 @@ export class ItemStore {
   }
 
   #remove(known: KnownItem): void {
-    if (this.#ownsKey(known)) this.#keys.delete(known.idempotencyKey ?? "");
+    if (this.#ownsKey(known)) this.#releaseKey(known);
     this.#items.delete(known.sequence);
     this.receipts.itemDropped(known.sequence);
     this.#changed?.add(known.sequence);
@@ -493,6 +512,13 @@ export class ItemStore {
     if (ticket !== undefined) this.#adopted.delete(ticket);
     this.#byState[known.state].remove(known);
     if (known.state === "dead") this.#deadCounts.remove(known);
+  }
+
+  #releaseKey(known: KnownItem): void {
+    const { idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
+    this.#keys.delete(key);
+    if (!this.#retainsKeys) return;
+    this.retainedKeys.add({ key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
   }
 
   #ownsKey({ idempotencyKey, sequence }: KnownItem): boolean {

@@ -1,0 +1,94 @@
+/**
+ * Idempotency keys that no item carries: the item was evicted with its outcome, or the add only
+ * replaced the request of an item (unique-keys.ts). Each is a small record, written in the same
+ * tick as the deletion of its item. Its age counts from its add, and the oldest go first.
+ */
+import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
+import type { DemandOptions } from "./demand-options.ts";
+import type { AdoptedRecord, Recorded, StateRecords } from "./state-records.ts";
+
+/** An add that had an idempotency key. */
+export interface KeyedAdd {
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+}
+
+/** Expired keys are removed this much later, so that they need few ticks of their own. */
+const sweepDelayMs = 1_000;
+
+class RetainedKey implements KeyedAdd, Recorded {
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+  sequence = 0;
+  heapIndex = -1;
+
+  constructor({ key, digest, ticket, addedAtMs }: KeyedAdd) {
+    this.key = key;
+    this.digest = digest;
+    this.ticket = ticket;
+    this.addedAtMs = addedAtMs;
+  }
+
+  fields(nowMs: number): ReturnType<Recorded["fields"]> {
+    const { key: idempotencyKey, digest, ticket: receiptFor, addedAtMs } = this;
+    return { state: "key", idempotencyKey, digest, receiptFor, createdMsAgo: nowMs - addedAtMs };
+  }
+}
+
+export class RetainedKeys {
+  readonly #records: StateRecords;
+  readonly #byKey = new ChurnMap<string, RetainedKey>();
+  readonly #byAge = new IndexedHeap<RetainedKey>({
+    before: (left, right) => left.addedAtMs < right.addedAtMs,
+    indexOf: (entry) => entry.heapIndex,
+    setIndex: (entry, index) => {
+      entry.heapIndex = index;
+    },
+  });
+
+  constructor(records: StateRecords) {
+    this.#records = records;
+  }
+
+  get(key: string): KeyedAdd | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
+  add(add: KeyedAdd, adopted?: AdoptedRecord): void {
+    if (this.#byKey.has(add.key)) return;
+    const entry = new RetainedKey(add);
+    entry.sequence = adopted ? this.#records.adopt(entry, adopted) : this.#records.put(entry);
+    this.#byKey.set(entry.key, entry);
+    this.#byAge.put(entry);
+  }
+
+  adopt(adopted: AdoptedRecord): void {
+    const { idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = adopted.record;
+    if (key === undefined || ticket === "") return;
+    const addedAtMs = adopted.recordedAtMs - Math.max(0, createdMsAgo);
+    this.add({ key, digest, ticket, addedAtMs }, adopted);
+  }
+
+  /** Evicts the keys that exceed the limits. */
+  trim({ retention }: DemandOptions, nowMs: number): void {
+    const { maxItems, maxAgeMs } = retention.keys ?? retention;
+    for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
+      if (this.#byAge.size <= maxItems && oldest.addedAtMs + maxAgeMs > nowMs) return;
+      this.#byAge.remove(oldest);
+      this.#byKey.delete(oldest.key);
+      this.#records.remove(oldest.sequence);
+    }
+  }
+
+  nextDeadlineMs({ retention }: DemandOptions): number {
+    const oldest = this.#byAge.peek();
+    if (oldest === undefined) return Infinity;
+    return oldest.addedAtMs + (retention.keys ?? retention).maxAgeMs + sweepDelayMs;
+  }
+}

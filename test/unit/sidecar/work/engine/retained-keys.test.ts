@@ -1,0 +1,80 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Item as ItemRecord } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { moveQueue, QueuePlayer, stepsOf } from "../../../../support/queue-steps.ts";
+
+const keys = { maxItems: 100_000, maxAgeMs: 86_400_000 };
+const options = { retention: { maxItems: 0, keys }, deadLetter: { maxItems: 0 } };
+
+function ticketOf(rig: DemandRig, idempotencyKey: string): string | undefined {
+  const reply = rig.tryAdd({ idempotencyKey });
+  if (reply?.kind !== "added") return undefined;
+  if (reply.created) rig.cancel(reply.sequence);
+  return reply.ticket;
+}
+
+test("a key gives one ticket through evictions, replacements and hand-overs", () => {
+  const adds = fc.record(
+    { idempotencyKey: fc.nat(15).map(String), uniqueKey: fc.constantFrom("x", "y") },
+    { requiredKeys: ["idempotencyKey"] },
+  );
+  const property = fc.property(stepsOf(adds), (steps) => {
+    const player = new QueuePlayer(options);
+    for (const step of steps) player.play(step);
+    const firsts = new Set<string | undefined>();
+    for (const [index, { options: add, ticket }] of player.adds.entries()) {
+      // Each add has a request of its own, so all but the first of a key are conflicts.
+      expect(ticket === undefined).toBe(firsts.has(add.idempotencyKey));
+      firsts.add(add.idempotencyKey);
+      if (ticket === undefined) continue;
+      const repeat = player.rig.tryAdd(add, Uint8Array.of(index));
+      expect(repeat).toMatchObject({ ticket, created: false });
+    }
+  });
+  fc.assert(property);
+});
+
+test("a key lasts for maxAge from its add, wherever the queue moves", () => {
+  const rig = new DemandRig(options);
+  const ticket = ticketOf(rig, "k");
+  rig.pass(keys.maxAgeMs - 1);
+  const next = moveQueue(rig, new DemandRig(options, { self: { nodeId: "b", incarnation: 1 } }));
+  expect(ticketOf(next, "k")).toBe(ticket);
+  next.pass(1_001);
+  expect(next.queue.size).toBe(0);
+  expect(ticketOf(next, "k")).not.toBe(ticket);
+});
+
+test("beyond maxItems the oldest keys go", () => {
+  const rig = new DemandRig({ retention: { maxItems: 0, keys: { ...keys, maxItems: 2 } } });
+  const tickets = ["a", "b", "c"].map((key) => (rig.pass(1), ticketOf(rig, key)));
+  expect(["c", "b", "a"].map((key) => tickets.includes(ticketOf(rig, key)))).toEqual([
+    true,
+    true,
+    false,
+  ]);
+});
+
+test("without the option, a key goes with its outcome", () => {
+  const rig = new DemandRig({ retention: { maxItems: 0 } });
+  expect(ticketOf(rig, "k")).not.toBe(ticketOf(rig, "k"));
+});
+
+test("a log of the changes restores a key, under the ticket by which the log knows it", () => {
+  const rig = new DemandRig(options);
+  rig.queue.trackChanges(true);
+  const ticket = ticketOf(rig, "k");
+  rig.pass(1);
+  const changed = [...rig.queue.takeChanges()];
+  const log: ItemRecord[] = changed.flatMap((it) => rig.queue.record(it, rig.nowMs) ?? []);
+  const next = new DemandRig(options, { self: { nodeId: "web-0", incarnation: 8 } });
+  const items = log.map((record) => ({ record, recordedAtMs: next.nowMs, lease: undefined }));
+  next.queue.adopt(items, next.nowMs);
+  expect(ticketOf(next, "k")).toBe(ticket);
+  const sequence = next.queue.adoptedRecordSequence(log[0]?.ticket ?? "") ?? 0;
+  expect(next.queue.record(sequence, next.nowMs)).toEqual(log[0]);
+  next.queue.trackChanges(true);
+  next.pass(2 * keys.maxAgeMs);
+  expect([...next.queue.takeChanges()]).toEqual([sequence]);
+});
