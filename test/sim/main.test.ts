@@ -9,6 +9,7 @@ import { brokenSource } from "./breaks/install-break.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
@@ -33,6 +34,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
+    ...replicationBreaks.map((it) => ({ ...it, simulation: "replication" })),
     ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
     ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];

@@ -11,6 +11,7 @@ import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { queuesBreaks } from "./breaks/queues-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
+import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { workBreaks } from "./breaks/work-breaks.ts";
@@ -29,6 +30,10 @@ const simulations = {
   repeats: {
     breaks: repeatsBreaks,
     load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
+  },
+  replication: {
+    breaks: replicationBreaks,
+    load: async () => (await import("./replication/scenario.ts")).runReplicationSimulation,
   },
   // One seed in seven is a run of `valkey`.
   sessions: {

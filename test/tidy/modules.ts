@@ -44,6 +44,11 @@ const engines: readonly Module[] = [
     ["proto/gen", "runtime/pure", "resources/settings", "sidecar/contract/work-contract.ts"],
     messages,
   ),
+  pureModule(
+    "sidecar/work/replication",
+    ["proto/gen", "runtime/pure", "sidecar/work/engine"],
+    messages,
+  ),
   pureModule("sidecar/sessions/table", ["runtime/pure"]),
   pureModule("sidecar/store/records", ["runtime/pure"]),
   pureModule("sidecar/ring/engine", ["runtime/pure", "sidecar/store/records"]),

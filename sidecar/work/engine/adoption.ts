@@ -8,7 +8,7 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { MovedSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type DemandProvider, type Item, type ItemLease, leaseEnds } from "./item.ts";
+import { type DemandProvider, Item, type ItemLease, type KnownItem, leaseEnds } from "./item.ts";
 import {
   adoptionDeliveryGap,
   itemFromRecord,
@@ -83,6 +83,27 @@ function adoptStateRecord({ store }: DemandState, adopted: AdoptedRecord): void 
   if (store.records.adoptedSequence(adopted.record.ticket) !== undefined) return;
   if (adopted.record.state === "hold") store.limiter.adoptHold(adopted);
   if (adopted.record.state === "key") store.retainedKeys.adopt(adopted);
+}
+
+/** Adds what the next primary of a replicated queue needs to continue the item unchanged. */
+export function addContinuation(record: ItemRecord, item: KnownItem, nowMs: number): void {
+  if (item.outcome !== undefined) record.outcomeNumber = item.outcomeNumber;
+  const isOpen = item instanceof Item;
+  if (!isOpen) record.endedMsAgo = nowMs - item.atMs;
+  const lease = isOpen ? item.lease : item;
+  if (lease?.provider === undefined) return;
+  const { provider, end, startedAtMs } = lease;
+  record.delivery = item.delivery;
+  record.lease = {
+    $typeName: "spillway.queues.v1.RunningLease",
+    sequence: 0n,
+    delivery: item.delivery,
+    nodeId: provider.nodeId,
+    incarnation: BigInt(provider.incarnation),
+    capability: provider.capability,
+    runningMs: end === undefined && startedAtMs !== undefined ? nowMs - startedAtMs : undefined,
+    end: end ?? "",
+  };
 }
 
 /** The order in which the same queue is restored: open items by position, then the outcomes. */

@@ -119,7 +119,7 @@ export function handleAdmit(
     const detail = "the demand gave it to others while the connection was lost";
     state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
   }
-  if (target.term > 0) {
+  if (target.term !== undefined) {
     handleRenewed(state, channel, { leases: admit.kept, sentAtMs: channel.acknowledgedMs }, nowMs);
     channel.renewAtMs = channel.acknowledgedMs + target.leaseDurationMs / 3;
   }

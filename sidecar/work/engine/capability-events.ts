@@ -4,6 +4,7 @@
  */
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { TermId } from "../../../runtime/pure/queue-term.ts";
 import type { NotReadyReason } from "./not-ready-reason.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
@@ -25,8 +26,8 @@ export interface Candidate {
   readonly rttMs?: number;
   /** The node is only known from announcements, so it may not exist. */
   readonly isUnverified?: boolean;
-  /** Only for a replicated queue: the number of the term in which this node is its primary. */
-  readonly term?: number;
+  /** Only for a replicated queue: the term in which this node is its primary. */
+  readonly term?: TermId;
 }
 
 /** An item as the application receives it. */

@@ -128,7 +128,7 @@ function park(
     phase: "parked",
     presence: undefined,
     autoRenewed: false,
-    untilMs: (term > 0 ? channel.acknowledgedMs : nowMs) + leaseDurationMs,
+    untilMs: (term !== undefined ? channel.acknowledgedMs : nowMs) + leaseDurationMs,
     settlement: undefined,
     endReason: undefined,
     endDetail: "",

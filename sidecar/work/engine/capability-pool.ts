@@ -292,7 +292,7 @@ export class CapabilityPool {
     for (const target of state.targets.values()) {
       if (target.nodeId !== nodeId) continue;
       // The leases of a replicated queue outlive its node. Only Admit tells whether it was lost.
-      if (target.term === 0) observeIncarnation(state, target, incarnation, nowMs);
+      if (target.term === undefined) observeIncarnation(state, target, incarnation, nowMs);
       if (target.leases.size > 0) target.retryAtMs = nowMs;
     }
   }

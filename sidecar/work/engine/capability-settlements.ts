@@ -157,7 +157,7 @@ function handleHeartbeat(
   nowMs: number,
 ): void {
   if (lease.phase === "running") {
-    const sentAtMs = lease.target.term > 0 ? nowMs : undefined;
+    const sentAtMs = lease.target.term !== undefined ? nowMs : undefined;
     const renew = renewMessage([lease.wire], true, heartbeat.progress, sentAtMs);
     if (state.trySend(lease.target, renew) && sentAtMs === undefined) {
       lease.untilMs = nowMs + lease.target.leaseDurationMs;

@@ -81,7 +81,7 @@ export type DemandInput =
       readonly options: AddItemOptions;
       /** The `contractTagOf` the contract that `request` was checked against, if any. */
       readonly contractTag?: number;
-      /** The ticket of a forwarded add, made by the pod that adds. If absent, the queue makes it. */
+      /** The ticket of a forwarded add, made by the pod that adds. The default is a new one. */
       readonly ticket?: string;
       /** Refuses the add for this reason, unless it is a repeat that has a receipt. */
       readonly refusal?: WorkRefusal;

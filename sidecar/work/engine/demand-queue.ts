@@ -72,6 +72,7 @@ import {
   sendLeaseDuration,
 } from "./provider-admission.ts";
 import {
+  addContinuation,
   adoptItem,
   type AdoptableItem,
   inRestoreOrder,
@@ -98,7 +99,7 @@ import {
 } from "./item.ts";
 import { sameContract } from "./contract-cache.ts";
 import { failureOf, lastAttempts } from "./item-attempts.ts";
-import { addContinuation, toRecord } from "./item-record.ts";
+import { toRecord } from "./item-record.ts";
 import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";

@@ -2,6 +2,7 @@
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { TermId } from "../../../runtime/pure/queue-term.ts";
 import type { LeaseEndReason, PulledWork, LeaseAction } from "./capability-events.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import type { ItemState } from "./item.ts";
@@ -94,8 +95,8 @@ export interface Target {
   readonly key: string;
   /** Changes only for a replicated queue, whose target follows its primary. */
   nodeId: NodeId;
-  /** The highest known term of a replicated queue. 0 for any other queue. */
-  term: number;
+  /** The latest known term of a replicated queue. Undefined for any other queue. */
+  term: TermId | undefined;
   readonly demand: string;
   /** False once the demand is no longer announced. */
   announced: boolean;

@@ -111,3 +111,11 @@ export {
 } from "./ticket.ts";
 export { invalidTicket } from "./refusal.ts";
 export { compareTickets } from "./ticket-origins.ts";
+// The parts of which sidecar/work/replication builds one queue for a whole Demand.
+export type { AdoptableItem } from "./adoption.ts";
+export { Backup, recordAt } from "./backup.ts";
+export type { QueueNumbers } from "./demand-queue.ts";
+export { adoptionDeliveryGap } from "./item-record.ts";
+export { validateItem } from "./item-validation.ts";
+export { storeRecords, type ReplicatedItem } from "./replica-store.ts";
+export { UncommittedEffects } from "./uncommitted-effects.ts";

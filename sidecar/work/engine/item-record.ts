@@ -61,27 +61,6 @@ export function toRecord(
   };
 }
 
-/** Adds what the next primary of a replicated queue needs to continue the item unchanged. */
-export function addContinuation(record: ItemRecord, item: KnownItem, nowMs: number): void {
-  if (item.outcome !== undefined) record.outcomeNumber = item.outcomeNumber;
-  const isOpen = item instanceof Item;
-  if (!isOpen) record.endedMsAgo = nowMs - item.atMs;
-  const lease = isOpen ? item.lease : item;
-  if (lease?.provider === undefined) return;
-  const { provider, end, startedAtMs } = lease;
-  record.delivery = item.delivery;
-  record.lease = {
-    $typeName: "spillway.queues.v1.RunningLease",
-    sequence: 0n,
-    delivery: item.delivery,
-    nodeId: provider.nodeId,
-    incarnation: BigInt(provider.incarnation),
-    capability: provider.capability,
-    runningMs: end === undefined && startedAtMs !== undefined ? nowMs - startedAtMs : undefined,
-    end: end ?? "",
-  };
-}
-
 function finite(ms: number): number | undefined {
   return ms === Infinity ? undefined : ms;
 }

@@ -24,7 +24,7 @@ export function renewLeases(
   const { target } = channel;
   channel.renewAtMs = nowMs + target.leaseDurationMs / 3;
   let leases: Lease[] = [];
-  const sentAtMs = target.term > 0 ? nowMs : undefined;
+  const sentAtMs = target.term !== undefined ? nowMs : undefined;
   const flush = (): void => {
     if (leases.length > 0 || sentAtMs !== undefined)
       state.send(channel, renewMessage(leases, false, "", sentAtMs));
@@ -86,7 +86,7 @@ export function resendPending(state: CapabilityState, channel: PoolChannel, nowM
   for (const lease of channel.target.leases.values()) {
     if (lease.phase === "running") {
       state.sendStarted(lease);
-      if (lease.autoRenewed && channel.target.term === 0) {
+      if (lease.autoRenewed && channel.target.term === undefined) {
         lease.untilMs = nowMs + channel.target.leaseDurationMs;
         state.leases.schedule(lease, lease.untilMs);
       }

@@ -52,6 +52,7 @@
  * The reasons for these rules are in docs/decisions/work.md.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { isLaterTerm } from "../../../runtime/pure/queue-term.ts";
 import type { Candidate } from "./capability-events.ts";
 import { abandonChannel, closeChannel, openChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
@@ -91,8 +92,7 @@ export function setCandidates(
       state.targets.set(key, target);
     }
     target.announced = true;
-    if ((candidate.term ?? 0) < target.term) continue;
-    if (candidate.term !== undefined) followPrimary(state, target, candidate, nowMs);
+    followPrimary(state, target, candidate, nowMs);
     target.announcedRttMs = candidate.rttMs;
     target.isUnverified = candidate.isUnverified ?? false;
     // A joined channel has more recent counts than announcements.
@@ -111,10 +111,10 @@ export function setCandidates(
 function followPrimary(
   state: CapabilityState,
   target: Target,
-  { nodeId, term = 0 }: Candidate,
+  { nodeId, term }: Candidate,
   nowMs: number,
 ): void {
-  if (term === target.term) return;
+  if (term === undefined || !isLaterTerm(term, target.term)) return;
   target.term = term;
   if (nodeId === target.nodeId) return;
   if (target.channel !== undefined) abandonChannel(state, target.channel, "the primary changed");

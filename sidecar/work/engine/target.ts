@@ -16,7 +16,7 @@ export function newTarget(candidate: Candidate): Target {
   return {
     key: candidateKey(candidate),
     nodeId: candidate.nodeId,
-    term: candidate.term ?? 0,
+    term: candidate.term,
     demand: candidate.demand,
     announced: true,
     desired: candidate.desired,
@@ -66,7 +66,7 @@ export function recordAttempt(
   target.chosen = false;
   state.placementDirty = true;
   // A replicated queue has no other node to turn to, and its leases run out meanwhile.
-  const maxMs = target.term > 0 ? retryBaseMs : retryMaxMs;
+  const maxMs = target.term !== undefined ? retryBaseMs : retryMaxMs;
   const ceilingMs = Math.min(maxMs, retryBaseMs * 2 ** (10 * target.errorRate));
   target.retryAtMs = nowMs + Math.round(ceilingMs * (0.5 + 0.5 * state.components.random.next()));
 }

@@ -1,0 +1,140 @@
+/** The primary's stream of changes to one pod. replica.ts is the other end. */
+import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { Member, QueueVersion } from "../../../runtime/pure/queue-term.ts";
+import { Backup, type DemandQueue } from "../engine/index.ts";
+
+/** A tick without changes is confirmed by an empty message, while fewer than this are in flight. */
+const maxInFlightMessages = 2;
+
+export type StreamPhase =
+  /** The queue's records are being sent, and nothing waits for this pod. */
+  | { readonly name: "filling" }
+  /** Effects wait for this pod, which still lacks what was said up to `tick`. */
+  | { readonly name: "catchingUp"; readonly tick: number }
+  /** The replica has everything that was said. The primary may still give it up. */
+  | { readonly name: "complete" }
+  /** The authority may have agreed, so the pod confirms everything until the term changes. */
+  | { readonly name: "proposed"; readonly inTerm: number }
+  /** The term names the pod. */
+  | { readonly name: "named" };
+
+export class BackupStream {
+  readonly peer: Member;
+  readonly number: number;
+  phase: StreamPhase = { name: "filling" };
+  /** The replica is the queue as it was after this tick. */
+  confirmedTick = -1;
+  readonly #backup: Backup;
+  readonly #base: Version | undefined;
+  /** Retained, because a new connection must carry them again. `Backup` bounds their size. */
+  readonly #inFlight: Changes[] = [];
+  #lastIndex = 0;
+  #lastTick: number;
+  #sentTick = -1;
+  #silentSinceMs = Infinity;
+
+  /** @param start.base the version of the pod's own replica, if the queue has not changed since. */
+  constructor(
+    peer: Member,
+    number: number,
+    start: { readonly queue: DemandQueue; readonly tick: number; readonly base?: QueueVersion },
+  ) {
+    const { queue, tick, base } = start;
+    this.peer = peer;
+    this.number = number;
+    this.#lastTick = tick;
+    this.#base = base && versionMessage(base);
+    const sequences = base === undefined ? queue.sequences() : [];
+    this.#backup = new Backup({ nodeId: peer.nodeId, number }, { sequences, tick });
+  }
+
+  /** Whether the pod may take over, so that only a new term lets the primary do without it. */
+  get isNeeded(): boolean {
+    return this.phase.name === "proposed" || this.phase.name === "named";
+  }
+
+  /** Since when a confirmation is due and none has come. Infinity if none is due. */
+  get silentSinceMs(): number {
+    return this.#silentSinceMs;
+  }
+
+  get inFlight(): readonly Changes[] {
+    return this.#inFlight;
+  }
+
+  changed(sequences: Iterable<number>, tick: number): void {
+    this.#lastTick = tick;
+    this.#backup.changed(sequences, tick);
+  }
+
+  propose(inTerm: number): void {
+    if (this.isNeeded) return;
+    this.phase = { name: "proposed", inTerm };
+    // The next message tells the pod.
+    this.#sentTick = -1;
+  }
+
+  /**
+   * @param at.isHeartbeat send something even if the backup has everything.
+   * @returns the next messages, as far as the limits on data in flight allow.
+   */
+  flush(
+    queue: DemandQueue,
+    version: QueueVersion,
+    at: { readonly nowMs: number; readonly isHeartbeat: boolean },
+  ): Changes[] {
+    const first = this.#inFlight.length;
+    this.#backup.flush(
+      queue,
+      (_, request) => (request.case === "records" ? this.#add(request.value, queue, version) : 0),
+      at.nowMs,
+    );
+    const isDue = this.#sentTick < version.tick || (at.isHeartbeat && this.#inFlight.length === 0);
+    if (isDue && this.#backup.unsentItems === 0 && this.#inFlight.length < maxInFlightMessages) {
+      const empty = { $typeName: "spillway.queues.v1.Records", copy: this.number } as const;
+      this.#add({ ...empty, records: [], isWhole: true }, queue, version);
+    }
+    if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = at.nowMs;
+    return this.#inFlight.slice(first);
+  }
+
+  /** Records that all messages up to this index have arrived. */
+  confirm(index: number, nowMs: number): void {
+    const count = index - (this.#lastIndex - this.#inFlight.length);
+    if (!(count > 0)) return;
+    for (const { index: call, records, version } of this.#inFlight.splice(0, count)) {
+      this.#backup.acknowledge(call, nowMs);
+      if (records?.isWhole === true && version !== undefined) this.confirmedTick = version.tick;
+    }
+    this.#silentSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
+    // Only now, so that a pod that never responds holds nothing up.
+    if (this.phase.name === "filling" && this.#backup.isAwaited) {
+      this.phase = { name: "catchingUp", tick: this.#lastTick };
+    }
+    if (this.phase.name === "catchingUp" && this.confirmedTick >= this.phase.tick) {
+      this.phase = { name: "complete" };
+    }
+  }
+
+  /** @returns the index of the new message. */
+  #add(records: Records, queue: DemandQueue, version: QueueVersion): number {
+    const isWhole = this.#backup.unsentItems === 0;
+    if (isWhole) this.#sentTick = version.tick;
+    this.#lastIndex += 1;
+    this.#inFlight.push({
+      $typeName: "spillway.queues.v1.Changes",
+      records: { ...records, isWhole },
+      index: this.#lastIndex,
+      version: versionMessage(version),
+      base: this.#lastIndex === 1 ? this.#base : undefined,
+      proposedIn: this.phase.name === "proposed" ? this.phase.inTerm : 0,
+      ...queue.numbers,
+    });
+    return this.#lastIndex;
+  }
+}
+
+function versionMessage({ primarySince, tick }: QueueVersion): Version {
+  return { $typeName: "spillway.queues.v1.Version", primarySince, tick };
+}

@@ -1,0 +1,194 @@
+/** The primary's end of forwarding: it turns Forward into adds, and their effects into Results. */
+import type {
+  AddRefusal,
+  AddResult,
+  Ended,
+  Forward,
+  ForwardedAdd,
+} from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import {
+  type DemandEffect,
+  type DemandInput,
+  type DemandQueue,
+  type DemandReply,
+  type ItemSnapshot,
+  outcomeToRecord,
+  type WorkRefusal,
+} from "../engine/index.ts";
+import type { Outgoing } from "./pod-events.ts";
+import { inMessages } from "./pod-messages.ts";
+
+/** The sender of a lookup replaces this with its own reason. */
+const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has no ticket." };
+
+/** The most that the strings of a refusal or an error outcome can take. */
+const maxErrorBytes = 65_536;
+
+/** A pod that adds, in one round. */
+interface Sender {
+  readonly nodeId: NodeId;
+  readonly round: number;
+  /** The calls of its adds that have no reply yet, by number. */
+  readonly calls: ChurnMap<number, number>;
+  adds: AddResult[];
+  ended: Ended[];
+}
+
+/** Nothing here is replicated. A pod repeats its open adds and tickets to each new primary. */
+export class ForwardedAdds {
+  readonly #queue: DemandQueue;
+  readonly #senders = new Map<NodeId, Sender>();
+  /** Calls are negative, so that they differ from those of the host. */
+  readonly #calls = new ChurnMap<number, { readonly sender: Sender; readonly number: number }>();
+  /** The pods that await the outcome of an open item, by its sequence. */
+  readonly #watchers = new ChurnMap<number, NodeId[]>();
+  #lastCall = 0;
+  /** The last call before this tick. */
+  #routedCall = 0;
+
+  constructor(queue: DemandQueue) {
+    this.#queue = queue;
+  }
+
+  take(nodeId: NodeId, { round, adds, abandoned, watched }: Forward, nowMs: number): void {
+    let sender = this.#senders.get(nodeId);
+    if (sender?.round !== round) {
+      this.forget(nodeId, nowMs);
+      sender = { nodeId, round, calls: new ChurnMap(), adds: [], ended: [] };
+      this.#senders.set(nodeId, sender);
+    }
+    for (const add of adds) {
+      if (sender.calls.get(add.number) !== undefined) continue;
+      this.#lastCall -= 1;
+      sender.calls.set(add.number, this.#lastCall);
+      this.#calls.set(this.#lastCall, { sender, number: add.number });
+      this.#queue.take(addInput(add, this.#lastCall), nowMs);
+    }
+    for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
+    for (const ticket of watched) this.#watch(sender, ticket, this.#queue.adoptedSequence(ticket));
+  }
+
+  /** Withdraws a pod's adds that wait for capacity. It repeats them if it comes back. */
+  forget(nodeId: NodeId, nowMs: number): void {
+    const sender = this.#senders.get(nodeId);
+    if (sender === undefined) return;
+    for (const call of [...sender.calls.values()]) this.#abandon(sender, call, nowMs);
+    this.#senders.delete(nodeId);
+  }
+
+  /** @returns the effects of a tick, with Results in place of the replies to forwarded adds. */
+  route(effects: readonly DemandEffect[]): (DemandEffect | Outgoing)[] {
+    const routed: (DemandEffect | Outgoing)[] = [];
+    for (const effect of effects) {
+      if (effect.type === "outcome") this.#announce(effect.item);
+      if (effect.type === "reply" && effect.call < 0) this.#respond(effect.call, effect.reply);
+      else routed.push(effect);
+    }
+    for (; this.#routedCall > this.#lastCall; this.#routedCall--) {
+      const waiting = this.#calls.get(this.#routedCall - 1);
+      waiting?.sender.adds.push(resultOf(waiting.number, "", ""));
+    }
+    for (const sender of this.#senders.values()) {
+      if (sender.adds.length + sender.ended.length > 0) routed.push(...takeResults(sender));
+    }
+    return routed;
+  }
+
+  #abandon(sender: Sender, call: number | undefined, nowMs: number): void {
+    const open = call === undefined ? undefined : this.#calls.get(call);
+    if (call === undefined || open === undefined) return;
+    this.#calls.delete(call);
+    sender.calls.delete(open.number);
+    this.#queue.take({ type: "addCancelled", call }, nowMs);
+  }
+
+  #respond(call: number, reply: DemandReply): void {
+    const open = this.#calls.get(call);
+    if (open === undefined) return;
+    const { sender, number } = open;
+    this.#calls.delete(call);
+    sender.calls.delete(number);
+    if (reply.kind === "refused") {
+      sender.adds.push({ ...resultOf(number, "", ""), refusal: refusalMessage(reply.refusal) });
+    } else if (reply.kind === "added") {
+      sender.adds.push(resultOf(number, reply.ticket, reply.state));
+      if (reply.created) this.#watchers.set(reply.sequence, [sender.nodeId]);
+      else this.#watch(sender, reply.ticket, reply.sequence);
+    }
+  }
+
+  #watch(sender: Sender, ticket: string, sequence = 0): void {
+    const item = this.#queue.item(sequence);
+    if (item === undefined || item.outcome !== undefined) {
+      sender.ended.push(endedOf(ticket, item));
+      return;
+    }
+    const watchers = this.#watchers.get(sequence) ?? [];
+    if (!watchers.includes(sender.nodeId))
+      this.#watchers.set(sequence, [...watchers, sender.nodeId]);
+  }
+
+  #announce(item: ItemSnapshot): void {
+    for (const nodeId of this.#watchers.get(item.sequence) ?? []) {
+      this.#senders.get(nodeId)?.ended.push(endedOf(item.ticket, item));
+    }
+    this.#watchers.delete(item.sequence);
+  }
+}
+
+function addInput(add: ForwardedAdd, call: number): DemandInput {
+  const { request, ticket, contractTag, producerId, confirmedThrough, isRepeat } = add;
+  const { idempotencyKey, orderingKey, priority, delayMs, deadlineMs, traceparent } = add;
+  const options = {
+    origin: { producerId, number: add.addNumber, confirmedThrough, isRepeat },
+    ...(idempotencyKey !== undefined && { idempotencyKey }),
+    ...(orderingKey !== undefined && { orderingKey }),
+    ...(priority !== undefined && { priority }),
+    ...(delayMs !== undefined && { delayMs }),
+    ...(deadlineMs !== undefined && { deadlineMs }),
+    ...(traceparent !== undefined && { traceparent }),
+    ...(add.fairnessKey !== undefined && { fairnessKey: add.fairnessKey }),
+    ...(add.uniqueKey !== undefined && { uniqueKey: add.uniqueKey }),
+    ...(add.submitter !== undefined && { submitter: add.submitter }),
+  };
+  const input = { type: "add", call, request, options, ticket, contractTag } as const;
+  return add.isLookup ? { ...input, refusal: noReceipt } : input;
+}
+
+function takeResults(sender: Sender): Outgoing[] {
+  const { nodeId: to, round } = sender;
+  const message = (adds: AddResult[], ended: Ended[]): Outgoing => {
+    const value = { $typeName: "spillway.queues.v1.Results", round, adds, ended } as const;
+    return { type: "sendToPod", to, kind: { case: "results", value } };
+  };
+  const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);
+  const ended = inMessages(sender.ended, ({ outcome }) =>
+    outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes,
+  );
+  sender.adds = [];
+  sender.ended = [];
+  return [...adds.map((it) => message(it, [])), ...ended.map((it) => message([], it))];
+}
+
+function resultOf(number: number, ticket: string, state: string): AddResult {
+  return { $typeName: "spillway.queues.v1.AddResult", number, ticket, state };
+}
+
+function endedOf(ticket: string, item: ItemSnapshot | undefined): Ended {
+  const outcome = item?.outcome && outcomeToRecord(item.outcome);
+  return { $typeName: "spillway.queues.v1.Ended", ticket, state: item?.state ?? "", outcome };
+}
+
+function refusalMessage({ code, detail, retryAfterMs, bound, value }: WorkRefusal): AddRefusal {
+  return {
+    $typeName: "spillway.queues.v1.AddRefusal",
+    code,
+    detail,
+    retryAfterMs,
+    bound: typeof bound === "number" ? bound : undefined,
+    valueNumber: typeof value === "number" ? value : undefined,
+    valueText: typeof value === "string" ? value : undefined,
+  };
+}

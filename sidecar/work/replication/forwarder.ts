@@ -1,0 +1,237 @@
+/** A pod's adds on their way to the primary, and the tickets whose outcomes it awaits. */
+import type {
+  AddRefusal,
+  AddResult,
+  Forward,
+  ForwardedAdd,
+  Results,
+} from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import type { Random } from "../../../runtime/pure/ports.ts";
+import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
+import {
+  type DemandInput,
+  type DemandOptions,
+  type DemandReply,
+  itemStates,
+  outcomeFromRecord,
+  type Tickets,
+  validateItem,
+  type WorkRefusal,
+  type WorkRefusalCode,
+} from "../engine/index.ts";
+import type { QueuePodEffect } from "./pod-events.ts";
+import { inMessages } from "./pod-messages.ts";
+
+/** An add that the primary has not responded to in this time is refused with QUEUE_AWAY. */
+const responseTimeoutMs = 20_000;
+
+/** Fewer than the receipts that a queue keeps for one producer, so that each can be repeated. */
+const maxPendingAdds = 9_000;
+
+const addRefusalCodes: readonly WorkRefusalCode[] = [
+  "UNKNOWN_DEMAND",
+  "IDEMPOTENCY_CONFLICT",
+  "PAYLOAD_TOO_LARGE",
+  "QUEUE_FULL",
+  "TOO_MANY_WAITERS",
+  "DRAINING",
+];
+
+const noBytes = new Uint8Array(0);
+
+interface PendingAdd {
+  readonly call: number;
+  readonly message: ForwardedAdd;
+  /** Why the add is refused unless it already has a ticket. */
+  readonly refusal: WorkRefusal | undefined;
+  /** Infinity while the primary says that the add waits for capacity. */
+  timeoutAtMs: number;
+}
+
+export interface ForwarderComponents {
+  /** This pod's own, shared with its queue if it has one. */
+  readonly tickets: Tickets;
+  readonly random: Random;
+  /** The Demand's current options. */
+  readonly options: () => DemandOptions;
+}
+
+export class Forwarder {
+  readonly #components: ForwarderComponents;
+  readonly #emit: (effect: QueuePodEffect) => void;
+  /** Stands in for the producer's id in adds that have none. */
+  readonly #id: string;
+  readonly #pending = new SequenceMap<PendingAdd>();
+  readonly #byCall = new ChurnMap<number, PendingAdd>();
+  /** At most one for each open item of the queue. */
+  readonly #watched = new ChurnMap<string, string>();
+  #pendingBytes = 0;
+  #lastNumber = 0;
+  /** No add up to this number is pending. */
+  #confirmedThrough = 0;
+  #round = 0;
+  #unsent: Pick<Forward, "adds" | "abandoned" | "watched"> = nothingUnsent();
+
+  constructor(components: ForwarderComponents, emit: (effect: QueuePodEffect) => void) {
+    this.#components = components;
+    this.#emit = emit;
+    this.#id = [1, 2, 3, 4].map(() => this.#randomNumber().toString(36)).join("-");
+  }
+
+  get pendingAdds(): number {
+    return this.#pending.size;
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  add(input: Extract<DemandInput, { readonly type: "add" }>, nowMs: number): void {
+    const { call, request, options } = input;
+    const { queue } = this.#components.options();
+    const refusal = input.refusal ?? validateItem(request, options, queue);
+    const isFinal = refusal !== undefined && options.origin?.isRepeat !== true;
+    const atOnce = isFinal ? refusal : this.#overLimit(request.length, queue.maxWaitingBytes);
+    if (atOnce !== undefined) {
+      this.#emit({ type: "reply", call, reply: { kind: "refused", refusal: atOnce } });
+      return;
+    }
+    this.#lastNumber += 1;
+    const { tickets } = this.#components;
+    const { origin, ...sent } = refusal === undefined ? options : { origin: options.origin };
+    const message: ForwardedAdd = {
+      $typeName: "spillway.queues.v1.ForwardedAdd",
+      number: this.#lastNumber,
+      ticket: tickets.write(tickets.next()),
+      request: refusal === undefined ? request : noBytes,
+      contractTag: input.contractTag ?? 0,
+      producerId: origin?.producerId ?? this.#id,
+      addNumber: origin?.number ?? this.#lastNumber,
+      confirmedThrough: origin?.confirmedThrough ?? this.#confirmedThrough,
+      isRepeat: origin?.isRepeat ?? false,
+      isLookup: refusal !== undefined,
+      ...sent,
+    };
+    const pending = { call, message, refusal, timeoutAtMs: nowMs + responseTimeoutMs };
+    this.#pending.set(message.number, pending);
+    this.#byCall.set(call, pending);
+    this.#pendingBytes += message.request.length;
+    this.#unsent.adds.push(message);
+  }
+
+  /** Called when the caller of an add has gone. */
+  abandon(call: number): void {
+    const pending = this.#byCall.get(call);
+    if (pending === undefined) return;
+    this.#remove(pending);
+    this.#unsent.abandoned.push(pending.message.number);
+  }
+
+  /** Begins a new round, because what was sent or responded so far may have been lost. */
+  repeatAll(nowMs: number): void {
+    this.#round = this.#randomNumber();
+    const pending = [...this.#pending.values()];
+    for (const it of pending) it.timeoutAtMs = Math.min(it.timeoutAtMs, nowMs + responseTimeoutMs);
+    const adds = pending.map(({ message }) => message);
+    this.#unsent = { adds, abandoned: [], watched: [...this.#watched.values()] };
+  }
+
+  /** Refuses the adds that have waited too long. Scans all pending adds. */
+  expire(nowMs: number): void {
+    for (const { call, message, timeoutAtMs } of [...this.#pending.values()]) {
+      if (nowMs < timeoutAtMs) continue;
+      this.abandon(call);
+      const detail =
+        `The Demand's primary did not respond in ${String(responseTimeoutMs / 1_000)} s. The ` +
+        `item may exist with the ticket ${message.ticket}. Look it up, or repeat the add with an ` +
+        "idempotency key.";
+      const refusal = { code: "QUEUE_AWAY", detail, value: message.ticket } as const;
+      this.#emit({ type: "reply", call, reply: { kind: "refused", refusal } });
+    }
+  }
+
+  /** @returns the messages for the primary. */
+  flush(): Forward[] {
+    const { adds, abandoned, watched } = this.#unsent;
+    if (adds.length + abandoned.length + watched.length === 0) return [];
+    this.#unsent = nothingUnsent();
+    const $typeName = "spillway.queues.v1.Forward";
+    const empty = { $typeName, round: this.#round, ...nothingUnsent() } as const;
+    return [
+      ...inMessages(adds, ({ request }) => request.length).map((it) => ({ ...empty, adds: it })),
+      ...inMessages(abandoned, () => 0).map((it) => ({ ...empty, abandoned: it })),
+      ...inMessages(watched, () => 0).map((it) => ({ ...empty, watched: it })),
+    ];
+  }
+
+  /** Ignores results of an earlier round: the add may have had another result since. */
+  receive({ round, adds, ended }: Results): void {
+    if (round !== this.#round) return;
+    for (const result of adds) {
+      const pending = this.#pending.get(result.number);
+      if (pending === undefined) continue;
+      if (result.ticket === "" && result.refusal === undefined) {
+        pending.timeoutAtMs = Infinity;
+        continue;
+      }
+      this.#remove(pending);
+      if (result.refusal === undefined) this.#watched.set(result.ticket, result.ticket);
+      this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
+    }
+    for (const { ticket, state: name, outcome } of ended) {
+      if (!this.#watched.delete(ticket)) continue;
+      const state = itemStates.find((it) => it === name);
+      this.#emit({ type: "addedItemEnded", ticket, state, outcome: outcomeFromRecord(outcome) });
+    }
+  }
+
+  #remove({ call, message }: PendingAdd): void {
+    this.#pending.delete(message.number);
+    this.#byCall.delete(call);
+    this.#pendingBytes -= message.request.length;
+    while (this.#confirmedThrough < this.#lastNumber) {
+      if (this.#pending.has(this.#confirmedThrough + 1)) return;
+      this.#confirmedThrough += 1;
+    }
+  }
+
+  #overLimit(sizeBytes: number, maxBytes: number): WorkRefusal | undefined {
+    const { size } = this.#pending;
+    if (size < maxPendingAdds && this.#pendingBytes + sizeBytes <= maxBytes) return undefined;
+    const detail =
+      `${String(size)} adds of this pod already wait for the Demand's primary. Allowed are ` +
+      `${String(maxPendingAdds)} adds and ${String(maxBytes)} bytes. Try again later.`;
+    const limit = { bound: maxPendingAdds, value: size, retryAfterMs: 1_000 };
+    return { code: "TOO_MANY_WAITERS", detail, ...limit };
+  }
+
+  #randomNumber(): number {
+    return Math.floor(this.#components.random.next() * 2 ** 32);
+  }
+}
+
+function nothingUnsent(): Pick<Forward, "adds" | "abandoned" | "watched"> {
+  return { adds: [], abandoned: [], watched: [] };
+}
+
+function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAdd): DemandReply {
+  if (refusal !== undefined) {
+    return { kind: "refused", refusal: pending.refusal ?? refusalOf(refusal) };
+  }
+  const state = itemStates.find((it) => it === name) ?? "ready";
+  // A repeat after a failover finds the item that this very add created.
+  return { kind: "added", ticket, sequence: 0, state, created: ticket === pending.message.ticket };
+}
+
+function refusalOf(refusal: AddRefusal): WorkRefusal {
+  const { detail, retryAfterMs, bound, valueNumber, valueText } = refusal;
+  const value = valueNumber ?? valueText;
+  return {
+    code: addRefusalCodes.find((it) => it === refusal.code) ?? "INVALID_ARGUMENT",
+    detail,
+    ...(retryAfterMs !== undefined && { retryAfterMs }),
+    ...(bound !== undefined && { bound }),
+    ...(value !== undefined && { value }),
+  };
+}

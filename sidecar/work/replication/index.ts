@@ -1,0 +1,3 @@
+/** One queue for a whole Demand. queue-pod.ts explains the protocol. */
+export type { PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+export { QueuePod, type QueuePodComponents } from "./queue-pod.ts";

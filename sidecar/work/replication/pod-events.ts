@@ -1,0 +1,55 @@
+/** The inputs and effects of a `QueuePod`. */
+import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { DemandPod, Member, Term, TermRequest } from "../../../runtime/pure/queue-term.ts";
+import type { DemandEffect, DemandInput, ItemState, Outcome } from "../engine/index.ts";
+
+export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;
+
+/** A message for another pod, or for this one. It gets the term when it leaves. */
+export interface Outgoing {
+  readonly type: "sendToPod";
+  readonly to: NodeId;
+  readonly kind: PodMessageKind;
+}
+
+/** The inputs that only the primary's queue can take. `call` must be positive. */
+export type PrimaryInput = Exclude<
+  DemandInput,
+  { readonly type: "add" | "addCancelled" | "drain" | "close" }
+>;
+
+export type QueuePodInput =
+  /** Works at every pod. The reply has `sequence` 0, because only the primary has the item. */
+  | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
+  /** At any other pod than the primary, a channel is closed and a call is refused. */
+  | PrimaryInput
+  /** What the authority says. `pods` includes this pod, and the term's members that have ended. */
+  | { readonly type: "authority"; readonly term: Term; readonly pods: readonly DemandPod[] }
+  /**
+   * Messages between this pod and another arrive in order from now on, and none that were sent
+   * before. Give this input before any message of the new connection.
+   */
+  | { readonly type: "podConnected"; readonly nodeId: NodeId }
+  /** Messages to and from that pod are lost until `podConnected`. */
+  | { readonly type: "podDisconnected"; readonly nodeId: NodeId }
+  | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
+  /** This pod is stopping. It should end when `canEnd` is true, or its grace period is over. */
+  | { readonly type: "stopping" };
+
+export type QueuePodEffect =
+  /** Those of the primary's queue, once the backup has confirmed them, and replies to adds. */
+  | DemandEffect
+  /** Dial the pod if necessary, and drop the message while there is no connection. */
+  | { readonly type: "sendToPod"; readonly to: NodeId; readonly message: PodMessage }
+  /** Send this to the authority. It is repeated while it is needed, so it may be lost. */
+  | { readonly type: "requestTerm"; readonly request: TermRequest }
+  /** `report()` has changed, and perhaps `term`. Tell the authority, and announce the primary. */
+  | { readonly type: "reportChanged" }
+  /** An item that this pod added has ended. `state` is undefined if the queue has lost it. */
+  | {
+      readonly type: "addedItemEnded";
+      readonly ticket: string;
+      readonly state: ItemState | undefined;
+      readonly outcome: Outcome | undefined;
+    };

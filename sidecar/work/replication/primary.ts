@@ -1,0 +1,228 @@
+/** The queue at its primary: its backups, and the effects that wait for them. */
+import type { Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import {
+  type DemandPod,
+  isSameMember,
+  type Member,
+  type QueueVersion,
+  type Term,
+} from "../../../runtime/pure/queue-term.ts";
+import { type DemandEffect, type DemandQueue, UncommittedEffects } from "../engine/index.ts";
+import { BackupStream } from "./backup-stream.ts";
+import { ForwardedAdds } from "./forwarded-adds.ts";
+import type { Outgoing, PrimaryInput } from "./pod-events.ts";
+import { memberOf } from "./pod-messages.ts";
+import { patience, type Witnesses } from "./witnesses.ts";
+
+/** A pod that stayed silent while it was filled is not tried again for this long. */
+const restMs = 10_000;
+
+/** After this long without a tick or a confirmation, workers may miss their renewals. */
+const stallMs = 1_500;
+
+export type PrimaryEffect = DemandEffect | Outgoing;
+
+export class Primary {
+  readonly queue: DemandQueue;
+  readonly adds: ForwardedAdds;
+  readonly #witnesses: Witnesses;
+  readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
+  readonly #restsUntilMs = new Map<NodeId, number>();
+  /** The channels and calls whose other ends must learn it if this pod loses the queue. */
+  readonly #channels = new Set<number>();
+  readonly #calls = new Set<number>();
+  #streams: BackupStream[] = [];
+  #lastStream = 0;
+  #term: Term;
+  #tick = 0;
+  #sentGrants = 0;
+  #lastTickMs: number;
+
+  /** @param start.base the version of the replica that the queue was restored from. */
+  constructor(
+    queue: DemandQueue,
+    witnesses: Witnesses,
+    start: { readonly term: Term; readonly base: QueueVersion | undefined; readonly nowMs: number },
+  ) {
+    this.queue = queue;
+    this.adds = new ForwardedAdds(queue);
+    this.#witnesses = witnesses;
+    this.#term = start.term;
+    this.#lastTickMs = start.nowMs;
+    queue.trackChanges(true);
+    queue.holdGrants();
+    const { backup } = start.term;
+    if (backup !== undefined) this.#open(backup, start.base).phase = { name: "named" };
+  }
+
+  get version(): QueueVersion {
+    return { primarySince: this.#term.primarySince, tick: this.#tick };
+  }
+
+  /** Since when a pod whose confirmation is needed has been silent, or Infinity. */
+  get silentSinceMs(): number {
+    let sinceMs = Infinity;
+    for (const it of this.#streams) if (it.isNeeded) sinceMs = Math.min(sinceMs, it.silentSinceMs);
+    return sinceMs;
+  }
+
+  /** Whether the term's backup has confirmed something, and is not silent. */
+  isRedundant(nowMs: number): boolean {
+    const named = this.#streams.find(({ phase }) => phase.name === "named");
+    return named !== undefined && named.confirmedTick >= 0 && !isSilent(named, nowMs);
+  }
+
+  /** Whether the backup has every change. */
+  get isCaughtUp(): boolean {
+    return this.#committedTick >= this.#tick;
+  }
+
+  get uncommittedBytes(): number {
+    return this.#uncommitted.bytes;
+  }
+
+  /** Continues in a later term. Only its backup is needed from now on. */
+  setTerm(term: Term): void {
+    this.#term = term;
+    const { backup } = term;
+    this.#streams = this.#streams.filter(({ peer }) => isSameMember(peer, backup));
+    if (backup !== undefined) (this.#streams[0] ?? this.#open(backup)).phase = { name: "named" };
+  }
+
+  begin(nowMs: number): void {
+    if (nowMs - Math.min(this.#lastTickMs, this.silentSinceMs) > stallMs) {
+      this.queue.markStalled(nowMs);
+    }
+    this.#lastTickMs = nowMs;
+    this.queue.begin(nowMs);
+  }
+
+  take(input: PrimaryInput, nowMs: number): void {
+    if (input.type === "channelOpened") this.#channels.add(input.channelId);
+    else if (input.type === "channelLost") this.#channels.delete(input.channelId);
+    else if ("call" in input) this.#calls.add(input.call);
+    this.queue.take(input, nowMs);
+  }
+
+  /** Ends the queue's tick, and holds its effects. */
+  finish(nowMs: number): void {
+    const effects = this.adds.route(this.queue.finish(nowMs));
+    const changes = this.queue.takeChanges();
+    if (effects.length === 0 && changes.size === 0) return;
+    this.#tick += 1;
+    for (const stream of this.#streams) stream.changed(changes, this.#tick);
+    this.#uncommitted.add(effects, { tick: this.#tick, write: 0 });
+  }
+
+  /** @returns the messages for the backups, and the effects that they have confirmed. */
+  flush(nowMs: number, isHeartbeat: boolean): PrimaryEffect[] {
+    const messages = this.#streams.flatMap((stream) =>
+      stream.flush(this.queue, this.version, { nowMs, isHeartbeat }).map(changesTo(stream)),
+    );
+    const released = this.#uncommitted.release({ tick: this.#committedTick, write: 0 });
+    for (const effect of released) {
+      if (effect.type === "send" && effect.message.kind.case === "deliver") {
+        this.#sentGrants += effect.message.kind.value.items.length;
+        this.queue.grantsSent(this.#sentGrants, nowMs);
+      }
+      if (effect.type === "closeChannel") this.#channels.delete(effect.channelId);
+      else if (effect.type === "reply") this.#calls.delete(effect.call);
+    }
+    return [...messages, ...released];
+  }
+
+  confirm(from: Member, { primarySince, stream: number, index }: Confirmed, nowMs: number): void {
+    const stream = this.#streams.find((it) => it.number === number && isSameMember(it.peer, from));
+    if (stream === undefined || primarySince !== this.#term.primarySince) return;
+    if (index > 0) {
+      stream.confirm(index, nowMs);
+    } else if (stream.phase.name === "named") {
+      this.#streams = this.#streams.filter((it) => it !== stream);
+      this.#open(stream.peer).phase = stream.phase;
+    }
+  }
+
+  /** @returns the messages that a new connection to this pod must carry again. */
+  resend(nodeId: NodeId): Outgoing[] {
+    const streams = this.#streams.filter(({ peer }) => peer.nodeId === nodeId);
+    return streams.flatMap((stream) => stream.inFlight.map(changesTo(stream)));
+  }
+
+  /**
+   * Looks for a backup if the present one is silent, stopping or missing.
+   * @returns the backup that the next term should have, or undefined if this term is right.
+   */
+  reviewBackups(nowMs: number): { readonly backup: Member | undefined } | undefined {
+    const isGood = (it: BackupStream): boolean =>
+      !isSilent(it, nowMs) && this.#witnesses.isStaying(it.peer);
+    for (const stream of this.#streams) {
+      if (isSilent(stream, nowMs)) this.#restsUntilMs.set(stream.peer.nodeId, nowMs + restMs);
+    }
+    this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
+    const good = this.#streams.find(isGood) ?? this.#fillAnother(nowMs);
+    if (good?.phase.name === "complete") good.propose(this.#term.number);
+    const needed = this.#streams.filter((it) => it.isNeeded);
+    if (good?.isNeeded === true) {
+      return good.phase.name === "named" && needed.length === 1 ? undefined : { backup: good.peer };
+    }
+    const kept = needed.filter(
+      ({ peer, silentSinceMs: sinceMs }) =>
+        !this.#witnesses.givesUp(peer, { sinceMs, nowMs }, patience.primary),
+    );
+    return kept.length < needed.length ? { backup: kept[0]?.peer } : undefined;
+  }
+
+  /** The term's backup, if it is fit to become the primary. */
+  successor(nowMs: number): Member | undefined {
+    const { backup } = this.#term;
+    const isFit = backup !== undefined && this.#witnesses.isStaying(backup);
+    return isFit && this.#streams.length === 1 && this.isRedundant(nowMs) ? backup : undefined;
+  }
+
+  /** What is still open when this pod loses the queue. Its held effects are never released. */
+  get open(): { readonly channels: Iterable<number>; readonly calls: Iterable<number> } {
+    return { channels: this.#channels, calls: this.#calls };
+  }
+
+  get #committedTick(): number {
+    let tick = Infinity;
+    for (const { phase, confirmedTick } of this.#streams) {
+      if (phase.name !== "filling") tick = Math.min(tick, confirmedTick);
+    }
+    return tick;
+  }
+
+  /** Prefers a pod on another host, and then the one that started last, which will stay longest. */
+  #fillAnother(nowMs: number): BackupStream | undefined {
+    for (const [nodeId, untilMs] of this.#restsUntilMs) {
+      if (untilMs <= nowMs) this.#restsUntilMs.delete(nodeId);
+    }
+    const self = this.#term.primary.nodeId;
+    const isFree = (pod: DemandPod): boolean =>
+      pod.nodeId !== self &&
+      !this.#restsUntilMs.has(pod.nodeId) &&
+      !this.#streams.some(({ peer }) => isSameMember(peer, pod));
+    const isNear = ({ host }: DemandPod): number => Number(host === this.#witnesses.hostOf(self));
+    const [best] = [...this.#witnesses.pods]
+      .filter((pod) => pod.canKeep && pod.state === "running" && isFree(pod))
+      .sort((one, other) => isNear(one) - isNear(other) || other.startedAtMs - one.startedAtMs);
+    return best && this.#open(memberOf(best));
+  }
+
+  #open(peer: Member, base?: QueueVersion): BackupStream {
+    this.#lastStream += 1;
+    const start = { queue: this.queue, tick: this.#tick, ...(base && { base }) };
+    const stream = new BackupStream(peer, this.#lastStream, start);
+    this.#streams.push(stream);
+    return stream;
+  }
+}
+
+function isSilent({ silentSinceMs }: BackupStream, nowMs: number): boolean {
+  return nowMs - silentSinceMs >= patience.primary.witnessedMs;
+}
+
+function changesTo({ peer }: BackupStream): (value: BackupStream["inFlight"][number]) => Outgoing {
+  return (value) => ({ type: "sendToPod", to: peer.nodeId, kind: { case: "changes", value } });
+}

@@ -1,0 +1,421 @@
+/**
+ * One queue for a whole Demand. `QueuePod` is what each of the Demand's pods runs. The messages are
+ * in proto/spillway/queues/v1/replication.proto.
+ *
+ * **Problem.** Keys, order and limits hold within one queue, so a Demand with several pods must
+ * have only one. It must survive the loss of any pod, and two pods must never both act for it,
+ * although none can tell a dead pod from a slow one.
+ *
+ * **Terms.** A term names the primary, which has the `DemandQueue`, and at most one backup. An
+ * authority stores it (runtime/pure/queue-term.ts). A pod asks for the next term and names the one
+ * that it knows, so of two requests only one succeeds. Every message carries the sender's term.
+ *
+ * **Replication.** The primary holds the effects of each tick until the backup has confirmed that
+ * tick, even one that changed nothing (primary.ts). A backup that knows a later term confirms
+ * nothing more, so a primary that was replaced cannot act, whatever its clock says. Changes are
+ * batched and pipelined (backup-stream.ts), and applied in whole ticks (replica.ts). Grants are
+ * records, so the next primary continues the same queue, with the same numbers and leases. Workers
+ * follow the term, and count a lease from its last acknowledged renewal (engine/lease-renewal.ts).
+ *
+ * **A new backup** is filled first, and then proposed. From then on it confirms everything until
+ * the term changes, and it may take over, because the authority may have agreed unheard.
+ *
+ * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
+ * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
+ * each new primary and on each new connection, with the tickets whose outcomes it awaits.
+ *
+ * **Phases** of a pod:
+ * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
+ * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
+ * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
+ * - `handingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
+ *   have the same version, so nothing is copied. It goes on if the authority is silent for 2 s.
+ *   Afterwards it stays as the backup until there is another.
+ *
+ * **Invariants.**
+ * - Every pod that may take over has all that the primary has said.
+ * - A pod keeps an old replica until a term has a backup again.
+ *
+ * **Failures.**
+ * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
+ *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
+ * - The authority is away: the pair goes on. If one of them fails too, the queue waits.
+ * - Primary and backup have both ended: the authority names the pod with the newest old replica.
+ *   The queue gets a new id, and what that replica lacks is lost.
+ *
+ * This is Vertical Paxos with one backup: L. Lamport, D. Malkhi, L. Zhou, "Vertical Paxos and
+ * Primary-Backup Replication", PODC 2009.
+ */
+import type {
+  Changes,
+  PodMessage,
+  Term as TermMessage,
+} from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import {
+  isLaterTerm,
+  isSameMember,
+  type Member,
+  type PodReport,
+  type Term,
+  type TermRequest,
+} from "../../../runtime/pure/queue-term.ts";
+import type { DemandQueue } from "../engine/index.ts";
+import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
+import type { PodMessageKind, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+import { termFromMessage, termToMessage } from "./pod-messages.ts";
+import { Primary, type PrimaryEffect } from "./primary.ts";
+import { Replica } from "./replica.ts";
+import { patience, Witnesses } from "./witnesses.ts";
+
+/** The period of heartbeats, probes and repeated requests for a term. */
+const heartbeatMs = 500;
+/** After this much silence of its partner, a pod probes the others. */
+const probeAfterMs = 2_000;
+/** The longest pause for a hand-over. */
+const maxPauseMs = 2_000;
+
+const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
+const alive = { case: "alive", value: { $typeName: "spillway.queues.v1.Alive" } } as const;
+
+type Phase =
+  | { readonly name: "forwarder" }
+  | { readonly name: "backup"; heardAtMs: number }
+  /** `hasPaused`: a hand-over has timed out in this term, so the next requests need no pause. */
+  | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
+  | {
+      readonly name: "handingOver";
+      readonly primary: Primary;
+      readonly untilMs: number;
+      /** Bounded by the senders' credit and their limits on pending adds. */
+      readonly deferred: QueuePodInput[];
+    };
+
+export interface QueuePodComponents extends ForwarderComponents {
+  readonly self: Member;
+  /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
+  readonly createQueue: (queueId: number) => DemandQueue;
+}
+
+/** Driven like a `DemandQueue`: a tick is `begin`, any number of `take` calls, and `finish`. */
+export class QueuePod {
+  readonly #components: QueuePodComponents;
+  readonly #forwarder: Forwarder;
+  readonly #replica = new Replica();
+  readonly #witnesses = new Witnesses();
+  #phase: Phase = { name: "forwarder" };
+  #term: Term | undefined;
+  #termMessage: TermMessage | undefined;
+  #lastRequest: TermRequest | undefined;
+  #isStopping = false;
+  #isShortOfMemory = false;
+  #heartbeatAtMs = 0;
+  /** Set while a primary sends changes here, because it may be about to propose this pod. */
+  #filledUntilMs: number | undefined;
+  #effects: QueuePodEffect[] = [];
+
+  constructor(components: QueuePodComponents) {
+    this.#components = components;
+    this.#forwarder = new Forwarder(components, (effect) => this.#effects.push(effect));
+  }
+
+  get phase(): Phase["name"] {
+    return this.#phase.name;
+  }
+
+  get term(): Term | undefined {
+    return this.#term;
+  }
+
+  /** The primary's queue, for reading only. It may show changes that are not confirmed yet. */
+  get queue(): DemandQueue | undefined {
+    return this.#primary?.queue;
+  }
+
+  /** Whether the Demand would lose nothing if this pod ended now. It changes only in a tick. */
+  get canEnd(): boolean {
+    const isIdle = this.#forwarder.pendingAdds === 0 && this.#filledUntilMs === undefined;
+    return this.#phase.name === "forwarder" && isIdle;
+  }
+
+  /** What this pod holds besides its queue. */
+  get held(): { readonly bytes: number; readonly replicaRecords: number } {
+    const bytes = this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
+    return { bytes, replicaRecords: this.#replica.size };
+  }
+
+  /** Whether this pod is the primary, and its backup confirms. */
+  isRedundant(nowMs: number): boolean {
+    return this.#primary?.isRedundant(nowMs) ?? false;
+  }
+
+  report(): PodReport {
+    const isCurrent = this.#phase.name === "backup";
+    return { term: this.#term, replica: this.#replica.version, isCurrent };
+  }
+
+  begin(nowMs: number): void {
+    const phase = this.#phase;
+    if (nowMs >= (this.#filledUntilMs ?? 0)) this.#filledUntilMs = undefined;
+    if (phase.name === "primary") phase.primary.begin(nowMs);
+    if (phase.name === "handingOver" && nowMs >= phase.untilMs) this.#resume(nowMs);
+    // This pod was frozen, so the silence may have been its own.
+    if (phase.name === "backup" && nowMs > this.#heartbeatAtMs + probeAfterMs) {
+      phase.heardAtMs = nowMs;
+    }
+  }
+
+  take(input: QueuePodInput, nowMs: number): void {
+    switch (input.type) {
+      case "add":
+        this.#forwarder.add(input, nowMs);
+        return;
+      case "addCancelled":
+        this.#forwarder.abandon(input.call);
+        return;
+      case "authority":
+        this.#witnesses.setPods(input.pods);
+        this.#learn(input.term, nowMs);
+        return;
+      case "podConnected":
+      case "podDisconnected":
+        this.#connectionChanged(input, nowMs);
+        return;
+      case "podMessage":
+        if (input.from.nodeId !== this.#components.self.nodeId) this.#witnesses.heardPod(nowMs);
+        this.#receive(input.from, input.message, nowMs);
+        return;
+      case "stopping":
+        this.#isStopping = true;
+        return;
+      default:
+        this.#takeForQueue(input, nowMs);
+    }
+  }
+
+  finish(nowMs: number): QueuePodEffect[] {
+    const isHeartbeat = nowMs >= this.#heartbeatAtMs;
+    if (isHeartbeat) {
+      this.#heartbeatAtMs = nowMs + heartbeatMs;
+      this.#lastRequest = undefined;
+      this.#forwarder.expire(nowMs);
+    }
+    const term = this.#term;
+    if (term !== undefined) {
+      for (const value of this.#forwarder.flush()) {
+        this.#send(term.primary.nodeId, { case: "forward", value }, nowMs);
+      }
+      const phase = this.#phase;
+      if (phase.name === "backup") this.#watchPrimary(term, phase.heardAtMs, nowMs);
+      if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
+      if (isHeartbeat) this.#probe(nowMs);
+    }
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
+  }
+
+  /** @returns when the next tick is due, or Infinity when idle. */
+  nextDeadlineMs(): number {
+    const phase = this.#phase;
+    if (this.canEnd) return Infinity;
+    if (phase.name === "handingOver") return Math.min(this.#heartbeatAtMs, phase.untilMs);
+    return Math.min(this.#heartbeatAtMs, this.queue?.nextDeadlineMs() ?? Infinity);
+  }
+
+  get #primary(): Primary | undefined {
+    return "primary" in this.#phase ? this.#phase.primary : undefined;
+  }
+
+  #takeForQueue(input: PrimaryInput, nowMs: number): void {
+    const phase = this.#phase;
+    if (input.type === "memory") this.#isShortOfMemory = input.isShort;
+    if (input.type === "message") this.#witnesses.heardWorker(nowMs);
+    if (phase.name === "primary") phase.primary.take(input, nowMs);
+    else if (phase.name === "handingOver") phase.deferred.push(input);
+    else if (input.type === "channelOpened") this.#turnAway([input.channelId], []);
+    else if ("call" in input) this.#turnAway([], [input.call]);
+  }
+
+  #turnAway(channels: Iterable<number>, calls: Iterable<number>): void {
+    for (const channelId of channels) {
+      this.#effects.push({ type: "closeChannel", channelId, reason: "the pod is not the primary" });
+    }
+    const detail = "This pod is not the Demand's primary any more. Repeat the request.";
+    const reply = { kind: "refused", refusal: { code: "QUEUE_AWAY", detail } } as const;
+    for (const call of calls) this.#effects.push({ type: "reply", call, reply });
+  }
+
+  #connectionChanged(
+    input: Extract<QueuePodInput, { readonly type: "podConnected" | "podDisconnected" }>,
+    nowMs: number,
+  ): void {
+    const { nodeId } = input;
+    if (nodeId === this.#term?.primary.nodeId) this.#forwarder.repeatAll(nowMs);
+    if (input.type === "podConnected") this.#perform(this.#primary?.resend(nodeId) ?? [], nowMs);
+    else if (this.#phase.name === "handingOver") this.#phase.deferred.push(input);
+    else this.#primary?.adds.forget(nodeId, nowMs);
+  }
+
+  #receive(from: Member, message: PodMessage, nowMs: number): void {
+    if (message.term !== undefined && isLaterTerm(message.term, this.#term)) {
+      const term = termFromMessage(message.term);
+      if (term !== undefined) this.#learn(term, nowMs);
+    }
+    const { kind } = message;
+    const phase = this.#phase;
+    if (kind.case === "changes") this.#store(from, kind.value, nowMs);
+    else if (kind.case === "confirmed") this.#primary?.confirm(from, kind.value, nowMs);
+    else if (kind.case === "results") this.#forwarder.receive(kind.value);
+    else if (kind.case === "probe") this.#send(from.nodeId, alive, nowMs);
+    else if (kind.case !== "forward") return;
+    else if (phase.name === "primary") phase.primary.adds.take(from.nodeId, kind.value, nowMs);
+    else if (phase.name === "handingOver")
+      phase.deferred.push({ type: "podMessage", from, message });
+    else this.#send(from.nodeId, alive, nowMs);
+  }
+
+  #store(from: Member, changes: Changes, nowMs: number): void {
+    const term = this.#term;
+    if (term === undefined || this.#primary !== undefined) return;
+    const isFromPrimary =
+      isSameMember(from, term.primary) && changes.version?.primarySince === term.primarySince;
+    if (!isFromPrimary) {
+      this.#send(from.nodeId, alive, nowMs);
+      return;
+    }
+    // The primary takes the silence for a refusal, and tries another pod.
+    if (this.#isShortOfMemory && Replica.isNewFill(changes)) return;
+    const hadReplica = this.#replica.version !== undefined;
+    const value = this.#replica.receive(changes, term, nowMs);
+    if (value === undefined) return;
+    this.#filledUntilMs = nowMs + 2 * heartbeatMs;
+    this.#send(from.nodeId, { case: "confirmed", value }, nowMs);
+    if (this.#phase.name === "backup") {
+      this.#phase.heardAtMs = nowMs;
+    } else if (changes.proposedIn === term.number) {
+      this.#phase = { name: "backup", heardAtMs: nowMs };
+      this.#effects.push({ type: "reportChanged" });
+    } else if (!hadReplica && this.#replica.version !== undefined) {
+      this.#effects.push({ type: "reportChanged" });
+    }
+  }
+
+  #learn(term: Term, nowMs: number): void {
+    const before = this.#term;
+    if (!isLaterTerm(term, before)) return;
+    this.#term = term;
+    this.#termMessage = termToMessage(term);
+    this.#effects.push({ type: "reportChanged" });
+    const { self } = this.#components;
+    const phase = this.#phase;
+    const isSamePrimary =
+      term.primarySince === before?.primarySince && term.queueId === before.queueId;
+    if (!isSamePrimary) this.#forwarder.repeatAll(nowMs);
+    if ("primary" in phase && isSamePrimary) {
+      phase.primary.setTerm(term);
+      if (phase.name === "handingOver") this.#resume(nowMs);
+      this.#phase = { name: "primary", primary: phase.primary, hasPaused: false };
+      return;
+    }
+    if ("primary" in phase && before !== undefined) this.#stepDown(phase, before, nowMs);
+    if (isSameMember(term.primary, self)) {
+      this.#takeOver(term, nowMs);
+    } else if (isSameMember(term.backup, self)) {
+      this.#phase = { name: "backup", heardAtMs: nowMs };
+    } else {
+      this.#phase = { name: "forwarder" };
+      const pair = [term.primary, term.backup];
+      if (pair.every((it) => it && !this.#witnesses.hasEnded(it))) this.#replica.drop();
+    }
+    if (phase.name === "handingOver") for (const input of phase.deferred) this.take(input, nowMs);
+  }
+
+  #takeOver(term: Term, nowMs: number): void {
+    const queue = this.#components.createQueue(term.queueId);
+    const base = this.#replica.version;
+    this.#replica.moveInto(queue, term.queueId, nowMs);
+    const primary = new Primary(queue, this.#witnesses, { term, base, nowMs });
+    this.#phase = { name: "primary", primary, hasPaused: false };
+    primary.begin(nowMs);
+  }
+
+  #stepDown({ name, primary }: Extract<Phase, { primary: Primary }>, last: Term, nowMs: number) {
+    const { primarySince, tick } = primary.version;
+    // A queue that is not paused is in the middle of its next tick.
+    const version = { primarySince, tick: name === "handingOver" ? tick : tick + 1 };
+    this.#replica.copy(primary.queue, { queueId: last.queueId, version }, nowMs);
+    this.#turnAway(primary.open.channels, primary.open.calls);
+  }
+
+  #resume(nowMs: number): void {
+    if (this.#phase.name !== "handingOver") return;
+    const { primary, deferred } = this.#phase;
+    this.#phase = { name: "primary", primary, hasPaused: true };
+    primary.begin(nowMs);
+    for (const input of deferred) this.take(input, nowMs);
+  }
+
+  #watchPrimary(term: Term, sinceMs: number, nowMs: number): void {
+    if (this.#witnesses.givesUp(term.primary, { sinceMs, nowMs }, patience.backup)) {
+      this.#request({ after: term, primary: this.#components.self, backup: undefined });
+    }
+  }
+
+  #lead(
+    phase: Extract<Phase, { primary: Primary }>,
+    after: Term,
+    { nowMs, isHeartbeat }: { readonly nowMs: number; readonly isHeartbeat: boolean },
+  ): void {
+    const { primary } = phase;
+    const { self } = this.#components;
+    if (phase.name === "primary") primary.finish(nowMs);
+    const change = primary.reviewBackups(nowMs);
+    this.#perform(primary.flush(nowMs, isHeartbeat), nowMs);
+    if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
+    const successor = this.#isStopping ? primary.successor(nowMs) : undefined;
+    if (successor === undefined) return;
+    const hasPaused = phase.name === "primary" && phase.hasPaused;
+    if (phase.name === "primary" && !hasPaused) {
+      this.#phase = { name: "handingOver", primary, untilMs: nowMs + maxPauseMs, deferred: [] };
+    }
+    if (hasPaused || primary.isCaughtUp) this.#request({ after, primary: successor, backup: self });
+  }
+
+  #probe(nowMs: number): void {
+    const phase = this.#phase;
+    const sinceMs = phase.name === "backup" ? phase.heardAtMs : this.#primary?.silentSinceMs;
+    if (nowMs - (sinceMs ?? Infinity) < probeAfterMs) return;
+    for (const { nodeId, state } of this.#witnesses.pods) {
+      const isOther = nodeId !== this.#components.self.nodeId;
+      if (isOther && state !== "ended") this.#send(nodeId, probe, nowMs);
+    }
+  }
+
+  /** Sends a request at once if it is new, and otherwise once for each heartbeat. */
+  #request(request: TermRequest): void {
+    const last = this.#lastRequest;
+    const isRepeat =
+      last?.after === request.after &&
+      isSameMember(last.primary, request.primary) &&
+      isSameMember(last.backup, request.backup);
+    this.#lastRequest = request;
+    if (!isRepeat) this.#effects.push({ type: "requestTerm", request });
+  }
+
+  #perform(effects: readonly PrimaryEffect[], nowMs: number): void {
+    for (const effect of effects) {
+      if (effect.type === "sendToPod") this.#send(effect.to, effect.kind, nowMs);
+      else this.#effects.push(effect);
+    }
+  }
+
+  /** The primary's own adds take the same path as all others, but without a connection. */
+  #send(to: NodeId, kind: PodMessageKind, nowMs: number): void {
+    const { self } = this.#components;
+    const $typeName = "spillway.queues.v1.PodMessage";
+    const message = { $typeName, term: this.#termMessage, kind } as const;
+    if (to === self.nodeId) this.#receive(self, message, nowMs);
+    else this.#effects.push({ type: "sendToPod", to, message });
+  }
+}

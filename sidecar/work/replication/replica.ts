@@ -1,0 +1,119 @@
+/** A pod's replica of the queue, and its end of the stream that backup-stream.ts sends. */
+import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { QueueVersion, Term } from "../../../runtime/pure/queue-term.ts";
+import {
+  type AdoptableItem,
+  adoptionDeliveryGap,
+  type DemandQueue,
+  type QueueNumbers,
+  recordAt,
+  type ReplicatedItem,
+  storeRecords,
+} from "../engine/index.ts";
+
+/** The queue as it was after one tick. */
+interface Snapshot {
+  readonly queueId: number;
+  readonly version: QueueVersion;
+  readonly numbers: QueueNumbers;
+  readonly items: Map<number, ReplicatedItem>;
+}
+
+interface Stream {
+  readonly primarySince: number;
+  readonly number: number;
+  /** Those of the snapshot, or a new map while the stream fills one. */
+  readonly items: Map<number, ReplicatedItem>;
+  index: number;
+  /** Messages with a part of a tick's changes. They must not reach the snapshot on their own. */
+  readonly staged: { readonly records: Records; readonly atMs: number }[];
+}
+
+/** An old snapshot stays until the stream that replaces it has a complete one. */
+export class Replica {
+  #snapshot: Snapshot | undefined;
+  #stream: Stream | undefined;
+
+  get version(): QueueVersion | undefined {
+    return this.#snapshot?.version;
+  }
+
+  /** The number of records, for the memory accounts. */
+  get size(): number {
+    const [complete, filling] = [this.#snapshot?.items, this.#stream?.items];
+    return (complete?.size ?? 0) + (filling === complete ? 0 : (filling?.size ?? 0));
+  }
+
+  /** Whether this message would begin a second replica, or a first. */
+  static isNewFill({ index, base }: Changes): boolean {
+    return index === 1 && base === undefined;
+  }
+
+  /** @returns undefined if the message belongs to no stream that this pod follows. */
+  receive(changes: Changes, term: Term, nowMs: number): Confirmed | undefined {
+    const { records, version, index } = changes;
+    if (records === undefined || version === undefined) return undefined;
+    const { primarySince } = version;
+    const $typeName = "spillway.queues.v1.Confirmed";
+    const response = { $typeName, primarySince, stream: records.copy, index: 0 } as const;
+    let stream = this.#stream;
+    if (stream?.primarySince !== primarySince || stream.number !== records.copy) {
+      if (index !== 1) return undefined;
+      const items = this.#baseOf(changes);
+      if (items === undefined) return response;
+      stream = { primarySince, number: records.copy, items, index: 0, staged: [] };
+      this.#stream = stream;
+    }
+    if (index === stream.index + 1) {
+      stream.index = index;
+      stream.staged.push({ records, atMs: nowMs });
+      if (records.isWhole || stream.items !== this.#snapshot?.items) {
+        for (const it of stream.staged.splice(0)) storeRecords(stream.items, it.records, it.atMs);
+      }
+      if (records.isWhole) {
+        const numbers = { lastSequence: changes.lastSequence, lastOutcome: changes.lastOutcome };
+        const at = { primarySince, tick: version.tick };
+        this.#snapshot = { queueId: term.queueId, version: at, numbers, items: stream.items };
+      }
+    }
+    return { ...response, index: stream.index };
+  }
+
+  /** Turns the queue of a pod that is no longer the primary into its replica. */
+  copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
+    const items = new Map<number, ReplicatedItem>();
+    const records = queue.sequences().map((sequence) => recordAt(queue, sequence, nowMs));
+    storeRecords(items, { copy: 0, records }, nowMs);
+    this.#snapshot = { ...at, numbers: queue.numbers, items };
+  }
+
+  /** Moves the replica into a new queue. Without a replica, the queue stays empty. */
+  moveInto(queue: DemandQueue, queueId: number, nowMs: number): void {
+    const snapshot = this.#snapshot;
+    this.drop();
+    if (snapshot === undefined) return;
+    const items = [...snapshot.items].map(([sequence, { record, recordedAtMs }]): AdoptableItem => {
+      if (snapshot.queueId === queueId) return { record, recordedAtMs, sequence, lease: undefined };
+      // An old replica lacks the last grants. Their numbers must not be used again, and all leases
+      // ended with the lost queue.
+      const delivery = record.delivery + adoptionDeliveryGap;
+      const released = { ...record, delivery, lease: undefined };
+      return { record: released, recordedAtMs, sequence, lease: undefined };
+    });
+    queue.restore(items, snapshot.numbers, nowMs);
+  }
+
+  drop(): void {
+    this.#snapshot = undefined;
+    this.#stream = undefined;
+  }
+
+  /** The items that a new stream begins with. Undefined if this pod does not have them. */
+  #baseOf({ base }: Changes): Map<number, ReplicatedItem> | undefined {
+    if (base === undefined) return new Map();
+    const { version, items } = this.#snapshot ?? {};
+    const isSame = version?.primarySince === base.primarySince && version.tick === base.tick;
+    return isSame ? items : undefined;
+  }
+}

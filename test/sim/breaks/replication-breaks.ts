@@ -1,0 +1,170 @@
+import type { SourceBreak } from "./install-break.ts";
+
+const folder = "sidecar/work/replication/";
+const engine = "sidecar/work/engine/";
+
+/** Each takes a rule of the replicated queue away, and names the checker that has to notice. */
+export const replicationBreaks: readonly SourceBreak[] = [
+  {
+    name: "term-not-compared",
+    checker: "item-lost",
+    file: "runtime/pure/queue-term.ts",
+    from: "after.number !== current.number || ",
+    to: "",
+  },
+  {
+    name: "former-primary-is-confirmed",
+    checker: "item-lost",
+    file: `${folder}queue-pod.ts`,
+    from: "    if (term === undefined || this.#primary !== undefined) return;",
+    to: `if (term === undefined) return;
+      if (!isSameMember(from, term.primary)) {
+        const { version: { primarySince }, records: { copy: stream }, index } = changes;
+        const kind = { case: "confirmed", value: { primarySince, stream, index } };
+        kind.value.$typeName = "spillway.queues.v1.Confirmed";
+        const $typeName = "spillway.queues.v1.PodMessage";
+        this.#effects.push({ type: "sendToPod", to: from.nodeId, message: { $typeName, kind } });
+        return;
+      }`,
+  },
+  {
+    name: "nothing-waits-for-the-backup",
+    checker: "item-lost",
+    file: `${folder}primary.ts`,
+    from: "release({ tick: this.#committedTick,",
+    to: "release({ tick: Infinity,",
+  },
+  {
+    name: "renewals-do-not-wait",
+    checker: "overlap",
+    file: `${folder}primary.ts`,
+    from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: 0 });",
+    to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
+      this.#uncommitted.add(effects.filter((it) => !isRenewal(it)), { tick: this.#tick, write: 0 });
+      const release = UncommittedEffects.prototype.release.bind(this.#uncommitted);
+      const early = effects.filter(isRenewal);
+      this.#uncommitted.release = (at) => [...early.splice(0), ...release(at)];`,
+  },
+  {
+    name: "primary-drops-its-backup",
+    checker: "item-lost",
+    file: `${folder}primary.ts`,
+    from: "it.isNeeded || isGood(it)",
+    to: "(it.isNeeded && !isSilent(it, nowMs)) || isGood(it)",
+  },
+  {
+    name: "grants-are-no-records",
+    checker: "overlap",
+    file: `${engine}granting.ts`,
+    from: "state.isReplicated || ",
+    to: "",
+  },
+  {
+    name: "attempts-are-forgotten",
+    checker: "attempts",
+    file: `${engine}adoption.ts`,
+    from: "  item.delivery -= adoptionDeliveryGap;",
+    to: "  item.delivery -= adoptionDeliveryGap; item.failed = 0;",
+  },
+  {
+    name: "positions-are-forgotten",
+    checker: "order",
+    file: `${engine}adoption.ts`,
+    from: "(other.outcomeNumber ?? 0) || one.position - other.position",
+    to: "(other.outcomeNumber ?? 0) || other.position - one.position",
+  },
+  {
+    name: "leases-end-with-the-primary",
+    checker: "work-goes-on",
+    file: `${engine}demand-state.ts`,
+    from: "this.components.queueId ?? this.components.self.incarnation",
+    to: "Number(this.components.self.nodeId.slice(1))",
+  },
+  {
+    name: "one-item-too-many",
+    checker: "max-running",
+    file: `${engine}limiter.ts`,
+    from: "if (running >= (this.#maxRunning.demand",
+    to: "if (running > (this.#maxRunning.demand",
+  },
+  {
+    name: "backup-proposed-before-it-is-filled",
+    checker: "item-lost",
+    file: `${folder}primary.ts`,
+    from: 'if (good?.phase.name === "complete") good.propose(',
+    to: "good?.propose(",
+  },
+  {
+    name: "proposed-backup-need-not-confirm",
+    checker: "item-lost",
+    file: `${folder}primary.ts`,
+    from: 'if (phase.name !== "filling") tick',
+    to: 'if (phase.name === "named") tick',
+  },
+  {
+    name: "no-witness-needed",
+    checker: "wait",
+    file: `${folder}witnesses.ts`,
+    from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
+    to: "true",
+  },
+  {
+    name: "stopping-primary-does-not-stay",
+    checker: "queue-lost",
+    file: `${folder}queue-pod.ts`,
+    from: "primary: successor, backup: self",
+    to: "primary: successor, backup: undefined",
+  },
+  {
+    name: "hand-over-waits-for-the-operator",
+    checker: "wait",
+    file: `${folder}queue-pod.ts`,
+    from: "const maxPauseMs = 2_000;",
+    to: "const maxPauseMs = Infinity;",
+  },
+  {
+    name: "repeat-has-a-new-ticket",
+    checker: "one-ticket",
+    file: `${folder}forwarder.ts`,
+    from: "pending.map(({ message }) => message);",
+    to: `pending.map(({ message }) => {
+      const { tickets } = this.#components;
+      return { ...message, producerId: String(this.#round), ticket: tickets.write(tickets.next()) };
+    });`,
+  },
+  {
+    name: "adds-are-not-repeated",
+    checker: "wait",
+    file: `${folder}forwarder.ts`,
+    from: "pending.map(({ message }) => message);",
+    to: "[];",
+  },
+  {
+    name: "outcomes-are-not-asked-for-again",
+    checker: "outcome",
+    file: `${folder}forwarder.ts`,
+    from: "watched: [...this.#watched.values()]",
+    to: "watched: []",
+  },
+  {
+    name: "lease-lasts-from-the-sent-renewal",
+    checker: "overlap",
+    file: `${engine}lease-renewal.ts`,
+    from: "if (lease.autoRenewed && sentAtMs === undefined) {",
+    to: "if (lease.autoRenewed) {",
+  },
+  {
+    name: "new-primary-has-tokens",
+    checker: "rate",
+    file: `${engine}demand-queue.ts`,
+    from: "this.#state.store.limiter.dropTokens(nowMs);",
+    to: "this.#state.store.limiter.dropTokens(nowMs - 60_000);",
+  },
+  {
+    name: "held-grants-are-not-counted",
+    checker: "rate",
+    file: `${folder}primary.ts`,
+    from: "queue.holdGrants();",
+    to: "",
+  },
+];

@@ -1,0 +1,177 @@
+/** The checkers. They see only what programs and workers see. */
+import type { DemandOptions, DemandReply, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import { Violation } from "../work/observed.ts";
+import type { World } from "../world.ts";
+
+/** One piece of work. It may be added several times, with one idempotency key or (id, number). */
+export interface Job {
+  readonly number: number;
+  readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
+  readonly producerId: string | undefined;
+  /** When its first add began, and when one was first acknowledged. */
+  readonly beganAtMs: number;
+  acknowledgedAtMs: number;
+  ticket: string | undefined;
+  /** The attempt number that the next run must have at least. */
+  minAttempt: number;
+  isDone: boolean;
+}
+
+/** A program, as far as the checkers care. */
+export interface Caller {
+  readonly id: string;
+  readonly isAlive: boolean;
+  /** Adds that begin before this may wait longer than the design's table says. */
+  readonly hurtUntilMs: number;
+}
+
+export interface Call {
+  readonly job: Job;
+  readonly caller: Caller;
+  readonly atMs: number;
+}
+
+export class Promises {
+  readonly jobs: Job[] = [];
+  readonly counts = { adds: 0, runs: 0, interrupted: 0, longestAddMs: 0 };
+  /** The longest wait that an add may have. */
+  maxWaitMs = Infinity;
+  /** Whether a worker may lose a lease. */
+  mayInterrupt = true;
+  readonly #world: World;
+  readonly #options: DemandOptions;
+  readonly #grantsMs: number[] = [];
+  readonly #calls = new Set<Call>();
+  readonly #awaited = new Map<Caller, Set<string>>();
+  readonly #running = new Map<string, Job>();
+  /** Nothing is promised about the jobs below this number, because their queue was lost. */
+  #firstJob = 0;
+
+  constructor(world: World, options: DemandOptions) {
+    this.#world = world;
+    this.#options = options;
+  }
+
+  newJob(keys: Pick<Job, "idempotencyKey" | "orderingKey" | "producerId">): Job {
+    const state = { acknowledgedAtMs: Infinity, ticket: undefined, minAttempt: 1, isDone: false };
+    const job = { number: this.jobs.length, ...keys, beganAtMs: this.#world.nowMs, ...state };
+    this.jobs.push(job);
+    return job;
+  }
+
+  queueLost(): void {
+    this.#firstJob = this.jobs.length;
+  }
+
+  addBegan(job: Job, caller: Caller): Call {
+    const call = { job, caller, atMs: this.#world.nowMs };
+    this.#calls.add(call);
+    return call;
+  }
+
+  addEnded(call: Call, reply: DemandReply): void {
+    const { job, caller, atMs } = call;
+    const { nowMs } = this.#world;
+    this.#calls.delete(call);
+    if (caller.hurtUntilMs <= atMs) {
+      this.counts.longestAddMs = Math.max(this.counts.longestAddMs, nowMs - atMs);
+      const waited = `${(nowMs - atMs).toFixed(0)} ms`;
+      this.#expect(nowMs - atMs <= this.maxWaitMs, "wait", job, `waited ${waited} at ${caller.id}`);
+    }
+    if (reply.kind !== "added") {
+      const isAway = reply.kind === "refused" && reply.refusal.code === "QUEUE_AWAY";
+      this.#expect(isAway, "refusal", job, `got ${JSON.stringify(reply)}`);
+      return;
+    }
+    this.counts.adds += 1;
+    job.acknowledgedAtMs = Math.min(job.acknowledgedAtMs, nowMs);
+    this.#expectTicket(job, reply.ticket);
+    this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(reply.ticket));
+  }
+
+  outcomeArrived(caller: Caller, ticket: string, state: string | undefined): void {
+    this.#awaited.get(caller)?.delete(ticket);
+    const job = this.jobs.findLast((it) => it.ticket === ticket);
+    if (job === undefined) return;
+    // Retention may have dropped the outcome of a job that is done.
+    this.#expect(job.isDone, "item-lost", job, "has ended, but no worker did it");
+    this.#expect((state ?? "done") === "done", "outcome", job, `ended as ${String(state)}`);
+  }
+
+  runBegan(job: Job, { ticket, lease, attempt }: PulledWork): void {
+    this.counts.runs += 1;
+    this.#expectTicket(job, ticket);
+    this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
+    for (const other of this.#running.values()) {
+      const isSameKey = job.orderingKey !== undefined && other.orderingKey === job.orderingKey;
+      const overlaps = (other === job || isSameKey) && other.number >= this.#firstJob;
+      this.#expect(!overlaps, "overlap", job, `runs beside job ${String(other.number)}`);
+    }
+    this.#running.set(lease, job);
+    const running = [...this.#running.values()].filter((it) => it.number >= this.#firstJob).length;
+    const isWithin = running <= (this.#options.maxRunning?.demand ?? Infinity);
+    this.#expect(isWithin, "max-running", job, `is one of ${String(running)} that run`);
+    if (job.orderingKey === undefined) return;
+    const isSkipped = (it: Job): boolean =>
+      !it.isDone && it.orderingKey === job.orderingKey && it.acknowledgedAtMs < job.beganAtMs;
+    const skipped = this.jobs.find((it) => isSkipped(it) && it.number >= this.#firstJob);
+    this.#expect(!skipped, "order", job, `runs before job ${String(skipped?.number)}`);
+  }
+
+  runEnded(lease: string, how: "complete" | "fail" | "interrupted"): void {
+    const job = this.#running.get(lease);
+    if (job === undefined) return;
+    this.#running.delete(lease);
+    job.isDone ||= how === "complete";
+    if (how !== "interrupted") return;
+    this.counts.interrupted += 1;
+    this.#expect(this.mayInterrupt, "work-goes-on", job, "lost its lease");
+  }
+
+  /** The queue has confirmed a worker's settlement, or refused it. */
+  settled(job: Job, { attempt }: PulledWork, how: "complete" | "fail" | "refused"): void {
+    this.#expect(how !== "refused" || this.mayInterrupt, "work-goes-on", job, "lost its result");
+    if (how !== "refused") job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
+  }
+
+  /** A worker has received a grant. A stalled connection bunches them, so their sending counts. */
+  granted(sentAtMs: number): void {
+    this.#grantsMs.push(sentAtMs);
+  }
+
+  checkRate(): void {
+    const { burst, perSecond } = this.#options.rateLimit?.demand ?? {
+      burst: Infinity,
+      perSecond: 1,
+    };
+    let [tokens, lastMs] = [burst, 0];
+    for (const atMs of this.#grantsMs.toSorted((one, other) => one - other)) {
+      tokens = Math.min(burst, tokens + ((atMs - lastMs) * perSecond) / 1_000) - 1;
+      lastMs = atMs;
+      if (tokens < -1e-6) throw new Violation("rate", `too many grants at ${atMs.toFixed(0)} ms`);
+    }
+  }
+
+  /** @returns what has not happened yet, although it must in the end. */
+  missing(): Violation | undefined {
+    const call = [...this.#calls].find(({ caller }) => caller.isAlive);
+    if (call !== undefined) return new Violation("stuck", `an add at ${call.caller.id} hangs`);
+    const isOpen = (it: Job): boolean => !it.isDone && it.acknowledgedAtMs < Infinity;
+    const job = this.jobs.slice(this.#firstJob).find(isOpen);
+    if (job !== undefined)
+      return new Violation("item-lost", `job ${String(job.number)} is not done`);
+    const [caller] = [...this.#awaited].find(([it, { size }]) => it.isAlive && size > 0) ?? [];
+    return caller && new Violation("outcome", `${caller.id} lacks the outcome of an add`);
+  }
+
+  #expectTicket(job: Job, ticket: string): void {
+    job.ticket ??= ticket;
+    this.#expect(job.ticket === ticket, "one-ticket", job, "has two tickets");
+  }
+
+  #expect(isKept: boolean, checker: string, job: Job, what: string): void {
+    if (isKept || job.number < this.#firstJob) return;
+    throw new Violation(checker, `job ${String(job.number)} ${what}`);
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * One run of the simulation of a replicated queue: two minutes of adds at all pods, through
+ * rollouts and faults, and then quiet until everything is done. The seed decides the weather.
+ */
+import { queueOptions } from "../../support/engine-options.ts";
+import { SeededRandom } from "../../support/seeded-random.ts";
+import { violationOf } from "../queues/scenario.ts";
+import type { SimResult } from "../result.ts";
+import { World } from "../world.ts";
+import { CutNetwork } from "./cut-network.ts";
+import { Promises } from "./promises.ts";
+import { SimDemand, type Weather } from "./sim-demand.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+export type ReplicationFacts = { readonly weather: Weather } & SimDemand["counts"] &
+  Promises["counts"];
+
+const busyUntilMs = 120_000;
+/** Every fault is over by then. */
+const calmAtMs = busyUntilMs + 45_000;
+const endAtMs = 600_000;
+
+/** The longest add of a pod that no fault has hit, as the design promises it. */
+const maxWaitsMs = { rollouts: 2_000, one: 17_000, many: Infinity } as const;
+
+const weathers = ["rollouts", "one", "many", "one", "many"] as const;
+
+/** Runs one seed. */
+export function runReplicationSimulation(seed: number): SimResult<ReplicationFacts> {
+  const random = new SeededRandom(seed);
+  const world = new World();
+  const weather = weathers[seed % weathers.length] ?? "one";
+  const options = queueOptions({
+    retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
+    ...(random.chance(0.5) && {
+      retention: { maxItems: 3, keys: { maxItems: 1_000, maxAgeMs: endAtMs } },
+    }),
+    ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
+    ...(random.chance(0.5) && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
+  });
+  const promises = new Promises(world, options);
+  promises.maxWaitMs = maxWaitsMs[weather];
+  promises.mayInterrupt = weather !== "rollouts";
+  const around: Surroundings = {
+    ...{ world, random, promises, options },
+    network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
+    gatherMs: random.pick([0, 2, 20]),
+    requestBytes: seed % 8 === 2 ? 140_000 : 2,
+    isEncoded: seed % 16 === 1,
+  };
+  const demand = new SimDemand(around, weather, busyUntilMs);
+  world.after(2_000, () => addJobs(around, demand));
+  let violation: SimResult["violation"];
+  try {
+    world.run(busyUntilMs, () => false);
+    const isOver = (): boolean =>
+      (weather === "rollouts" || world.nowMs >= calmAtMs) && promises.missing() === undefined;
+    while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
+    promises.checkRate();
+    const missing = promises.missing();
+    if (missing !== undefined) throw missing;
+  } catch (error) {
+    violation = violationOf(error, world);
+  }
+  const facts = { weather, ...demand.counts, ...promises.counts };
+  return { seed, events: world.eventCount, facts, violation };
+}
+
+/** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */
+function addJobs(around: Surroundings, demand: SimDemand): void {
+  const { promises, random, world } = around;
+  if (world.nowMs >= busyUntilMs) return;
+  const pods = demand.staying().filter((it) => !it.isFrozen && it.engine.term !== undefined);
+  for (let count = random.pick([1, 1, 1, 3]); count > 0 && pods.length > 0; count--) {
+    const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
+    const idempotencyKey = random.chance(0.5) ? `key-${String(promises.jobs.length)}` : undefined;
+    const orderingKey = random.chance(0.8) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
+    const isRepeat = keyed.length > 0 && random.chance(0.33);
+    const producerId = random.chance(0.3) ? "program" : undefined;
+    const keys = { idempotencyKey, orderingKey, producerId };
+    random.pick(pods).add(isRepeat ? random.pick(keyed) : promises.newJob(keys), isRepeat);
+  }
+  world.after(random.integer(1, 2_000), () => addJobs(around, demand));
+}

@@ -1,0 +1,185 @@
+/** The pods of the Demand, and what Kubernetes and bad luck do to them. */
+import type { Term, TermDecision } from "../../../runtime/pure/queue-term.ts";
+import { Violation } from "../work/observed.ts";
+import type { Cut } from "./cut-network.ts";
+import { operatorId, SimOperator } from "./sim-operator.ts";
+import { SimPod } from "./sim-pod.ts";
+import { SimWorker } from "./sim-worker.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+/** `rollouts`: nothing else happens. `one`: also one fault at a time. `many`: faults overlap. */
+export type Weather = "rollouts" | "one" | "many";
+
+const graceMs = 30_000;
+/** The API server declares the pods of a lost node ended after this time. */
+const lostNodeMs = 70_000;
+
+export class SimDemand {
+  readonly counts = { stops: 0, faults: 0, moves: 0, losses: 0 };
+  readonly #around: Surroundings;
+  readonly #weather: Weather;
+  readonly #busyUntilMs: number;
+  readonly #operator: SimOperator;
+  readonly #workers: readonly SimWorker[];
+  readonly #pods = new Map<string, SimPod>();
+  /** The pods that ended although they were still needed, because their grace period was over. */
+  readonly #forced = new Set<string>();
+  #term: Term | undefined;
+  /** The next fault strikes when the term changes. */
+  #isAimed = false;
+
+  constructor(around: Surroundings, weather: Weather, busyUntilMs: number) {
+    this.#around = around;
+    this.#weather = weather;
+    this.#busyUntilMs = busyUntilMs;
+    const { network, random, world } = around;
+    this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, around));
+    for (const worker of this.#workers) network.add(worker);
+    this.#operator = new SimOperator(around, this.#workers, (...args) => this.#onTerm(...args));
+    for (let count = random.integer(2, 6); count > 0; count--) this.#start();
+    world.after(5_000, () => this.#rollOut([], 1));
+    if (weather !== "rollouts") this.#planFault(10_000);
+  }
+
+  /** The pods that are neither stopping nor dead. */
+  staying(): SimPod[] {
+    return [...this.#pods.values()].filter((it) => it.isAlive && !it.isStopping);
+  }
+
+  #start(nodeId = `p${String(this.#pods.size + 1)}`, incarnation = 1): void {
+    const operator = this.#operator;
+    const pod = new SimPod({ nodeId, incarnation }, this.#around, {
+      requestTerm: (from, request) => operator.request(from, request),
+      reportChanged: (from) => operator.report(from),
+      canEnd: (from) => this.#end(from, 500),
+    });
+    this.#pods.set(nodeId, pod);
+    this.#around.network.add(pod);
+    operator.list(pod, "running");
+  }
+
+  #end(pod: SimPod, knownAfterMs: number): void {
+    if (!pod.isAlive) return;
+    const { network, world } = this.#around;
+    world.note(() => `${pod.id} ends`);
+    pod.isAlive = false;
+    network.reset(pod, knownAfterMs === lostNodeMs ? network.timeoutMs : () => network.delayMs());
+    world.after(knownAfterMs, () => this.#operator.list(pod, "ended"));
+  }
+
+  #stop(pod: SimPod): void {
+    const { world } = this.#around;
+    world.note(() => `${pod.id} is stopping`);
+    this.counts.stops += 1;
+    this.#start();
+    pod.isStopping = true;
+    this.#operator.list(pod, "stopping");
+    pod.run(() => pod.handle({ type: "stopping" }));
+    world.after(graceMs, () => {
+      if (pod.isAlive) this.#forced.add(pod.id);
+      this.#end(pod, 500);
+    });
+  }
+
+  /** New pods do not become ready without the operator, so a rollout waits for it. */
+  #rollOut(left: SimPod[], size: number): void {
+    const { random, world } = this.#around;
+    if (world.nowMs >= this.#busyUntilMs) return;
+    const [old, step] = left.length > 0 ? [left, size] : [this.staying(), random.integer(1, 3)];
+    if (!this.#operator.isAway) {
+      for (const pod of old.splice(0, step)) if (pod.isAlive) this.#stop(pod);
+    }
+    const pauseMs = old.length > 0 ? random.integer(500, 6_000) : random.integer(10_000, 50_000);
+    world.after(pauseMs, () => this.#rollOut(old, step));
+  }
+
+  #onTerm(term: Term, cause: TermDecision["cause"] | "request"): void {
+    const { number, primary, backup } = term;
+    const { promises, world } = this.#around;
+    const members = `${primary.nodeId}, ${backup?.nodeId ?? "alone"}`;
+    world.note(() => `term ${String(number)} (${cause}): ${members}`);
+    const before = this.#term;
+    this.#term = term;
+    if (before !== undefined && term.primarySince !== before.primarySince) this.counts.moves += 1;
+    if (before !== undefined && term.queueId !== before.queueId) {
+      // One fault can lose the queue: it keeps the term from changing for a whole grace period.
+      const isForced = [before.primary, before.backup].every(
+        (it) => it === undefined || this.#forced.has(it.nodeId),
+      );
+      if (this.#weather === "rollouts" || (this.#weather === "one" && !isForced)) {
+        throw new Violation("queue-lost", `the queue was lost in term ${String(before.number)}`);
+      }
+      this.counts.losses += 1;
+      promises.queueLost();
+    }
+    if (this.#isAimed) this.#fault();
+  }
+
+  #planFault(afterMs: number): void {
+    const { random, world } = this.#around;
+    world.after(afterMs, () => {
+      this.#isAimed = random.chance(0.5);
+      if (!this.#isAimed) this.#fault();
+    });
+  }
+
+  #fault(): void {
+    const { network, random, world } = this.#around;
+    this.#isAimed = false;
+    if (world.nowMs >= this.#busyUntilMs || this.#term === undefined) return;
+    const { primary, backup = primary } = this.#term;
+    const staying = this.staying();
+    const id = random.pick([primary, primary, backup, random.pick(staying).self]).nodeId;
+    const pod = this.#pods.get(id);
+    if (pod === undefined) return;
+    const forMs = random.integer(2_000, 40_000);
+    const untilMs = world.nowMs + forMs;
+    const [name, strike] = random.pick(this.#faults(pod, backup.nodeId, forMs));
+    world.note(() => `fault at ${id} for ${String(forMs)} ms: ${name}`);
+    this.counts.faults += 1;
+    const cut = strike();
+    if (cut) network.cut(cut, untilMs);
+    // Two pods have no majority, so either of them may be the one that waits.
+    const hurt = staying.length < 3 ? [...this.#pods.values()] : [pod];
+    const other = name === "one way" ? this.#pods.get(backup.nodeId) : undefined;
+    for (const it of other === undefined ? hurt : [...hurt, other]) it.hurtUntilMs = untilMs;
+    const isOne = this.#weather === "one";
+    this.#planFault(isOne ? forMs + random.integer(15_000, 25_000) : random.integer(1_000, 20_000));
+  }
+
+  #faults(pod: SimPod, backup: string, forMs: number): [string, () => Cut | void][] {
+    const { network, random, world } = this.#around;
+    const { id } = pod;
+    const worker = random.pick(this.#workers).id;
+    const apart = (side: readonly string[], reachesOperator: boolean): Cut => {
+      return (from, to) =>
+        side.includes(from) !== side.includes(to) &&
+        !(reachesOperator && (from === operatorId || to === operatorId));
+    };
+    const lose = (knownAfterMs: number, replace: () => void): void => {
+      if (pod.isAlive && !pod.isStopping) world.after(1_000, replace);
+      this.#end(pod, knownAfterMs);
+    };
+    const freeze = (): void => {
+      pod.freeze(forMs);
+      if (forMs > 12_000) network.reset(pod, network.timeoutMs);
+    };
+    const leave = (): void => {
+      this.#operator.awayUntilMs = world.nowMs + forMs;
+      if (random.chance(0.3)) this.#operator.loseStatus();
+    };
+    return [
+      ["kill", () => lose(1_000, () => this.#start())],
+      ["restart", () => lose(lostNodeMs, () => this.#start(id, pod.self.incarnation + 1))],
+      ["lost node", () => lose(lostNodeMs, () => this.#start())],
+      ["freeze", freeze],
+      ["operator away", leave],
+      ["reset connections", () => network.reset(pod, () => network.delayMs())],
+      ["cut off", () => apart([id], false)],
+      ["reaches only the operator", () => apart([id], true)],
+      [`cut off with ${worker}`, () => apart([id, worker], random.chance(0.5))],
+      ["one way", () => (from, to) => from === id && to === backup],
+      [`${worker} cut off`, () => apart([worker], false)],
+    ];
+  }
+}

@@ -1,0 +1,151 @@
+/** A pod of the Demand: a `QueuePod`, its program, and what a host does with its effects. */
+import { PodMessageSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import {
+  type ToDemand,
+  type ToProvider,
+  ToProviderSchema,
+} from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
+import { DemandQueue, Tickets } from "../../../sidecar/work/engine/index.ts";
+import {
+  QueuePod,
+  type QueuePodEffect,
+  type QueuePodInput,
+} from "../../../sidecar/work/replication/index.ts";
+import { SimProcess } from "./cut-network.ts";
+import type { Call, Job } from "./promises.ts";
+import { carried, contract, demandName, type Surroundings } from "./surroundings.ts";
+import { Ticker } from "./ticker.ts";
+
+/** The worker's end of a channel. */
+export interface ChannelEnd extends SimProcess {
+  receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void;
+}
+
+/** What a pod does outside the Demand's own pods. */
+export interface PodListener {
+  requestTerm(pod: SimPod, request: TermRequest): void;
+  reportChanged(pod: SimPod): void;
+  /** A stopping pod is no longer needed. */
+  canEnd(pod: SimPod): void;
+}
+
+export class SimPod extends SimProcess {
+  readonly self: Member;
+  readonly engine: QueuePod;
+  isStopping = false;
+  hurtUntilMs = 0;
+  readonly #around: Surroundings;
+  readonly #listener: PodListener;
+  readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
+  readonly #calls = new Map<number, Call>();
+  readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
+  #lastNumber = 0;
+
+  constructor(self: Member, around: Surroundings, listener: PodListener) {
+    super(self.nodeId, around.world);
+    this.self = self;
+    this.#around = around;
+    this.#listener = listener;
+    const { options } = around;
+    const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
+    const random = around.random.fork();
+    const createQueue = (queueId: number): DemandQueue =>
+      new DemandQueue(
+        { name: demandName, contract, options },
+        {
+          ...{ self, tickets, random, queueId },
+          digestOf: (request) => request.subarray(0, 2).join(),
+          compareContracts: () => ({ difference: undefined, isVerified: true }),
+        },
+      );
+    this.engine = new QueuePod({ self, tickets, random, options: () => options, createQueue });
+    this.#ticker = new Ticker(this.engine, this, around.gatherMs, (effects) => {
+      for (const effect of effects) this.#perform(effect);
+      if (this.isStopping && this.engine.canEnd && this.#calls.size === 0) listener.canEnd(this);
+    });
+  }
+
+  handle(input: QueuePodInput): void {
+    this.#ticker.handle(input);
+  }
+
+  /** The program adds a job. */
+  add(job: Job, isRepeat: boolean): void {
+    const { idempotencyKey, orderingKey, producerId } = job;
+    const origin = { number: job.number + 1, confirmedThrough: 0, isRepeat };
+    const options = {
+      ...(producerId !== undefined && { origin: { producerId, ...origin } }),
+      ...(idempotencyKey !== undefined && { idempotencyKey }),
+      ...(orderingKey !== undefined && { orderingKey }),
+    };
+    this.#lastNumber += 1;
+    this.#calls.set(this.#lastNumber, this.#around.promises.addBegan(job, this));
+    const request = new Uint8Array(this.#around.requestBytes);
+    request.set([job.number >> 8, job.number]);
+    this.handle({ type: "add", call: this.#lastNumber, request, options });
+  }
+
+  /** A message from a worker. Undefined closes the channel. */
+  receive(worker: ChannelEnd, id: number, message: ToDemand | undefined): void {
+    let [channelId] =
+      [...this.#channels].find(([, it]) => it.worker === worker && it.id === id) ?? [];
+    if (channelId === undefined) {
+      if (message?.kind.case !== "hello") return;
+      channelId = ++this.#lastNumber;
+      this.#channels.set(channelId, { worker, id });
+      this.handle({
+        type: "channelOpened",
+        channelId,
+        peer: { nodeId: worker.id, incarnation: 1 },
+      });
+    }
+    if (message === undefined) this.#loseChannel(channelId);
+    else this.handle({ type: "message", channelId, message });
+  }
+
+  connected(peer: SimProcess): void {
+    if (peer instanceof SimPod) this.handle({ type: "podConnected", nodeId: peer.id });
+  }
+
+  disconnected(peer: SimProcess): void {
+    if (peer instanceof SimPod) this.handle({ type: "podDisconnected", nodeId: peer.id });
+    for (const [id, { worker }] of this.#channels) if (worker === peer) this.#loseChannel(id);
+  }
+
+  #loseChannel(channelId: number): void {
+    this.#channels.delete(channelId);
+    this.handle({ type: "channelLost", channelId, clean: false });
+  }
+
+  #perform(effect: QueuePodEffect): void {
+    const { network, promises } = this.#around;
+    if (effect.type === "sendToPod") {
+      const message = carried(this.#around, PodMessageSchema, effect.message);
+      network.send(this, effect.to, (pod) => {
+        if (pod instanceof SimPod) pod.handle({ type: "podMessage", from: this.self, message });
+      });
+    } else if (effect.type === "send" || effect.type === "closeChannel") {
+      const channel = this.#channels.get(effect.channelId);
+      if (channel === undefined) return;
+      const message =
+        effect.type === "send"
+          ? carried(this.#around, ToProviderSchema, effect.message)
+          : undefined;
+      if (message === undefined) this.#channels.delete(effect.channelId);
+      const { nowMs } = this.world;
+      const { worker, id } = channel;
+      network.send(this, worker.id, () => worker.receive(id, message, nowMs));
+    } else if (effect.type === "reply") {
+      const call = this.#calls.get(effect.call);
+      this.#calls.delete(effect.call);
+      if (call !== undefined) promises.addEnded(call, effect.reply);
+    } else if (effect.type === "addedItemEnded") {
+      promises.outcomeArrived(this, effect.ticket, effect.state);
+    } else if (effect.type === "requestTerm") {
+      this.#listener.requestTerm(this, effect.request);
+    } else if (effect.type === "reportChanged") {
+      this.#listener.reportChanged(this);
+    }
+  }
+}

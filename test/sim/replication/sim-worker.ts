@@ -1,0 +1,147 @@
+/** A worker's pod: a `CapabilityPool`, and a program that stops when its lease has ended. */
+import {
+  type ToDemand,
+  ToDemandSchema,
+  type ToProvider,
+} from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Term } from "../../../runtime/pure/queue-term.ts";
+import {
+  type CapabilityEffect,
+  type CapabilityInput,
+  CapabilityPool,
+  type CapabilityReply,
+  type LeaseAction,
+  type PulledWork,
+} from "../../../sidecar/work/engine/index.ts";
+import { poolOptions } from "../../support/engine-options.ts";
+import { SimProcess } from "./cut-network.ts";
+import { type ChannelEnd, SimPod } from "./sim-pod.ts";
+import { carried, contract, demandName, type Surroundings } from "./surroundings.ts";
+import { Ticker } from "./ticker.ts";
+
+const options = poolOptions({ concurrency: 3 });
+const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
+
+export class SimWorker extends SimProcess implements ChannelEnd {
+  readonly #around: Surroundings;
+  readonly #ticker: Ticker<CapabilityInput, CapabilityEffect>;
+  /** Without a presence the program sends heartbeats. */
+  readonly #presence: { readonly presence?: string };
+  readonly #replies = new Map<number, (reply: CapabilityReply) => void>();
+  readonly #channels = new Map<number, string>();
+  readonly #running = new Set<string>();
+  #lastCall = 0;
+
+  constructor(id: string, around: Surroundings) {
+    super(id, around.world);
+    this.#around = around;
+    const pool = new CapabilityPool(
+      { name: "mailer", contract, options },
+      { self: { nodeId: id, incarnation: 1 }, random: around.random.fork() },
+    );
+    this.#ticker = new Ticker(pool, this, around.gatherMs, (effects) => {
+      for (const effect of effects) this.#perform(effect);
+    });
+    this.#presence = around.random.chance(0.7) ? { presence: id } : {};
+    this.#ticker.handle({ type: "presenceOpened", presence: id });
+    this.#pull();
+  }
+
+  /** The primary of a term is announced. */
+  learn(term: Term): void {
+    const { primary } = term;
+    const candidate = { ...primary, demand: demandName, desired: 10, max: 10, connected: 0, term };
+    this.#ticker.handle({ type: "candidates", candidates: [candidate] });
+  }
+
+  receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void {
+    if (!this.#channels.has(channelId)) return;
+    const grants = message?.kind.case === "deliver" ? message.kind.value.items.length : 0;
+    for (let count = 0; count < grants; count++) this.#around.promises.granted(sentAtMs);
+    if (message === undefined) this.#channels.delete(channelId);
+    this.#ticker.handle(
+      message ? { type: "message", channelId, message } : { type: "channelLost", channelId },
+    );
+  }
+
+  connected(peer: SimProcess): void {
+    if (peer instanceof SimPod) this.#ticker.handle({ type: "connectionUp", ...peer.self });
+  }
+
+  disconnected(peer: SimProcess): void {
+    for (const [id, nodeId] of this.#channels) if (nodeId === peer.id) this.#channels.delete(id);
+    this.#ticker.handle({ type: "connectionDown", nodeId: peer.id });
+  }
+
+  #perform(effect: CapabilityEffect): void {
+    if (effect.type === "want") {
+      for (const nodeId of effect.nodeIds) this.#around.network.dial(this, nodeId);
+    } else if (effect.type === "openChannel") {
+      this.#channels.set(effect.channelId, effect.nodeId);
+    } else if (effect.type === "send") {
+      this.#send(effect.channelId, carried(this.#around, ToDemandSchema, effect.message));
+    } else if (effect.type === "closeChannel") {
+      this.#send(effect.channelId, undefined);
+      this.#channels.delete(effect.channelId);
+    } else if (effect.type === "reply") {
+      this.#replies.get(effect.call)?.(effect.reply);
+      this.#replies.delete(effect.call);
+    } else if (effect.type === "leaseEnded" && this.#running.delete(effect.lease)) {
+      this.world.note(() => `${this.id} loses a lease: ${effect.detail}`);
+      this.#around.promises.runEnded(effect.lease, "interrupted");
+      this.#act(effect.lease, { kind: "release", reason: "it was told to stop" });
+    }
+  }
+
+  #send(channelId: number, message: ToDemand | undefined): void {
+    const nodeId = this.#channels.get(channelId);
+    if (nodeId === undefined) return;
+    this.#around.network.send(this, nodeId, (pod) => {
+      if (pod instanceof SimPod) pod.receive(this, channelId, message);
+    });
+  }
+
+  #pull(): void {
+    const call = ++this.#lastCall;
+    this.#replies.set(call, (reply) => {
+      if (reply.kind === "pulled") for (const item of reply.items) this.#work(item);
+      this.#pull();
+    });
+    this.#ticker.handle({ type: "pull", call, max: 3, waitMs: 60_000, ...this.#presence });
+  }
+
+  #work(item: PulledWork): void {
+    const { promises, random, world } = this.#around;
+    const { lease, request } = item;
+    const job = promises.jobs[((request[0] ?? 0) << 8) + (request[1] ?? 0)];
+    if (job === undefined) throw new Error("a worker got a request that nobody added");
+    world.note(() => `${this.id} runs job ${String(job.number)}`);
+    promises.runBegan(job, item);
+    this.#running.add(lease);
+    const beat = (): void => {
+      if (!this.#running.has(lease)) return;
+      this.#act(lease, { kind: "heartbeat" });
+      world.after(4_000, beat);
+    };
+    if (this.#presence.presence === undefined) world.after(4_000, beat);
+    const isLong = random.chance(0.04);
+    world.after(isLong ? random.integer(10_000, 40_000) : random.integer(50, 600), () => {
+      if (!this.#running.delete(lease)) return;
+      const kind = random.chance(0.1) ? "fail" : "complete";
+      promises.runEnded(lease, kind);
+      const action =
+        kind === "fail"
+          ? ({ kind, error } as const)
+          : ({ kind, result: request.slice(0, 2) } as const);
+      this.#act(lease, action, (reply) => {
+        promises.settled(job, item, reply.kind === "settled" ? kind : "refused");
+      });
+    });
+  }
+
+  #act(lease: string, action: LeaseAction, onReply?: (reply: CapabilityReply) => void): void {
+    const call = ++this.#lastCall;
+    if (onReply !== undefined) this.#replies.set(call, onReply);
+    this.#ticker.handle({ type: "leaseAction", call, lease, action });
+  }
+}

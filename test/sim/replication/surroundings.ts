@@ -1,0 +1,39 @@
+import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
+import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
+import type { SeededRandom } from "../../support/seeded-random.ts";
+import type { World } from "../world.ts";
+import type { CutNetwork } from "./cut-network.ts";
+import type { Promises } from "./promises.ts";
+
+/** What all processes of one run share. */
+export interface Surroundings {
+  readonly world: World;
+  readonly random: SeededRandom;
+  readonly network: CutNetwork;
+  readonly promises: Promises;
+  readonly options: DemandOptions;
+  readonly gatherMs: number;
+  /** Large requests spread the changes of one tick over several messages. */
+  readonly requestBytes: number;
+  /** Whether messages are encoded and decoded, which takes most of a run's time. */
+  readonly isEncoded: boolean;
+}
+
+export const demandName = "mails";
+
+export const contract: WorkContract = {
+  request: "sim.Request",
+  response: "sim.Response",
+  contractHash: new Uint8Array(32),
+  descriptorSet: new Uint8Array(1),
+};
+
+/** The message as its receiver gets it. */
+export function carried<Desc extends DescMessage>(
+  { isEncoded }: Surroundings,
+  schema: Desc,
+  message: MessageShape<Desc>,
+): MessageShape<Desc> {
+  return isEncoded ? fromBinary(schema, toBinary(schema, message)) : message;
+}

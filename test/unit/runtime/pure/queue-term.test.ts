@@ -1,0 +1,129 @@
+import { describe, expect, test } from "vitest";
+import {
+  type DemandReview,
+  grantTerm,
+  isLaterTerm,
+  type PodReport,
+  reportsWaitMs,
+  reviewTerm,
+  type Term,
+} from "../../../../runtime/pure/queue-term.ts";
+
+const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
+const [a, b, c] = [member("a"), member("b"), member("c")];
+const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
+
+type Pod = DemandReview["pods"][number];
+
+function pod(nodeId: string, over: Partial<Pod> = {}, report: Partial<PodReport> = {}): Pod {
+  return {
+    ...{ ...member(nodeId), state: "running", canKeep: true, startedAtMs: 0, host: "host" },
+    report: { term, replica: undefined, isCurrent: false, ...report },
+    ...over,
+  };
+}
+
+const pairEnded = [pod("a", { state: "ended" }), pod("b", { state: "ended" })];
+
+function review(pods: Pod[], over: Partial<DemandReview> = {}) {
+  return reviewTerm({ current: term, pods, waitedMs: 0, newQueueId: 200, ...over });
+}
+
+describe("a request", () => {
+  test("gives the next term, and a rival request for the same one is refused", () => {
+    const next = grantTerm(term, { after: term, primary: b, backup: undefined }, b);
+    expect(next).toEqual({ ...term, number: 8, primary: b, primarySince: 8, backup: undefined });
+    expect(next && grantTerm(next, { after: term, primary: a, backup: c }, a)).toBeUndefined();
+  });
+
+  test("for another backup leaves the primary's start as it was", () => {
+    expect(grantTerm(term, { after: term, primary: a, backup: c }, a)?.primarySince).toBe(5);
+  });
+
+  test("may name another primary only if that is the asker's own backup", () => {
+    expect(grantTerm(term, { after: term, primary: b, backup: a }, a)?.primary).toEqual(b);
+    expect(grantTerm(term, { after: term, primary: c, backup: a }, a)).toBeUndefined();
+    expect(grantTerm(term, { after: term, primary: b, backup: a }, c)).toBeUndefined();
+  });
+
+  test("is refused if it names one pod twice, or the same number of an earlier queue", () => {
+    expect(grantTerm(term, { after: term, primary: a, backup: a }, a)).toBeUndefined();
+    const after = { number: 7, queueId: 99 };
+    expect(grantTerm(term, { after, primary: a, backup: c }, a)).toBeUndefined();
+  });
+});
+
+test("the first term of a Demand that was made anew is later than all of the old one", () => {
+  expect(isLaterTerm({ number: 1, queueId: 101 }, term)).toBe(true);
+  expect(isLaterTerm(term, { number: 1, queueId: 101 })).toBe(false);
+  expect(isLaterTerm(term, term)).toBe(false);
+});
+
+describe("when primary and backup have ended", () => {
+  test("nothing is decided while one of them may live, even if it is not listed", () => {
+    expect(
+      review([pod("a", { state: "ended" }), pod("c")], { waitedMs: Infinity }),
+    ).toBeUndefined();
+  });
+
+  test("a newer incarnation counts as their end", () => {
+    const pods = [pod("a", { incarnation: 2 }), pod("b", { state: "ended" })];
+    expect(review(pods)).toMatchObject({ cause: "empty", term: { primary: { incarnation: 2 } } });
+  });
+
+  test("the pod with the newest old replica begins a new queue", () => {
+    const replicas = { c: [2, 900], d: [4, 10], e: [4, 9] };
+    const pods = Object.entries(replicas).map(([nodeId, [primarySince = 0, tick = 0]]) =>
+      pod(nodeId, {}, { replica: { primarySince, tick } }),
+    );
+    expect(review([...pairEnded, pod("f", { startedAtMs: 9 }), ...pods])).toEqual({
+      cause: "oldReplica",
+      term: { number: 8, queueId: 200, primary: member("d"), primarySince: 8, backup: undefined },
+    });
+  });
+
+  test("a proposed backup continues the same queue", () => {
+    const proposed = pod("c", {}, { replica: { primarySince: 5, tick: 1 }, isCurrent: true });
+    expect(review([...pairEnded, proposed])).toMatchObject({ term: { queueId: 100, primary: c } });
+  });
+
+  test("the authority waits 5 s for pods that have not reported this term", () => {
+    const late = pod("d", {}, { term: { ...term, number: 6 }, isCurrent: true });
+    const pods = [...pairEnded, pod("c"), late];
+    expect(review(pods, { waitedMs: reportsWaitMs - 1 })).toBeUndefined();
+    expect(review(pods, { waitedMs: reportsWaitMs })?.term.primary).toEqual(c);
+  });
+
+  test("the pod of a Job is never named", () => {
+    expect(review([...pairEnded, pod("c", { canKeep: false })])).toBeUndefined();
+  });
+
+  test("the queue's id grows even if the clock has gone back", () => {
+    expect(review([...pairEnded, pod("c")], { newQueueId: 3 })?.term.queueId).toBe(101);
+  });
+});
+
+describe("without a stored term", () => {
+  const gone = { current: undefined };
+
+  test("a new Demand begins at the pod that started last", () => {
+    const pods = [1, 3, 2].map((it) => pod(`p${it}`, { startedAtMs: it }, { term: undefined }));
+    const first = { number: 1, queueId: 200, primary: member("p3") };
+    expect(review(pods, gone)).toMatchObject({ cause: "first", term: first });
+  });
+
+  test("the authority goes on above the highest reported term", () => {
+    const pods = [pod("a", {}, { term: { ...term, number: 6, backup: c } }), pod("b")];
+    expect(review(pods, gone)).toEqual({ cause: "recovered", term: { ...term, number: 8 } });
+  });
+
+  test("it waits for every living pod, because a silent one may be a later primary", () => {
+    const pods = [pod("a"), pod("b", { report: undefined })];
+    expect(review(pods, { ...gone, waitedMs: 1e9 })).toBeUndefined();
+  });
+
+  test("it does not name again a pair that has ended", () => {
+    const pods = [...pairEnded, pod("c", {}, { isCurrent: true })];
+    expect(review(pods, gone)).toMatchObject({ cause: "proposedBackup", term: { number: 8 } });
+  });
+});

@@ -1,0 +1,289 @@
+/** What the simulation cannot see or seldom meets. It has the promises about faults. */
+import { describe, expect, test } from "vitest";
+import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { type DemandReply, parseTicket } from "../../../../../sidecar/work/engine/index.ts";
+import { PodsRig } from "./pods-rig.ts";
+
+function toWorker(rig: PodsRig) {
+  return rig.all("send").map(({ message }) => message.kind);
+}
+
+/** A worker gets and starts this many items. */
+function work(rig: PodsRig, count: number) {
+  const say = rig.connectWorker();
+  say({ case: "credit", value: { limit: BigInt(count), revision: 1 } });
+  const items = toWorker(rig).flatMap((it) => (it.case === "deliver" ? it.value.items : []));
+  const leases = items.slice(-count).flatMap(({ lease }) => lease ?? []);
+  say({ case: "started", value: { leases } });
+  return { say, leases };
+}
+
+function changesOf(rig: PodsRig) {
+  return rig
+    .all("sendToPod")
+    .flatMap(({ message: { kind } }) => (kind.case === "changes" ? kind.value : []));
+}
+
+function ticketOf(reply: DemandReply | undefined): string {
+  if (reply?.kind !== "added") throw new Error(`the add got ${JSON.stringify(reply)}`);
+  return reply.ticket;
+}
+
+describe("the next primary", () => {
+  test.each(["ended", "stopping"] as const)(
+    "has the same records when the first is %s",
+    (state) => {
+      const rig = new PodsRig();
+      for (const key of ["1", "2", "3", "4", "5"]) rig.add("b", { idempotencyKey: key });
+      rig.add("a", { delayMs: 60_000, deadlineMs: 90_000, priority: 7, orderingKey: "x" });
+      const { say, leases } = work(rig, 4);
+      const [done, failed, dead] = leases;
+      const error = { code: "NO", message: "no", retryable: true };
+      say({ case: "reject", value: { lease: dead, error } });
+      say({ case: "fail", value: { lease: failed, error, delayMs: 30_000 } });
+      say({ case: "complete", value: { lease: done, result: Uint8Array.of(9) } });
+      const view = () => ({
+        outcomes: rig.queue.outcomes(0, 10),
+        items: rig.queue.list({ limit: 10 }).items,
+        leases: rig.queue
+          .runningLeases(rig.nowMs)
+          .map((it) => [it.sequence, it.delivery, it.nodeId]),
+        attempts: leases.slice(0, 3).map((it) => rig.queue.details(Number(it.sequence), rig.nowMs)),
+      });
+      const before = view();
+      rig.set(state, "a");
+      expect(rig.term.primary.nodeId).toBe("c");
+      expect(before.items.map((it) => it.state).sort()).toEqual([
+        "dead",
+        "delayed",
+        "delayed",
+        "done",
+        "leased",
+        "ready",
+      ]);
+      expect(view()).toEqual(before);
+    },
+  );
+
+  test("never uses a sequence or an outcome's number again", () => {
+    const rig = new PodsRig({ retention: { maxAgeMs: 100 } });
+    rig.add("b");
+    const { say, leases } = work(rig, 1);
+    say({ case: "complete", value: { lease: leases[0] } });
+    rig.wait(700_000);
+    expect(rig.queue.size).toBe(0);
+    rig.set("ended", "a");
+    const ticket = ticketOf(rig.add("b")());
+    expect(rig.queue.adoptedSequence(ticket)).toBeGreaterThan(Number(leases[0]?.sequence));
+    expect(rig.queue.lastOutcome()).toBe(1);
+  });
+
+  test("confirms a result again that the first had recorded", () => {
+    const rig = new PodsRig();
+    rig.add("b");
+    const { say, leases } = work(rig, 1);
+    const complete = { case: "complete", value: { lease: leases[0] } } as const;
+    say(complete);
+    rig.set("ended", "a");
+    rig.connectWorker(leases)(complete);
+    expect(rig.all("send").at(-1)).toMatchObject({
+      at: "c",
+      message: { kind: { value: { status: SettledStatus.ACCEPTED, state: "done" } } },
+    });
+  });
+
+  test("gets no part of a tick whose changes have not all arrived", () => {
+    const rig = new PodsRig();
+    rig.isHeld = (_, to, { kind }) =>
+      to === "c" && kind.case === "changes" && kind.value.records?.isWhole === true;
+    rig.effects.length = 0;
+    rig.give("a", rig.addInput({}, 200_000), rig.addInput({}, 200_000));
+    expect(changesOf(rig).map(({ records }) => records?.isWhole)).toEqual([false, true]);
+    expect(rig.all("reply")).toEqual([]);
+    rig.set("ended", "a");
+    expect(rig.queue.size).toBe(0);
+  });
+});
+
+describe("a lease that runs out", () => {
+  function failedAttemptsAfter(event: (rig: PodsRig) => void): number | undefined {
+    const rig = new PodsRig();
+    rig.add("b");
+    const { leases } = work(rig, 1);
+    event(rig);
+    rig.wait(16_000);
+    const item = rig.queue.item(Number(leases[0]?.sequence));
+    expect(item?.state).not.toBe("leased");
+    return item?.failed;
+  }
+
+  test("counts as an attempt while the queue works", () => {
+    expect(failedAttemptsAfter(() => undefined)).toBe(1);
+  });
+
+  test("counts as none after a failover", () => {
+    expect(failedAttemptsAfter((rig) => rig.set("ended", "a"))).toBe(0);
+  });
+
+  test("counts as none while the backup is silent", () => {
+    const silence = (rig: PodsRig): void => {
+      rig.isAuthorityAway = true;
+      rig.isHeld = (from) => from === "c";
+    };
+    expect(failedAttemptsAfter(silence)).toBe(0);
+  });
+});
+
+describe("backups", () => {
+  test("a hand-over copies no record, and the old primary stays until another is filled", () => {
+    const rig = new PodsRig();
+    rig.give("b", ...Array.from({ length: 2_000 }, () => rig.addInput()));
+    rig.effects.length = 0;
+    rig.isHeld = (_, to) => to === "b";
+    rig.set("stopping", "a");
+    const toOld = rig
+      .all("sendToPod")
+      .flatMap(({ to, message: { kind } }) =>
+        to === "a" && kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
+      );
+    expect(toOld).toEqual([]);
+    expect(rig.pod("c").isRedundant(rig.nowMs)).toBe(true);
+    rig.wait(2_000);
+    expect(rig.pod("a").canEnd).toBe(false);
+    rig.release();
+    rig.wait(2_000);
+    expect(rig.term).toMatchObject({ primary: { nodeId: "c" }, backup: { nodeId: "b" } });
+    expect(rig.pod("a").canEnd).toBe(true);
+    expect(rig.pod("b").held.replicaRecords).toBe(2_000);
+  });
+
+  test("changes are batched, and sent without waiting for the confirmation of earlier ones", () => {
+    const rig = new PodsRig();
+    rig.isHeld = (from) => from === "c";
+    rig.effects.length = 0;
+    for (let count = 0; count < 2_002; count++) rig.add("a");
+    expect(changesOf(rig).map((it) => it.records?.records.length)).toEqual([
+      1, 1, 500, 500, 500, 500,
+    ]);
+    expect(rig.all("reply")).toEqual([]);
+    rig.release();
+    expect(rig.all("reply")).toHaveLength(2_002);
+  });
+
+  test("a proposed backup takes over, although the authority never heard of it", () => {
+    const rig = new PodsRig();
+    rig.add("a");
+    rig.set("stopping", "c");
+    rig.isHeld = (from, to) => from === "b" || to === "b";
+    rig.wait(4_000);
+    expect(rig.term.backup).toBeUndefined();
+    rig.isAuthorityAway = true;
+    rig.release();
+    rig.wait(11_000);
+    expect(rig.pod("b").phase).toBe("backup");
+    rig.isAuthorityAway = false;
+    rig.set("ended", "a");
+    expect(rig.term).toMatchObject({ queueId: 77, primary: { nodeId: "b" } });
+    expect(rig.queue.openItems).toBe(1);
+  });
+
+  test("a pod that is short of memory is not filled, and holds up no add", () => {
+    const rig = new PodsRig();
+    rig.give("b", { type: "memory", isShort: true, dropBytes: 0 });
+    rig.add("a");
+    rig.set("ended", "c");
+    expect(rig.add("a")()).toMatchObject({ kind: "added" });
+    rig.wait(20_000);
+    expect(rig.term.backup).toBeUndefined();
+    expect(rig.pod("b").held.replicaRecords).toBe(0);
+  });
+
+  test("an old replica continues as a new queue when the lone primary is lost", () => {
+    const rig = new PodsRig();
+    const kept = ticketOf(rig.add("b")());
+    rig.isHeld = (from, to, { kind }) => from === "c" || (to !== "a" && kind.case === "changes");
+    rig.wait(5_000);
+    expect(rig.term).toMatchObject({ primary: { nodeId: "a" }, backup: undefined });
+    const lost = ticketOf(rig.add("b")());
+    rig.set("ended", "a");
+    expect(rig.review()).toBe("oldReplica");
+    expect(rig.term.queueId).not.toBe(77);
+    expect(rig.queue.tickets()).toEqual([kept]);
+    rig.release();
+    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, state: undefined }]);
+  });
+});
+
+describe("an add", () => {
+  test("has a ticket of its own pod, and its outcome goes to each pod that added it", () => {
+    const rig = new PodsRig();
+    const [first, second] = ["b", "c"].map((at) => rig.add(at, { idempotencyKey: "key" })());
+    const ticket = ticketOf(first);
+    expect(parseTicket(ticket)?.nodeId).toBe("b");
+    expect([first, second]).toMatchObject([{ created: true }, { ticket, created: false }]);
+    const { say, leases } = work(rig, 1);
+    say({ case: "complete", value: { lease: leases[0], result: Uint8Array.of(9) } });
+    const ended = { ticket, state: "done", outcome: { result: Uint8Array.of(9) } };
+    expect(rig.all("addedItemEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
+  });
+
+  test("gets QUEUE_AWAY with its ticket after 20 s", () => {
+    const rig = new PodsRig();
+    rig.isHeld = (_, to) => to === "b";
+    const reply = rig.add("b");
+    rig.wait(19_900);
+    expect(reply()).toBeUndefined();
+    rig.wait(600);
+    const [value] = rig.queue.tickets();
+    expect(reply()).toMatchObject({ refusal: { code: "QUEUE_AWAY", value } });
+  });
+
+  test("waits for capacity without a timeout, unless its caller has gone", () => {
+    const rig = new PodsRig({ queue: { maxItems: 1, overflow: "wait" } });
+    rig.add("b");
+    const gone = rig.addInput();
+    rig.give("b", gone);
+    const reply = rig.add("b");
+    rig.wait(60_000);
+    rig.give("b", { type: "addCancelled", call: gone.call });
+    expect(reply()).toBeUndefined();
+    const { say, leases } = work(rig, 1);
+    say({ case: "complete", value: { lease: leases[0] } });
+    expect(reply()).toMatchObject({ kind: "added" });
+    expect(rig.queue.itemCount).toBe(2);
+  });
+
+  test("gets the primary's refusal with its limit", () => {
+    const rig = new PodsRig({ queue: { maxItems: 1, overflow: "refuse" } });
+    rig.add("b");
+    const refusal = { code: "QUEUE_FULL", bound: 1, value: 1, retryAfterMs: 1_000 };
+    expect(rig.add("c")()).toMatchObject({ refusal });
+  });
+
+  test("that its pod refuses still gets its first ticket, if it is a repeat", () => {
+    const rig = new PodsRig();
+    const origin = { producerId: "program", number: 1, confirmedThrough: 0, isRepeat: true };
+    const ticket = ticketOf(rig.add("b", { origin })());
+    expect(rig.add("c", { origin, priority: 99 })()).toMatchObject({ ticket });
+    const other = rig.add("c", { origin: { ...origin, number: 2 }, priority: 99 })();
+    expect(other).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: 99 } });
+  });
+
+  test("is refused at once while 9,000 wait for the primary", () => {
+    const rig = new PodsRig();
+    rig.isHeld = (from) => from === "b";
+    rig.give("b", ...Array.from({ length: 9_000 }, () => rig.addInput()));
+    expect(rig.add("b")()).toMatchObject({ refusal: { code: "TOO_MANY_WAITERS", bound: 9_000 } });
+  });
+});
+
+test("a call that was not confirmed is refused when its pod loses the queue", () => {
+  const rig = new PodsRig();
+  const sequence = rig.queue.adoptedSequence(ticketOf(rig.add("b")())) ?? 0;
+  rig.isHeld = (from, to) => from === "a" || to === "a";
+  rig.give("a", { type: "cancel", call: 900, sequence });
+  rig.wait(6_000);
+  const refusal = { code: "QUEUE_AWAY" };
+  expect(rig.all("reply").at(-1)).toMatchObject({ call: 900, reply: { refusal } });
+  expect(rig.queue.item(sequence)?.state).toBe("ready");
+});
