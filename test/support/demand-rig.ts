@@ -12,6 +12,7 @@ import {
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import {
   type AddItemOptions,
+  type Calendar,
   type ContractComparer,
   type DemandEffect,
   type DemandInput,
@@ -59,6 +60,8 @@ export class DemandRig {
     extra: {
       readonly self?: WorkPeer;
       readonly random?: number;
+      readonly queueId?: number;
+      readonly calendar?: Calendar;
       readonly results?: PayloadCheck;
       readonly compareContracts?: ContractComparer;
     } = {},
@@ -70,6 +73,8 @@ export class DemandRig {
         self,
         tickets: rigTickets(self.nodeId, self.incarnation),
         random: { next: () => extra.random ?? 0.5 },
+        ...(extra.calendar !== undefined && { calendar: extra.calendar }),
+        ...(extra.queueId !== undefined && { queueId: extra.queueId }),
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),
         compareContracts:

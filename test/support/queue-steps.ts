@@ -41,6 +41,18 @@ export function moveQueue(from: DemandRig, to: DemandRig): DemandRig {
   return to;
 }
 
+/** Lets a new queue continue another one under the same numbers, as the next primary does. */
+export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): DemandRig {
+  const items = queue.sequences().flatMap((sequence) => {
+    const record = queue.record(sequence, nowMs);
+    return record === undefined ? [] : { record, recordedAtMs: nowMs, lease: undefined, sequence };
+  });
+  to.nowMs = Math.max(to.nowMs, nowMs);
+  to.queue.restore(items, queue.numbers, to.nowMs);
+  to.queue.advance(to.nowMs);
+  return to;
+}
+
 /** An item as its producer and its worker have seen it. */
 export interface SeenItem {
   readonly ticket: string;
@@ -58,12 +70,15 @@ export class QueuePlayer {
   /** Each add, with the ticket that it got. Its request is its index. */
   readonly adds: { readonly options: AddItemOptions; readonly ticket: string | undefined }[] = [];
   readonly #options: PartialDemandOptions;
+  readonly #replicated: { readonly queueId?: number };
   #sequences = new Map<string, number>();
   #incarnation = 7;
 
-  constructor(options: PartialDemandOptions = {}) {
+  /** @param isReplicated a `move` is then a failover, and otherwise a hand-over. */
+  constructor(options: PartialDemandOptions = {}, isReplicated = false) {
+    this.#replicated = isReplicated ? { queueId: 5 } : {};
     this.#options = { lease: { durationMs: 1e9 }, ...options };
-    this.rig = new DemandRig(this.#options);
+    this.rig = new DemandRig(this.#options, this.#replicated);
     this.worker = this.rig.provider("worker-0");
   }
 
@@ -114,11 +129,13 @@ export class QueuePlayer {
   #move(): void {
     this.#incarnation += 1;
     const self = { nodeId: "web-0", incarnation: this.#incarnation };
-    this.rig = moveQueue(this.rig, new DemandRig(this.#options, { self }));
+    const { queueId } = this.#replicated;
+    const next = new DemandRig(this.#options, { self, ...this.#replicated });
+    this.rig = (queueId === undefined ? moveQueue : restoreQueue)(this.rig, next);
     this.#sequences = new Map();
     this.worker = this.rig.open("worker-0");
     const held = this.inState("leased").map((item) => this.leaseOf(item));
-    this.worker.hello({ held, heldOfIncarnation: this.#incarnation });
+    this.worker.hello({ held, heldOfIncarnation: queueId ?? this.#incarnation });
   }
 
   #act(verb: (typeof verbs)[number], pick: number): void {

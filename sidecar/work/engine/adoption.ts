@@ -79,10 +79,11 @@ export function adoptItem(
   return item;
 }
 
-function adoptStateRecord({ store }: DemandState, adopted: AdoptedRecord): void {
+function adoptStateRecord({ store, schedules }: DemandState, adopted: AdoptedRecord): void {
   if (store.records.adoptedSequence(adopted.record.ticket) !== undefined) return;
   if (adopted.record.state === "hold") store.limiter.adoptHold(adopted);
   if (adopted.record.state === "key") store.retainedKeys.adopt(adopted);
+  if (adopted.record.state === "schedule") schedules.adopt(adopted);
 }
 
 /** Adds what the next primary of a replicated queue needs to continue the item unchanged. */

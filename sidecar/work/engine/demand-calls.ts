@@ -8,6 +8,7 @@ import { failureOf } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
+import type { ScheduledQueue } from "./schedules.ts";
 import { droppedOutcome } from "./ticket.ts";
 import { debouncedUntilMs } from "./unique-keys.ts";
 
@@ -90,6 +91,24 @@ export class DemandCalls {
       this.#waiting.remove(add);
       this.#accept(add, nowMs);
     }
+  }
+
+  /**
+   * Adds the items of the schedules that are due. They ignore the limits on capacity, so that a
+   * full queue does not cost a nightly job its turn. Each schedule has at most one open item.
+   */
+  addScheduled(nowMs: number): void {
+    const { schedules, store, isEnding } = this.#state;
+    if (isEnding || nowMs < schedules.nextDeadlineMs) return;
+    const add = { calls: [], options: {}, contractTag: 0, ticket: undefined, receivedAtMs: nowMs };
+    const queue: ScheduledQueue = {
+      isOpen: (ticket) => {
+        const item = store.byTicket(ticket);
+        return item !== undefined && item.outcome === undefined;
+      },
+      add: ({ request }) => this.#accept({ ...add, request }, nowMs).ticket,
+    };
+    schedules.run(queue, nowMs);
   }
 
   /** Refuses all waiting adds, because the queue is draining, removed or closed. */
@@ -203,14 +222,14 @@ export class DemandCalls {
     this.#replyAdded(add, item, false);
   }
 
-  #accept(add: WaitingAdd, nowMs: number): void {
+  #accept(add: WaitingAdd, nowMs: number): Item {
     const { options } = add;
     const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
     const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
     const replaced = this.#replaceable(add);
     if (replaced !== undefined) {
       this.#replace(replaced, add, deadlineMs, nowMs);
-      return;
+      return replaced;
     }
     const sequence = this.#state.tickets.next();
     const init: ItemInit = {
@@ -240,6 +259,7 @@ export class DemandCalls {
     const key = options.idempotencyKey ?? options.orderingKey;
     if (key !== undefined) this.#state.lastKeyedMs = nowMs;
     this.#replyAdded(add, item, true);
+    return item;
   }
 
   /** @returns true if the original add was already accepted, or is waiting for capacity. */

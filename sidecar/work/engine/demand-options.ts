@@ -11,6 +11,20 @@ export interface DemandOptions extends DemandSettings {
   readonly maxRunning?: Scoped<number>;
   /** The most grants, including those of retries. `burst` is a whole number. */
   readonly rateLimit?: Scoped<Rate>;
+  /** At most 32, with different names. */
+  readonly schedules?: readonly Schedule[];
+}
+
+/** Adds an item at each time of a cron expression. See schedules.ts. */
+export interface Schedule {
+  /** Identifies it across changes of the configuration. At most 256 characters. */
+  readonly name: string;
+  /** Together with `timeZone`, it must have passed `validateCronRule`. */
+  readonly cron: string;
+  /** An IANA name. */
+  readonly timeZone: string;
+  /** The encoded request of each item. */
+  readonly request: Uint8Array;
 }
 
 interface Scoped<T> {

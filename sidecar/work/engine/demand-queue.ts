@@ -104,6 +104,7 @@ import { itemSnapshot, ticketOf, ticketPartsOf } from "./item-snapshot.ts";
 import { providersOf, toProvider } from "./messages.ts";
 import type { DemandComponents } from "./ports.ts";
 import type { AddedTicket, AddId } from "./receipts.ts";
+import type { ScheduleStatus } from "./schedules.ts";
 import type { DemandSnapshot, ItemPage, OutcomeEntry, ItemTimes, QueueTally } from "./snapshot.ts";
 import { parseTicket, type TicketParts } from "./ticket.ts";
 import { AdoptedOrigins, compareTickets } from "./ticket-origins.ts";
@@ -240,6 +241,7 @@ export class DemandQueue {
   finish(nowMs: number): DemandEffect[] {
     const state = this.#state;
     if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
+    this.#calls.addScheduled(nowMs);
     state.flushSettled();
     if (state.removed) reviewAdmissions(state);
     grantReady(state, nowMs);
@@ -258,7 +260,9 @@ export class DemandQueue {
     const announceMs = this.#state.providersChanged
       ? this.#announcedAtMs + announcePeriodMs
       : Infinity;
-    return Math.min(this.#state.store.nextDeadlineMs(this.#state.options), announceMs);
+    const { store, options, schedules, isEnding } = this.#state;
+    const scheduleMs = isEnding ? Infinity : schedules.nextDeadlineMs;
+    return Math.min(store.nextDeadlineMs(options), announceMs, scheduleMs);
   }
 
   /** Runs a tick without inputs. Extra calls are harmless. */
@@ -534,6 +538,11 @@ export class DemandQueue {
     return this.#state.store.workers.rows();
   }
 
+  /** The schedules as of the last tick. */
+  schedules(): ScheduleStatus[] {
+    return this.#state.schedules.statuses();
+  }
+
   tally(): QueueTally {
     const { added, done, failed } = this.#state.counters;
     const { ready: waiting, leased: running } = this.#state.store.counts();
@@ -617,6 +626,7 @@ export class DemandQueue {
     const contractChanged = !sameContract(state.contract, contract);
     state.options = options;
     state.store.limiter.configure(options);
+    state.schedules.configure(options.schedules);
     state.paused = options.paused;
     state.contract = contract;
     if (contractChanged) state.mismatches.clear();

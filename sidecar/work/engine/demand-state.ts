@@ -11,6 +11,7 @@ import { ContractCache } from "./contract-cache.ts";
 import { maxLeasesPerMessage, settled, toProvider } from "./messages.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "./ports.ts";
+import { Schedules } from "./schedules.ts";
 import { Settler } from "./settlement.ts";
 import type { Tickets } from "./ticket.ts";
 
@@ -47,6 +48,7 @@ export class DemandState {
   readonly mismatches = new Mismatches();
   readonly contractCache: ContractCache;
   readonly settler: Settler;
+  readonly schedules: Schedules;
   readonly tickets: Tickets;
   readonly counters: DemandCounters = {
     added: 0,
@@ -103,6 +105,8 @@ export class DemandState {
     this.tickets = components.tickets;
     this.store = new ItemStore(this.tickets);
     this.store.limiter.configure(spec.options);
+    this.schedules = new Schedules(this.store.records, components.calendar);
+    this.schedules.configure(spec.options.schedules);
     this.settler = new Settler(this.store, components.random, {
       ended: (item) => {
         if (item.state === "done") this.counters.done += 1;
@@ -133,6 +137,11 @@ export class DemandState {
 
   get removed(): boolean {
     return this.removedUntilMs !== Infinity;
+  }
+
+  /** Whether the queue accepts no more items. */
+  get isEnding(): boolean {
+    return this.draining || this.closed || this.removed;
   }
 
   emit(effect: DemandEffect): void {

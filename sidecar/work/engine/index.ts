@@ -7,6 +7,7 @@
  * - demand-queue.ts: leases and credit
  * - placement.ts: which demands a provider connects to, and admission
  * - replicated-queue.ts: replication, hand-over and failover
+ * - fairness.ts, limiter.ts, unique-keys.ts and schedules.ts: which item is granted or added when
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
 export type { Age } from "./age-index.ts";
@@ -52,6 +53,7 @@ export {
   type SystemCode,
 } from "./item.ts";
 export type {
+  Calendar,
   CapabilityComponents,
   ContractComparer,
   DemandComponents,

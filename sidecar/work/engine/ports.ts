@@ -17,7 +17,19 @@ export type ContractComparer = (
   capability: WorkContract,
 ) => ContractComparison;
 
+/** The wall clock, and the times of cron expressions. runtime/calendar.ts has the real ones. */
+export interface Calendar {
+  nowEpochMs(): number;
+  /** @returns the first time after this one, or Infinity. It must not throw. */
+  nextEpochMs(
+    rule: { readonly cron: string; readonly timeZone: string },
+    afterEpochMs: number,
+  ): number;
+}
+
 export interface DemandComponents {
+  /** If absent, no schedule runs. */
+  readonly calendar?: Calendar;
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   /** Shared by all demands of the node. */
   readonly tickets: Tickets;

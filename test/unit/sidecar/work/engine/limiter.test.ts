@@ -9,6 +9,7 @@ import {
   mixedAdds,
   moveQueue,
   QueuePlayer,
+  restoreQueue,
   type SeenItem,
   stepsOf,
   unblockedItems,
@@ -34,49 +35,59 @@ function obeys(timesMs: readonly number[], rate: Rate | undefined): boolean {
   );
 }
 
-test("through hand-overs, an item is granted exactly if no limit forbids it", () => {
-  const property = fc.property(anyLimits, stepsOf(mixedAdds), (limits, steps) => {
-    const { maxRunning, rateLimit } = limits;
-    const player = new QueuePlayer(limits);
-    const grants: { readonly key: string; readonly atMs: number }[] = [];
-    let beganAtMs = player.rig.nowMs;
-    let earlierGrants = 0;
-    const allows = (scope: "demand" | "perKey", key: string, more: readonly string[]): boolean => {
-      const counts = (it: string): boolean => scope === "demand" || it === key;
-      const running = [...player.inState("leased").map(keyOf), ...more].filter(counts).length;
-      // A queue begins as if a whole burst had just been granted.
-      const times = [
-        ...Array<number>(rateLimit[scope]?.burst ?? 0).fill(beganAtMs),
-        ...grants.slice(earlierGrants).flatMap((it) => (counts(it.key) ? it.atMs : [])),
-        ...[...more.filter(counts), key].map(() => player.rig.nowMs),
-      ];
-      return running < (maxRunning[scope] ?? Infinity) && obeys(times, rateLimit[scope]);
-    };
-    for (const step of steps) {
-      const runnable: string[] = [];
-      for (const key of step.is === "pull" ? unblockedItems(player).map(keyOf) : []) {
-        if (allows("demand", key, runnable) && allows("perKey", key, runnable)) runnable.push(key);
+test("through hand-overs and failovers, an item is granted exactly if no limit forbids it", () => {
+  const property = fc.property(
+    anyLimits,
+    stepsOf(mixedAdds),
+    fc.boolean(),
+    (limits, steps, isOne) => {
+      const { maxRunning, rateLimit } = limits;
+      const player = new QueuePlayer(limits, isOne);
+      const grants: { readonly key: string; readonly atMs: number }[] = [];
+      let beganAtMs = player.rig.nowMs;
+      let earlierGrants = 0;
+      const allows = (
+        scope: "demand" | "perKey",
+        key: string,
+        more: readonly string[],
+      ): boolean => {
+        const counts = (it: string): boolean => scope === "demand" || it === key;
+        const running = [...player.inState("leased").map(keyOf), ...more].filter(counts).length;
+        // A queue begins as if a whole burst had just been granted.
+        const times = [
+          ...Array<number>(rateLimit[scope]?.burst ?? 0).fill(beganAtMs),
+          ...grants.slice(earlierGrants).flatMap((it) => (counts(it.key) ? it.atMs : [])),
+          ...[...more.filter(counts), key].map(() => player.rig.nowMs),
+        ];
+        return running < (maxRunning[scope] ?? Infinity) && obeys(times, rateLimit[scope]);
+      };
+      for (const step of steps) {
+        const runnable: string[] = [];
+        for (const key of step.is === "pull" ? unblockedItems(player).map(keyOf) : []) {
+          if (allows("demand", key, runnable) && allows("perKey", key, runnable))
+            runnable.push(key);
+        }
+        const allowed = ["a", "b", "c", ""].filter(
+          (key) => runnable.length > 0 && allows("perKey", key, []),
+        );
+        const { counts, blockedItems } = player.rig.queue.snapshot(player.rig.nowMs);
+        const item = player.play(step);
+        if (step.is === "move") [beganAtMs, earlierGrants] = [player.rig.nowMs, grants.length];
+        if (step.is !== "pull") continue;
+        expect(counts.ready - blockedItems).toBe(runnable.length);
+        expect(item !== undefined).toBe(runnable.length > 0);
+        if (item === undefined) continue;
+        expect(allowed).toContain(keyOf(item));
+        grants.push({ key: keyOf(item), atMs: player.rig.nowMs });
       }
-      const allowed = ["a", "b", "c", ""].filter(
-        (key) => runnable.length > 0 && allows("perKey", key, []),
-      );
-      const { counts, blockedItems } = player.rig.queue.snapshot(player.rig.nowMs);
-      const item = player.play(step);
-      if (step.is === "move") [beganAtMs, earlierGrants] = [player.rig.nowMs, grants.length];
-      if (step.is !== "pull") continue;
-      expect(counts.ready - blockedItems).toBe(runnable.length);
-      expect(item !== undefined).toBe(runnable.length > 0);
-      if (item === undefined) continue;
-      expect(allowed).toContain(keyOf(item));
-      grants.push({ key: keyOf(item), atMs: player.rig.nowMs });
-    }
-    expect(
-      obeys(
-        grants.map(({ atMs }) => atMs),
-        rateLimit.demand,
-      ),
-    ).toBe(true);
-  });
+      expect(
+        obeys(
+          grants.map(({ atMs }) => atMs),
+          rateLimit.demand,
+        ),
+      ).toBe(true);
+    },
+  );
   fc.assert(property, { numRuns: 150 });
 });
 
@@ -209,11 +220,11 @@ describe("fail with holdKey", () => {
     expect(worker.deliveries()).toHaveLength(2);
   });
 
-  test("survives a hand-over, even without items of its key", () => {
+  test.each([moveQueue, restoreQueue])("survives $name, even without items of its key", (move) => {
     const { rig } = held();
     for (const sequence of [1, 2, 3]) rig.cancel(sequence);
     rig.pass(4_000);
-    const next = moveQueue(rig, new DemandRig());
+    const next = move(rig, new DemandRig());
     next.provider("worker-0", 9);
     const later = next.add({ fairnessKey: "a" });
     next.pass(5_999);

@@ -19,8 +19,8 @@ test("a key gives one ticket through evictions, replacements and hand-overs", ()
     { idempotencyKey: fc.nat(15).map(String), uniqueKey: fc.constantFrom("x", "y") },
     { requiredKeys: ["idempotencyKey"] },
   );
-  const property = fc.property(stepsOf(adds), (steps) => {
-    const player = new QueuePlayer(options);
+  const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
+    const player = new QueuePlayer(options, isReplicated);
     for (const step of steps) player.play(step);
     const firsts = new Set<string | undefined>();
     for (const [index, { options: add, ticket }] of player.adds.entries()) {

@@ -8,8 +8,8 @@ const adds = fc
   .map(([options, uniqueKey]) => ({ ...options, uniqueKey }));
 
 test("a key runs one item at a time, one more waits, and that has the last request", () => {
-  const property = fc.property(stepsOf(adds), (steps) => {
-    const player = new QueuePlayer();
+  const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
+    const player = new QueuePlayer({}, isReplicated);
     const open = (key: string | undefined) =>
       player.inState("ready", "delayed", "leased").filter((it) => it.options.uniqueKey === key);
     const pull = () => {

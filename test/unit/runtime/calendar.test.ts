@@ -1,0 +1,77 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { nextCronEpochMs, validateCronRule } from "../../../runtime/calendar.ts";
+
+const nowEpochMs = Date.parse("2027-01-01T00:00Z");
+
+function times(cron: string, from: string): string[] {
+  let epochMs = Date.parse(from);
+  return [1, 2, 3].map(() => {
+    epochMs = nextCronEpochMs({ cron, timeZone: "Europe/Berlin" }, epochMs);
+    return new Date(epochMs).toISOString().slice(5, 16);
+  });
+}
+
+test("a daily time comes once on the days on which it does not exist, or exists twice", () => {
+  expect(times("30 2 * * *", "2027-03-27T00:00Z")).toEqual([
+    "03-27T01:30",
+    "03-28T01:00",
+    "03-29T00:30",
+  ]);
+  expect(times("30 2 * * *", "2027-10-30T00:00Z")).toEqual([
+    "10-30T00:30",
+    "10-31T00:30",
+    "11-01T01:30",
+  ]);
+});
+
+test("an hourly time goes on through the hour that exists twice", () => {
+  expect(times("30 * * * *", "2027-10-31T00:00Z")).toEqual([
+    "10-31T00:30",
+    "10-31T01:30",
+    "10-31T02:30",
+  ]);
+});
+
+test("around changes of the clock, the next time is the same from any moment before it", () => {
+  const changes = fc.constantFrom(
+    ["Europe/Berlin", "2027-03-28T01:00Z"],
+    ["Europe/Berlin", "2027-10-31T01:00Z"],
+    ["America/Santiago", "2027-09-05T04:00Z"],
+    ["Australia/Lord_Howe", "2027-04-03T15:00Z"],
+  );
+  const crons = fc.constantFrom("* * * * *", "*/20 * * * *", "30 2 * * *", "45 1 * * *", "@daily");
+  const offsetsMs = fc.integer({ min: -7_200, max: 7_200 }).map((it) => it * 999);
+  const property = fc.property(
+    changes,
+    crons,
+    offsetsMs,
+    fc.nat(99),
+    (change, cron, offsetMs, part) => {
+      const rule = { cron, timeZone: change[0] };
+      const fromMs = Date.parse(change[1]) + offsetMs;
+      const nextMs = nextCronEpochMs(rule, fromMs);
+      expect(nextMs).toBeGreaterThan(fromMs);
+      expect(nextCronEpochMs(rule, fromMs + ((nextMs - fromMs) * part) / 100)).toBe(nextMs);
+    },
+  );
+  fc.assert(property, { numRuns: 200 });
+});
+
+test.each([
+  ["61 * * * *", "UTC", /^spec.schedules\[2\].cron is "61 \* \* \* \*": .*minute: 61\. Use five/],
+  ["* * * * * *", "UTC", /\.cron is .*6 parts/],
+  ["0 0 30 2 *", "UTC", /\.cron is .*never comes/],
+  ["2030-01-01T00:00:00", "UTC", /\.cron is .*colon/],
+  ["1,".repeat(99), "UTC", /\.cron has 198 characters. It must have 1 to 128/],
+  ["@daily", "Mars/Base", /^spec.schedules\[2\].timeZone is "Mars\/Base".*IANA/],
+  ["@daily", "", /\.timeZone has 0 characters/],
+])("%s in %s is refused with the field's name", (cron, timeZone, message) => {
+  expect(validateCronRule("spec.schedules[2]", { cron, timeZone }, nowEpochMs)).toMatch(message);
+});
+
+test("a valid rule is accepted, and an invalid one has no times", () => {
+  const rule = { cron: "0 9 * * MON-FRI", timeZone: "Asia/Tokyo" };
+  expect(validateCronRule("it", rule, nowEpochMs)).toBeUndefined();
+  expect(nextCronEpochMs({ ...rule, cron: "soon" }, nowEpochMs)).toBe(Infinity);
+});
