@@ -46,7 +46,13 @@ export interface PulledWork {
 /** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
 export type LeaseAction =
   | { readonly kind: "complete"; readonly result: Uint8Array }
-  | { readonly kind: "fail"; readonly error: ApplicationErrorInfo; readonly delayMs?: number }
+  | {
+      readonly kind: "fail";
+      readonly error: ApplicationErrorInfo;
+      readonly delayMs?: number;
+      /** Stops the grants of the item's fairness key for this long, and counts no attempt. */
+      readonly holdKeyMs?: number;
+    }
   | { readonly kind: "reject"; readonly error: ApplicationErrorInfo }
   | {
       readonly kind: "release";

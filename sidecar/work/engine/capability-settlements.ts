@@ -16,6 +16,7 @@ import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { type ApplicationErrorInfo, type ItemState, itemStates } from "./item.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { renewMessage } from "./lease-renewal.ts";
+import { maxDurationMs } from "./limits.ts";
 import { toDemand } from "./messages.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import { leaseRefusal } from "./ticket.ts";
@@ -234,12 +235,12 @@ function settlementMessage(lease: HeldLease, settlement: Settlement): ToDemand {
     case "fail": {
       const error = errorMessage(settlement.error);
       const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error } as const;
-      const { delayMs } = settlement;
-      return toDemand({
-        case: "fail",
-        value:
-          delayMs === undefined ? value : { ...value, delayMs: Math.max(0, Math.round(delayMs)) },
-      });
+      const { delayMs, holdKeyMs } = settlement;
+      const delay = delayMs !== undefined && { delayMs: Math.max(0, Math.round(delayMs)) };
+      // NaN and Infinity could not be encoded.
+      const holdMs = Math.min(Math.round(holdKeyMs ?? 0), maxDurationMs);
+      const hold = holdMs > 0 && { holdKeyMs: holdMs };
+      return toDemand({ case: "fail", value: { ...value, ...delay, ...hold } });
     }
     case "reject": {
       const error = errorMessage(settlement.error);

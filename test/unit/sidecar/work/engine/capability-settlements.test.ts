@@ -36,6 +36,16 @@ describe("a verb", () => {
     expect(rig.reply(call)).toEqual({ kind: "settled", state, cancelled: false });
   });
 
+  test.each([
+    [30_000.4, 30_000],
+    [Infinity, 604_800_000],
+    [NaN, undefined],
+  ])("sends a hold of %d ms as %s", (holdKeyMs, sent) => {
+    const { rig, demand, lease } = working();
+    rig.verb(lease, { kind: "fail", error, holdKeyMs });
+    expect(demand.said("fail")[0]?.holdKeyMs).toBe(sent);
+  });
+
   test("frees the slot at once", () => {
     const { rig, lease } = working();
     expect(rig.snapshot().running).toBe(1);
