@@ -22,6 +22,15 @@ const byOrder: HeapAccess<Queued> = {
   },
 };
 
+/** Apart from `byOrder`, because V8 compiles functions best that see objects of one class. */
+const byFirstItem: HeapAccess<{ readonly order: number; ageIndex: number }> = {
+  before: (left, right) => left.order < right.order,
+  indexOf: (lane) => lane.ageIndex,
+  setIndex: (lane, index) => {
+    lane.ageIndex = index;
+  },
+};
+
 /** What a key, or a whole queue, uses of its limits. See limiter.ts. */
 export interface Usage {
   /** The number of live leases. */
@@ -70,7 +79,7 @@ export class Lane<T extends Queued> {
   previous: Lane<T> = this;
   /** The order of its first item, and its index in the level's heap or -1. */
   order = 0;
-  readyIndex = -1;
+  ageIndex = -1;
 
   constructor(key: FairnessKey<T>, level: Level<T>) {
     this.key = key;
@@ -80,9 +89,14 @@ export class Lane<T extends Queued> {
 
 /** The lanes of one priority that have an item to grant. */
 export class Level<T extends Queued> {
+  readonly priority: number;
   /** The lane whose turn it is. */
   #current: Lane<T> | undefined;
-  readonly #byAge = new IndexedHeap<Lane<T>>(byOrder);
+  readonly #byAge = new IndexedHeap<Lane<T>>(byFirstItem);
+
+  constructor(priority: number) {
+    this.priority = priority;
+  }
 
   /** The number of lanes that take turns. */
   get size(): number {
@@ -107,13 +121,13 @@ export class Level<T extends Queued> {
   /** Lets a lane join, stay or leave after it has changed. */
   update(lane: Lane<T>): void {
     const first = lane.key.isBlocked ? undefined : lane.items.peek();
-    const isMember = lane.readyIndex >= 0;
+    const isMember = lane.ageIndex >= 0;
     if (first === undefined) {
       if (isMember) this.#leave(lane);
     } else if (!isMember || lane.order !== first.order) {
       if (!isMember) this.#join(lane);
       lane.order = first.order;
-      this.#byAge.put(lane);
+      if (!isMember || lane.next !== lane) this.#byAge.put(lane);
     }
   }
 

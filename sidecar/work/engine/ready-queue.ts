@@ -17,8 +17,6 @@ import { UniqueKeys } from "./unique-keys.ts";
 /** Waiting this long raises an item's priority by one. */
 export const agingStepMs = 30_000;
 
-const priorityCount = 10;
-
 const byPosition: HeapAccess<Item> = {
   before: (left, right) => left.position < right.position,
   indexOf: (item) => item.keyIndex,
@@ -30,14 +28,11 @@ const byPosition: HeapAccess<Item> = {
 /** Each change costs O(log n). */
 export class ReadyQueue {
   readonly uniqueKeys = new UniqueKeys();
-  readonly #levels: readonly Level<Item>[];
+  /** The priorities that have been used. Most queues have one. */
+  readonly #levels: Level<Item>[] = [];
   /** The open items of each ordering key. No heap is empty. */
   readonly #keys = new Map<string, IndexedHeap<Item>>();
   #grantable = 0;
-
-  constructor() {
-    this.#levels = Array.from({ length: priorityCount }, () => new Level<Item>());
-  }
 
   /** The number of items that could be granted now, unless the whole queue is at a limit. */
   get grantable(): number {
@@ -93,6 +88,7 @@ export class ReadyQueue {
   /** The next item to grant, without removing it. Takes at most ten comparisons. */
   next(nowMs: number): Item | undefined {
     if (this.#grantable === 0) return undefined;
+    if (this.#levels.length === 1) return this.#levels[0]?.next();
     let best: Item | undefined;
     let bestPriority = -1;
     for (const level of this.#levels) {
@@ -148,9 +144,9 @@ export class ReadyQueue {
   }
 
   #lane(key: FairnessKey<Item>, priority: number): Lane<Item> {
-    const level = this.#levels[priority];
-    if (level === undefined) throw new RangeError(`priority ${String(priority)}`);
-    for (const lane of key.lanes) if (lane.level === level) return lane;
+    for (const lane of key.lanes) if (lane.level.priority === priority) return lane;
+    const level = this.#levels.find((it) => it.priority === priority) ?? new Level<Item>(priority);
+    if (!this.#levels.includes(level)) this.#levels.push(level);
     const lane = new Lane(key, level);
     // `push` would reserve room for 16 more lanes in every key.
     key.lanes = key.lanes.concat(lane);
