@@ -83,14 +83,20 @@ test("the last time changes in the tick that adds its item, even to a full queue
 });
 
 test("after a gap of any length, the last missed time is found in few steps", () => {
+  // The times are uneven, as those of office hours: the first 200 of every 1,000 minutes.
+  const uneven: Calendar["nextEpochMs"] = (rule, afterMs) => {
+    const timeMs = periodic(rule, afterMs);
+    return (timeMs / minuteMs) % 1_000 < 200 ? timeMs : periodic({ ...rule, cron: "1000" }, timeMs);
+  };
   const property = fc.property(fc.integer({ min: 1, max: 5e6 }), fc.nat(58_000), (minutes, ms) => {
     const clock = { offsetMs: 0 };
     let calls = 0;
-    const rig = rigOf(options, clock, (rule, afterMs) => (calls++, periodic(rule, afterMs)));
+    const rig = rigOf(options, clock, (rule, afterMs) => (calls++, uneven(rule, afterMs)));
     rig.pass(0);
     clock.offsetMs = (minutes - 1) * minuteMs + ms;
     rig.pass(minuteMs - rig.nowMs);
-    expect(rig.queue.schedules()).toMatchObject([{ lastEpochMs: minutes * minuteMs }]);
+    const lastMinute = minutes - Math.max(0, (minutes % 1_000) - 199);
+    expect(rig.queue.schedules()).toMatchObject([{ lastEpochMs: lastMinute * minuteMs }]);
     expect(added(rig)).toBe(1);
     expect(calls).toBeLessThan(200);
   });
