@@ -14,6 +14,9 @@ export function observeIncarnation(
     for (const lease of [...target.leases.values()]) {
       if (lease.phase === "settling") {
         abandonSettlement(state, lease, detail);
+      } else if (lease.phase === "ended" && target.term !== undefined) {
+        // Its late result would reach the new queue, where another item may have these numbers.
+        lease.endReason = "QUEUE_LOST";
       } else {
         state.endLease(lease, { reason: "QUEUE_LOST", detail }, nowMs);
       }

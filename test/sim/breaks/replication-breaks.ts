@@ -8,13 +8,15 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "term-not-compared",
     checker: "item-lost",
+    firstSeed: 15,
     file: "runtime/pure/queue-term.ts",
     from: "after.number !== current.number || ",
     to: "",
   },
   {
     name: "former-primary-is-confirmed",
-    checker: "item-lost",
+    checker: "one-ticket",
+    firstSeed: 29,
     file: `${folder}queue-pod.ts`,
     from: "    if (term === undefined || this.#primary !== undefined) return;",
     to: `if (term === undefined) return;
@@ -29,7 +31,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "nothing-waits-for-the-backup",
-    checker: "item-lost",
+    checker: "one-ticket",
+    firstSeed: 37,
     file: `${folder}primary.ts`,
     from: "release({ tick: this.#committedTick,",
     to: "release({ tick: Infinity,",
@@ -37,6 +40,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
+    firstSeed: 36,
     file: `${folder}primary.ts`,
     from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: 0 });",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -48,6 +52,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "primary-drops-its-backup",
     checker: "item-lost",
+    firstSeed: 53,
     file: `${folder}primary.ts`,
     from: "it.isNeeded || isGood(it)",
     to: "(it.isNeeded && !isSilent(it, nowMs)) || isGood(it)",
@@ -55,6 +60,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "grants-are-no-records",
     checker: "overlap",
+    firstSeed: 5,
     file: `${engine}granting.ts`,
     from: "state.isReplicated || ",
     to: "",
@@ -62,6 +68,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "attempts-are-forgotten",
     checker: "attempts",
+    firstSeed: 6,
     file: `${engine}adoption.ts`,
     from: "  item.delivery -= adoptionDeliveryGap;",
     to: "  item.delivery -= adoptionDeliveryGap; item.failed = 0;",
@@ -69,6 +76,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "positions-are-forgotten",
     checker: "order",
+    firstSeed: 9,
     file: `${engine}adoption.ts`,
     from: "(other.outcomeNumber ?? 0) || one.position - other.position",
     to: "(other.outcomeNumber ?? 0) || other.position - one.position",
@@ -76,6 +84,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "leases-end-with-the-primary",
     checker: "work-goes-on",
+    firstSeed: 5,
     file: `${engine}demand-state.ts`,
     from: "this.components.queueId ?? this.components.self.incarnation",
     to: "Number(this.components.self.nodeId.slice(1))",
@@ -89,7 +98,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "backup-proposed-before-it-is-filled",
-    checker: "item-lost",
+    checker: "one-ticket",
+    firstSeed: 14,
     file: `${folder}primary.ts`,
     from: 'if (good?.phase.name === "complete") good.propose(',
     to: "good?.propose(",
@@ -97,6 +107,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-need-not-confirm",
     checker: "item-lost",
+    firstSeed: 39,
     file: `${folder}primary.ts`,
     from: 'if (phase.name !== "filling") tick',
     to: 'if (phase.name === "named") tick',
@@ -104,6 +115,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "no-witness-needed",
     checker: "wait",
+    firstSeed: 8,
     file: `${folder}witnesses.ts`,
     from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
     to: "true",
@@ -111,6 +123,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "stopping-primary-does-not-stay",
     checker: "queue-lost",
+    firstSeed: 58,
     file: `${folder}queue-pod.ts`,
     from: "primary: successor, backup: self",
     to: "primary: successor, backup: undefined",
@@ -118,6 +131,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "hand-over-waits-for-the-operator",
     checker: "wait",
+    firstSeed: 3,
     file: `${folder}queue-pod.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
@@ -149,13 +163,30 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "lease-lasts-from-the-sent-renewal",
     checker: "overlap",
+    firstSeed: 127,
     file: `${engine}lease-renewal.ts`,
     from: "if (lease.autoRenewed && sentAtMs === undefined) {",
     to: "if (lease.autoRenewed) {",
   },
   {
+    name: "last-time-is-no-record",
+    checker: "time-once",
+    file: `${engine}schedules.ts`,
+    from: "if (name === undefined || scheduleEpochMs === undefined) return;",
+    to: "return;",
+  },
+  {
+    name: "last-time-is-forgotten-in-a-rollout",
+    checker: "every-time",
+    firstSeed: 80,
+    file: `${engine}schedules.ts`,
+    from: "progress.lastEpochMs = scheduleEpochMs;",
+    to: "progress.lastEpochMs = Math.max(scheduleEpochMs, this.#calendar.nowEpochMs());",
+  },
+  {
     name: "new-primary-has-tokens",
     checker: "rate",
+    firstSeed: 6,
     file: `${engine}demand-queue.ts`,
     from: "this.#state.store.limiter.dropTokens(nowMs);",
     to: "this.#state.store.limiter.dropTokens(nowMs - 60_000);",
@@ -163,6 +194,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "held-grants-are-not-counted",
     checker: "rate",
+    firstSeed: 4,
     file: `${folder}primary.ts`,
     from: "queue.holdGrants();",
     to: "",

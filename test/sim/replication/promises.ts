@@ -41,6 +41,7 @@ export class Promises {
   mayInterrupt = true;
   readonly #world: World;
   readonly #options: DemandOptions;
+  readonly #times = new Map<number, Job>();
   readonly #grantsMs: number[] = [];
   readonly #calls = new Set<Call>();
   readonly #awaited = new Map<Caller, Set<string>>();
@@ -58,6 +59,22 @@ export class Promises {
     const job = { number: this.jobs.length, ...keys, beganAtMs: this.#world.nowMs, ...state };
     this.jobs.push(job);
     return job;
+  }
+
+  /** The job of one time of the schedule. */
+  jobOfTime(time: number): Job {
+    const noKeys = { idempotencyKey: undefined, orderingKey: undefined, producerId: undefined };
+    const job = this.#times.get(time) ?? this.newJob(noKeys);
+    this.#times.set(time, job);
+    return job;
+  }
+
+  /** For a run in which nothing gives the schedule a reason to skip a time. */
+  checkTimes(lastTime: number): void {
+    for (let time = 1; time <= lastTime; time++) {
+      if (!this.#times.has(time))
+        throw new Violation("every-time", `time ${String(time)} added no item`);
+    }
   }
 
   queueLost(): void {
@@ -167,7 +184,9 @@ export class Promises {
 
   #expectTicket(job: Job, ticket: string): void {
     job.ticket ??= ticket;
-    this.#expect(job.ticket === ticket, "one-ticket", job, "has two tickets");
+    if (job.ticket === ticket) return;
+    const checker = [...this.#times.values()].includes(job) ? "time-once" : "one-ticket";
+    this.#expect(false, checker, job, "has two tickets");
   }
 
   #expect(isKept: boolean, checker: string, job: Job, what: string): void {

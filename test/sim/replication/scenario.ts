@@ -10,7 +10,7 @@ import { World } from "../world.ts";
 import { CutNetwork } from "./cut-network.ts";
 import { Promises } from "./promises.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { periodMs, type Surroundings } from "./surroundings.ts";
 
 export type ReplicationFacts = { readonly weather: Weather } & SimDemand["counts"] &
   Promises["counts"];
@@ -57,6 +57,9 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
       (weather === "rollouts" || world.nowMs >= calmAtMs) && promises.missing() === undefined;
     while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
+    // A time is skipped while the item before it waits, and limits can make it wait.
+    const isLimited = (options.rateLimit ?? options.maxRunning) !== undefined;
+    if (weather === "rollouts" && !isLimited) promises.checkTimes(busyUntilMs / periodMs - 1);
     const missing = promises.missing();
     if (missing !== undefined) throw missing;
   } catch (error) {

@@ -27,6 +27,7 @@ export class SimDemand {
   #term: Term | undefined;
   /** The next fault strikes when the term changes. */
   #isAimed = false;
+  #allHurtUntilMs = 0;
 
   constructor(around: Surroundings, weather: Weather, busyUntilMs: number) {
     this.#around = around;
@@ -53,6 +54,7 @@ export class SimDemand {
       reportChanged: (from) => operator.report(from),
       canEnd: (from) => this.#end(from, 500),
     });
+    pod.hurtUntilMs = this.#allHurtUntilMs;
     this.#pods.set(nodeId, pod);
     this.#around.network.add(pod);
     operator.list(pod, "running");
@@ -139,7 +141,8 @@ export class SimDemand {
     this.counts.faults += 1;
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
-    // Two pods have no majority, so either of them may be the one that waits.
+    // Two pods have no majority, so the worse side may go on, and all others wait.
+    if (staying.length < 3) this.#allHurtUntilMs = untilMs;
     const hurt = staying.length < 3 ? [...this.#pods.values()] : [pod];
     const other = name === "one way" ? this.#pods.get(backup.nodeId) : undefined;
     for (const it of other === undefined ? hurt : [...hurt, other]) it.hurtUntilMs = untilMs;

@@ -14,7 +14,14 @@ import {
 } from "../../../sidecar/work/replication/index.ts";
 import { SimProcess } from "./cut-network.ts";
 import type { Call, Job } from "./promises.ts";
-import { carried, contract, demandName, type Surroundings } from "./surroundings.ts";
+import {
+  carried,
+  contract,
+  demandName,
+  firstTimeNumber,
+  periodMs,
+  type Surroundings,
+} from "./surroundings.ts";
 import { Ticker } from "./ticker.ts";
 
 /** The worker's end of a channel. */
@@ -28,6 +35,24 @@ export interface PodListener {
   reportChanged(pod: SimPod): void;
   /** A stopping pod is no longer needed. */
   canEnd(pod: SimPod): void;
+}
+
+/** A schedule on a wall clock that is wrong by up to 2 s. Its request names the due time. */
+function skewedSchedule({ world, random }: Surroundings) {
+  const skewMs = random.integer(-2_000, 2_000);
+  const timeOf = (epochMs: number): number => Math.floor(epochMs / periodMs);
+  const calendar = {
+    nowEpochMs: () => Math.max(0, world.nowMs + skewMs),
+    nextEpochMs: (_: unknown, afterEpochMs: number) => (timeOf(afterEpochMs) + 1) * periodMs,
+  };
+  const schedule = {
+    ...{ name: "report", cron: "*/10 * * * * *", timeZone: "UTC" },
+    get request(): Uint8Array {
+      const number = firstTimeNumber + timeOf(calendar.nowEpochMs());
+      return Uint8Array.of(number >> 8, number);
+    },
+  };
+  return { calendar, schedules: [schedule] };
 }
 
 export class SimPod extends SimProcess {
@@ -47,14 +72,15 @@ export class SimPod extends SimProcess {
     this.self = self;
     this.#around = around;
     this.#listener = listener;
-    const { options } = around;
+    const { calendar, schedules } = skewedSchedule(around);
+    const options = { ...around.options, schedules };
     const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
     const random = around.random.fork();
     const createQueue = (queueId: number): DemandQueue =>
       new DemandQueue(
         { name: demandName, contract, options },
         {
-          ...{ self, tickets, random, queueId },
+          ...{ self, tickets, random, queueId, calendar },
           digestOf: (request) => request.subarray(0, 2).join(),
           compareContracts: () => ({ difference: undefined, isVerified: true }),
         },

@@ -16,7 +16,13 @@ import {
 import { poolOptions } from "../../support/engine-options.ts";
 import { SimProcess } from "./cut-network.ts";
 import { type ChannelEnd, SimPod } from "./sim-pod.ts";
-import { carried, contract, demandName, type Surroundings } from "./surroundings.ts";
+import {
+  carried,
+  contract,
+  demandName,
+  firstTimeNumber,
+  type Surroundings,
+} from "./surroundings.ts";
 import { Ticker } from "./ticker.ts";
 
 const options = poolOptions({ concurrency: 3 });
@@ -113,7 +119,9 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   #work(item: PulledWork): void {
     const { promises, random, world } = this.#around;
     const { lease, request } = item;
-    const job = promises.jobs[((request[0] ?? 0) << 8) + (request[1] ?? 0)];
+    const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
+    const isScheduled = number >= firstTimeNumber;
+    const job = isScheduled ? promises.jobOfTime(number - firstTimeNumber) : promises.jobs[number];
     if (job === undefined) throw new Error("a worker got a request that nobody added");
     world.note(() => `${this.id} runs job ${String(job.number)}`);
     promises.runBegan(job, item);
@@ -124,10 +132,10 @@ export class SimWorker extends SimProcess implements ChannelEnd {
       world.after(4_000, beat);
     };
     if (this.#presence.presence === undefined) world.after(4_000, beat);
-    const isLong = random.chance(0.04);
+    const isLong = !isScheduled && random.chance(0.04);
     world.after(isLong ? random.integer(10_000, 40_000) : random.integer(50, 600), () => {
       if (!this.#running.delete(lease)) return;
-      const kind = random.chance(0.1) ? "fail" : "complete";
+      const kind = !isScheduled && random.chance(0.1) ? "fail" : "complete";
       promises.runEnded(lease, kind);
       const action =
         kind === "fail"

@@ -22,6 +22,10 @@ export interface Surroundings {
 
 export const demandName = "mails";
 
+/** The schedule's period. Its items have the numbers of their times, above `firstTimeNumber`. */
+export const periodMs = 10_000;
+export const firstTimeNumber = 0x8000;
+
 export const contract: WorkContract = {
   request: "sim.Request",
   response: "sim.Response",
