@@ -90,7 +90,7 @@ const beyondLimit = `it was not asked, because only ${maxQueriedPods} pods are`;
 
 /** A sidecar, across surveys. */
 interface Tracked extends FoundSidecar {
-  obstacle?: string;
+  unreachableReason?: string;
   asked?: { readonly atMs: number; readonly waited: Promise<unknown>; isPending: boolean };
   latest?: { readonly atMs: number; readonly report: SidecarReport };
   /** It says which queues a silent sidecar of a folder has. */
@@ -185,7 +185,7 @@ class CachingSource implements ConsoleSource {
     const tracked = [...this.#tracked.values()];
     const isOwn = (it: Tracked): boolean => demand === undefined || hasQueue(it, demand, survey);
     const chosen = [...tracked.filter(isOwn), ...tracked.filter((it) => !isOwn(it))]
-      .filter(({ obstacle }) => obstacle === undefined)
+      .filter(({ unreachableReason }) => unreachableReason === undefined)
       .slice(0, maxQueriedPods);
     const refresh = (it: Tracked): Promise<unknown> =>
       this.#refresh(it, demand !== undefined && isOwn(it) ? reportMs.ofDemand : reportMs.all);
@@ -193,7 +193,7 @@ class CachingSource implements ConsoleSource {
     if (this.#refusal === undefined) await Promise.all(chosen.map(refresh));
     const refusal = chosen.length === 0 ? undefined : missingRight(this.#refusal);
     const all = tracked.map((it): Seen => {
-      if (!chosen.includes(it)) return { tracked: it, reason: it.obstacle ?? beyondLimit };
+      if (!chosen.includes(it)) return { tracked: it, reason: it.unreachableReason ?? beyondLimit };
       if (refusal !== undefined) return { tracked: it };
       const report = this.#recentReport(it);
       const shown = report ?? noResponseYet;
@@ -226,7 +226,7 @@ class CachingSource implements ConsoleSource {
       const known = before.get(name);
       if (known?.address === found.address) {
         before.delete(name);
-        known.obstacle = found.obstacle;
+        known.unreachableReason = found.unreachableReason;
         this.#tracked.set(name, known);
         found.endpoint.close();
       } else this.#tracked.set(name, { ...found, lastGood: known?.lastGood });

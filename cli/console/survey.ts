@@ -40,7 +40,7 @@ export interface FoundSidecar {
   /** While it is the same, the endpoint of an earlier survey is as good as this one. */
   readonly address: string;
   /** Why it cannot respond, as a clause. */
-  readonly obstacle?: string;
+  readonly unreachableReason?: string;
 }
 
 export interface DeclaredDemand {
@@ -119,7 +119,7 @@ function namespaceSurvey(namespace: ClusterNamespace, listed: ListedNamespace): 
     sidecars: pods.map((pod) => ({
       endpoint: namespace.endpointOf(pod),
       address: pod.metadata.uid ?? "",
-      obstacle: whyUnreachable(pod),
+      unreachableReason: whyUnreachable(pod),
     })),
     demands: new Map(demands),
     status: async (reports, queryError) => {

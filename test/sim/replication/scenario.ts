@@ -10,7 +10,7 @@ import { World } from "../world.ts";
 import { CutNetwork } from "./cut-network.ts";
 import { Promises } from "./promises.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
-import { periodMs, type Surroundings } from "./surroundings.ts";
+import { periodMs, type Dependencies } from "./dependencies.ts";
 
 export type ReplicationFacts = { readonly weather: Weather } & SimDemand["counts"] &
   Promises["counts"];
@@ -41,15 +41,15 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
   const promises = new Promises(world, options);
   promises.maxWaitMs = maxWaitsMs[weather];
   promises.mayInterrupt = weather !== "rollouts";
-  const around: Surroundings = {
+  const dependencies: Dependencies = {
     ...{ world, random, promises, options },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
     isEncoded: seed % 16 === 1,
   };
-  const demand = new SimDemand(around, weather, busyUntilMs);
-  world.after(2_000, () => addJobs(around, demand));
+  const demand = new SimDemand(dependencies, weather, busyUntilMs);
+  world.after(2_000, () => addJobs(dependencies, demand));
   let violation: SimResult["violation"];
   try {
     world.run(busyUntilMs, () => false);
@@ -70,8 +70,8 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
 }
 
 /** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */
-function addJobs(around: Surroundings, demand: SimDemand): void {
-  const { promises, random, world } = around;
+function addJobs(dependencies: Dependencies, demand: SimDemand): void {
+  const { promises, random, world } = dependencies;
   if (world.nowMs >= busyUntilMs) return;
   const pods = demand.staying().filter((it) => !it.isFrozen && it.engine.term !== undefined);
   for (let count = random.pick([1, 1, 1, 3]); count > 0 && pods.length > 0; count--) {
@@ -83,5 +83,5 @@ function addJobs(around: Surroundings, demand: SimDemand): void {
     const keys = { idempotencyKey, orderingKey, producerId };
     random.pick(pods).add(isRepeat ? random.pick(keyed) : promises.newJob(keys), isRepeat);
   }
-  world.after(random.integer(1, 2_000), () => addJobs(around, demand));
+  world.after(random.integer(1, 2_000), () => addJobs(dependencies, demand));
 }

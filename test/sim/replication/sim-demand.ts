@@ -5,7 +5,7 @@ import type { Cut } from "./cut-network.ts";
 import { operatorId, SimOperator } from "./sim-operator.ts";
 import { SimPod } from "./sim-pod.ts";
 import { SimWorker } from "./sim-worker.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 /** `rollouts`: nothing else happens. `one`: also one fault at a time. `many`: faults overlap. */
 export type Weather = "rollouts" | "one" | "many";
@@ -16,7 +16,7 @@ const lostNodeMs = 70_000;
 
 export class SimDemand {
   readonly counts = { stops: 0, faults: 0, moves: 0, losses: 0 };
-  readonly #around: Surroundings;
+  readonly #dependencies: Dependencies;
   readonly #weather: Weather;
   readonly #busyUntilMs: number;
   readonly #operator: SimOperator;
@@ -29,14 +29,16 @@ export class SimDemand {
   #isAimed = false;
   #allHurtUntilMs = 0;
 
-  constructor(around: Surroundings, weather: Weather, busyUntilMs: number) {
-    this.#around = around;
+  constructor(dependencies: Dependencies, weather: Weather, busyUntilMs: number) {
+    this.#dependencies = dependencies;
     this.#weather = weather;
     this.#busyUntilMs = busyUntilMs;
-    const { network, random, world } = around;
-    this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, around));
+    const { network, random, world } = dependencies;
+    this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
     for (const worker of this.#workers) network.add(worker);
-    this.#operator = new SimOperator(around, this.#workers, (...args) => this.#onTerm(...args));
+    this.#operator = new SimOperator(dependencies, this.#workers, (...args) =>
+      this.#onTerm(...args),
+    );
     for (let count = random.integer(2, 6); count > 0; count--) this.#start();
     world.after(5_000, () => this.#rollOut([], 1));
     if (weather !== "rollouts") this.#planFault(10_000);
@@ -49,20 +51,20 @@ export class SimDemand {
 
   #start(nodeId = `p${String(this.#pods.size + 1)}`, incarnation = 1): void {
     const operator = this.#operator;
-    const pod = new SimPod({ nodeId, incarnation }, this.#around, {
+    const pod = new SimPod({ nodeId, incarnation }, this.#dependencies, {
       requestTerm: (from, request) => operator.request(from, request),
       reportChanged: (from) => operator.report(from),
       canEnd: (from) => this.#end(from, 500),
     });
     pod.hurtUntilMs = this.#allHurtUntilMs;
     this.#pods.set(nodeId, pod);
-    this.#around.network.add(pod);
+    this.#dependencies.network.add(pod);
     operator.list(pod, "running");
   }
 
   #end(pod: SimPod, knownAfterMs: number): void {
     if (!pod.isAlive) return;
-    const { network, world } = this.#around;
+    const { network, world } = this.#dependencies;
     world.note(() => `${pod.id} ends`);
     pod.isAlive = false;
     network.reset(pod, knownAfterMs === lostNodeMs ? network.timeoutMs : () => network.delayMs());
@@ -70,7 +72,7 @@ export class SimDemand {
   }
 
   #stop(pod: SimPod): void {
-    const { world } = this.#around;
+    const { world } = this.#dependencies;
     world.note(() => `${pod.id} is stopping`);
     this.counts.stops += 1;
     this.#start();
@@ -85,7 +87,7 @@ export class SimDemand {
 
   /** New pods do not become ready without the operator, so a rollout waits for it. */
   #rollOut(left: SimPod[], size: number): void {
-    const { random, world } = this.#around;
+    const { random, world } = this.#dependencies;
     if (world.nowMs >= this.#busyUntilMs) return;
     const [old, step] = left.length > 0 ? [left, size] : [this.staying(), random.integer(1, 3)];
     if (!this.#operator.isAway) {
@@ -97,7 +99,7 @@ export class SimDemand {
 
   #onTerm(term: Term, cause: TermDecision["cause"] | "request"): void {
     const { number, primary, backup } = term;
-    const { promises, world } = this.#around;
+    const { promises, world } = this.#dependencies;
     const members = `${primary.nodeId}, ${backup?.nodeId ?? "alone"}`;
     world.note(() => `term ${String(number)} (${cause}): ${members}`);
     const before = this.#term;
@@ -118,7 +120,7 @@ export class SimDemand {
   }
 
   #planFault(afterMs: number): void {
-    const { random, world } = this.#around;
+    const { random, world } = this.#dependencies;
     world.after(afterMs, () => {
       this.#isAimed = random.chance(0.5);
       if (!this.#isAimed) this.#fault();
@@ -126,7 +128,7 @@ export class SimDemand {
   }
 
   #fault(): void {
-    const { network, random, world } = this.#around;
+    const { network, random, world } = this.#dependencies;
     this.#isAimed = false;
     if (world.nowMs >= this.#busyUntilMs || this.#term === undefined) return;
     const { primary, backup = primary } = this.#term;
@@ -151,7 +153,7 @@ export class SimDemand {
   }
 
   #faults(pod: SimPod, backup: string, forMs: number): [string, () => Cut | void][] {
-    const { network, random, world } = this.#around;
+    const { network, random, world } = this.#dependencies;
     const { id } = pod;
     const worker = random.pick(this.#workers).id;
     const apart = (side: readonly string[], reachesOperator: boolean): Cut => {

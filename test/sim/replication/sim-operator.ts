@@ -11,7 +11,7 @@ import {
 } from "../../../runtime/pure/queue-term.ts";
 import type { SimPod } from "./sim-pod.ts";
 import type { SimWorker } from "./sim-worker.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Dependencies } from "./dependencies.ts";
 
 export const operatorId = "operator";
 
@@ -28,7 +28,7 @@ interface Listed {
 export class SimOperator {
   term: Term | undefined;
   awayUntilMs = 0;
-  readonly #around: Surroundings;
+  readonly #dependencies: Dependencies;
   readonly #workers: readonly SimWorker[];
   readonly #onTerm: (term: Term, cause: TermDecision["cause"] | "request") => void;
   readonly #pods = new Map<string, Listed>();
@@ -39,24 +39,24 @@ export class SimOperator {
   #reviewSinceMs: number | undefined;
 
   constructor(
-    around: Surroundings,
+    dependencies: Dependencies,
     workers: readonly SimWorker[],
     onTerm: (term: Term, cause: TermDecision["cause"] | "request") => void,
   ) {
-    this.#around = around;
+    this.#dependencies = dependencies;
     this.#workers = workers;
     this.#onTerm = onTerm;
     const repeat = (): void => {
       for (const { pod, isReportDue } of this.#pods.values()) if (isReportDue) this.report(pod);
       this.#review();
       this.#tell();
-      around.world.after(retryMs, repeat);
+      dependencies.world.after(retryMs, repeat);
     };
-    around.world.after(0, repeat);
+    dependencies.world.after(0, repeat);
   }
 
   get isAway(): boolean {
-    return this.#around.world.nowMs < this.awayUntilMs;
+    return this.#dependencies.world.nowMs < this.awayUntilMs;
   }
 
   /** The API server learns the state of a pod. */
@@ -65,8 +65,8 @@ export class SimOperator {
     if (known?.pod === pod) {
       known.entry = { ...known.entry, state };
     } else if (state === "running") {
-      const { nowMs: startedAtMs } = this.#around.world;
-      const host = `host-${String(this.#around.random.integer(1, 3))}`;
+      const { nowMs: startedAtMs } = this.#dependencies.world;
+      const host = `host-${String(this.#dependencies.random.integer(1, 3))}`;
       const entry = { ...pod.self, state, canKeep: true, startedAtMs, host };
       this.#pods.set(pod.id, { pod, entry, report: undefined, isReportDue: true });
     }
@@ -100,7 +100,7 @@ export class SimOperator {
   }
 
   #review(): void {
-    const { nowMs } = this.#around.world;
+    const { nowMs } = this.#dependencies.world;
     const { term: current } = this;
     const pods = [...this.#pods.values()].map(({ entry, report }) => ({ ...entry, report }));
     if (this.isAway || !needsReview({ current, pods })) {
@@ -143,7 +143,7 @@ export class SimOperator {
    * @returns false if the message is lost.
    */
   #carry(from: string, to: string, arrive: () => void, isCertain = false): boolean {
-    const { network, world } = this.#around;
+    const { network, world } = this.#dependencies;
     if (this.isAway || network.isCut(from, to)) return false;
     const way = `${from} ${to}`;
     const atMs = Math.max(this.#arrivalsMs.get(way) ?? 0, world.nowMs + 2 * network.delayMs());

@@ -20,8 +20,8 @@ import {
   demandName,
   firstTimeNumber,
   periodMs,
-  type Surroundings,
-} from "./surroundings.ts";
+  type Dependencies,
+} from "./dependencies.ts";
 import { Ticker } from "./ticker.ts";
 
 /** The worker's end of a channel. */
@@ -38,7 +38,7 @@ export interface PodListener {
 }
 
 /** A schedule on a wall clock that is wrong by up to 2 s. Its request names the due time. */
-function skewedSchedule({ world, random }: Surroundings) {
+function skewedSchedule({ world, random }: Dependencies) {
   const skewMs = random.integer(-2_000, 2_000);
   const timeOf = (epochMs: number): number => Math.floor(epochMs / periodMs);
   const calendar = {
@@ -60,22 +60,22 @@ export class SimPod extends SimProcess {
   readonly engine: QueuePod;
   isStopping = false;
   hurtUntilMs = 0;
-  readonly #around: Surroundings;
+  readonly #dependencies: Dependencies;
   readonly #listener: PodListener;
   readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
   readonly #calls = new Map<number, Call>();
   readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
   #lastNumber = 0;
 
-  constructor(self: Member, around: Surroundings, listener: PodListener) {
-    super(self.nodeId, around.world);
+  constructor(self: Member, dependencies: Dependencies, listener: PodListener) {
+    super(self.nodeId, dependencies.world);
     this.self = self;
-    this.#around = around;
+    this.#dependencies = dependencies;
     this.#listener = listener;
-    const { calendar, schedules } = skewedSchedule(around);
-    const options = { ...around.options, schedules };
+    const { calendar, schedules } = skewedSchedule(dependencies);
+    const options = { ...dependencies.options, schedules };
     const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
-    const random = around.random.fork();
+    const random = dependencies.random.fork();
     const createQueue = (queueId: number): DemandQueue =>
       new DemandQueue(
         { name: demandName, contract, options },
@@ -86,7 +86,7 @@ export class SimPod extends SimProcess {
         },
       );
     this.engine = new QueuePod({ self, tickets, random, options: () => options, createQueue });
-    this.#ticker = new Ticker(this.engine, this, around.gatherMs, (effects) => {
+    this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
       if (this.isStopping && this.engine.canEnd && this.#calls.size === 0) listener.canEnd(this);
     });
@@ -106,8 +106,8 @@ export class SimPod extends SimProcess {
       ...(orderingKey !== undefined && { orderingKey }),
     };
     this.#lastNumber += 1;
-    this.#calls.set(this.#lastNumber, this.#around.promises.addBegan(job, this));
-    const request = new Uint8Array(this.#around.requestBytes);
+    this.#calls.set(this.#lastNumber, this.#dependencies.promises.addBegan(job, this));
+    const request = new Uint8Array(this.#dependencies.requestBytes);
     request.set([job.number >> 8, job.number]);
     this.handle({ type: "add", call: this.#lastNumber, request, options });
   }
@@ -145,9 +145,9 @@ export class SimPod extends SimProcess {
   }
 
   #perform(effect: QueuePodEffect): void {
-    const { network, promises } = this.#around;
+    const { network, promises } = this.#dependencies;
     if (effect.type === "sendToPod") {
-      const message = carried(this.#around, PodMessageSchema, effect.message);
+      const message = carried(this.#dependencies, PodMessageSchema, effect.message);
       network.send(this, effect.to, (pod) => {
         if (pod instanceof SimPod) pod.handle({ type: "podMessage", from: this.self, message });
       });
@@ -156,7 +156,7 @@ export class SimPod extends SimProcess {
       if (channel === undefined) return;
       const message =
         effect.type === "send"
-          ? carried(this.#around, ToProviderSchema, effect.message)
+          ? carried(this.#dependencies, ToProviderSchema, effect.message)
           : undefined;
       if (message === undefined) this.#channels.delete(effect.channelId);
       const { nowMs } = this.world;

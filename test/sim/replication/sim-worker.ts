@@ -21,15 +21,15 @@ import {
   contract,
   demandName,
   firstTimeNumber,
-  type Surroundings,
-} from "./surroundings.ts";
+  type Dependencies,
+} from "./dependencies.ts";
 import { Ticker } from "./ticker.ts";
 
 const options = poolOptions({ concurrency: 3 });
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
 
 export class SimWorker extends SimProcess implements ChannelEnd {
-  readonly #around: Surroundings;
+  readonly #dependencies: Dependencies;
   readonly #ticker: Ticker<CapabilityInput, CapabilityEffect>;
   /** Without a presence the program sends heartbeats. */
   readonly #presence: { readonly presence?: string };
@@ -38,17 +38,17 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   readonly #running = new Set<string>();
   #lastCall = 0;
 
-  constructor(id: string, around: Surroundings) {
-    super(id, around.world);
-    this.#around = around;
+  constructor(id: string, dependencies: Dependencies) {
+    super(id, dependencies.world);
+    this.#dependencies = dependencies;
     const pool = new CapabilityPool(
       { name: "mailer", contract, options },
-      { self: { nodeId: id, incarnation: 1 }, random: around.random.fork() },
+      { self: { nodeId: id, incarnation: 1 }, random: dependencies.random.fork() },
     );
-    this.#ticker = new Ticker(pool, this, around.gatherMs, (effects) => {
+    this.#ticker = new Ticker(pool, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
     });
-    this.#presence = around.random.chance(0.7) ? { presence: id } : {};
+    this.#presence = dependencies.random.chance(0.7) ? { presence: id } : {};
     this.#ticker.handle({ type: "presenceOpened", presence: id });
     this.#pull();
   }
@@ -63,7 +63,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void {
     if (!this.#channels.has(channelId)) return;
     const grants = message?.kind.case === "deliver" ? message.kind.value.items.length : 0;
-    for (let count = 0; count < grants; count++) this.#around.promises.granted(sentAtMs);
+    for (let count = 0; count < grants; count++) this.#dependencies.promises.granted(sentAtMs);
     if (message === undefined) this.#channels.delete(channelId);
     this.#ticker.handle(
       message ? { type: "message", channelId, message } : { type: "channelLost", channelId },
@@ -81,11 +81,11 @@ export class SimWorker extends SimProcess implements ChannelEnd {
 
   #perform(effect: CapabilityEffect): void {
     if (effect.type === "want") {
-      for (const nodeId of effect.nodeIds) this.#around.network.dial(this, nodeId);
+      for (const nodeId of effect.nodeIds) this.#dependencies.network.dial(this, nodeId);
     } else if (effect.type === "openChannel") {
       this.#channels.set(effect.channelId, effect.nodeId);
     } else if (effect.type === "send") {
-      this.#send(effect.channelId, carried(this.#around, ToDemandSchema, effect.message));
+      this.#send(effect.channelId, carried(this.#dependencies, ToDemandSchema, effect.message));
     } else if (effect.type === "closeChannel") {
       this.#send(effect.channelId, undefined);
       this.#channels.delete(effect.channelId);
@@ -94,7 +94,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
       this.#replies.delete(effect.call);
     } else if (effect.type === "leaseEnded" && this.#running.delete(effect.lease)) {
       this.world.note(() => `${this.id} loses a lease: ${effect.detail}`);
-      this.#around.promises.runEnded(effect.lease, "interrupted");
+      this.#dependencies.promises.runEnded(effect.lease, "interrupted");
       this.#act(effect.lease, { kind: "release", reason: "it was told to stop" });
     }
   }
@@ -102,7 +102,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   #send(channelId: number, message: ToDemand | undefined): void {
     const nodeId = this.#channels.get(channelId);
     if (nodeId === undefined) return;
-    this.#around.network.send(this, nodeId, (pod) => {
+    this.#dependencies.network.send(this, nodeId, (pod) => {
       if (pod instanceof SimPod) pod.receive(this, channelId, message);
     });
   }
@@ -117,7 +117,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   }
 
   #work(item: PulledWork): void {
-    const { promises, random, world } = this.#around;
+    const { promises, random, world } = this.#dependencies;
     const { lease, request } = item;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
     const isScheduled = number >= firstTimeNumber;

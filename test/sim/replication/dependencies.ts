@@ -7,7 +7,7 @@ import type { CutNetwork } from "./cut-network.ts";
 import type { Promises } from "./promises.ts";
 
 /** What all processes of one run share. */
-export interface Surroundings {
+export interface Dependencies {
   readonly world: World;
   readonly random: SeededRandom;
   readonly network: CutNetwork;
@@ -35,7 +35,7 @@ export const contract: WorkContract = {
 
 /** The message as its receiver gets it. */
 export function carried<Desc extends DescMessage>(
-  { isEncoded }: Surroundings,
+  { isEncoded }: Dependencies,
   schema: Desc,
   message: MessageShape<Desc>,
 ): MessageShape<Desc> {
