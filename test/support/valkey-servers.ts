@@ -78,6 +78,13 @@ export async function startReplica(
   const replica = await startValkey(["--replicaof", "127.0.0.1", String(port), ...more]);
   const isOnline = new RegExp(`port=${replica.port},state=online`);
   await eventually(async () => isOnline.test(await master.client.info("replication")));
+  // Redis sends writes to a replica that is online only after its first acknowledgement, which can
+  // take a second. A message is replicated like a write, and leaves no key.
+  await master.client.publish("probe", "");
+  const offsetOf = async ({ client }: ValkeyServer): Promise<number> =>
+    Number(/master_repl_offset:(\d+)/.exec(await client.info("replication"))?.[1]);
+  const offset = await offsetOf(master);
+  await eventually(async () => (await offsetOf(replica)) >= offset);
   return replica;
 }
 
