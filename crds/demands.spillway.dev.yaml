@@ -347,6 +347,7 @@ spec:
                       enum:
                         - Memory
                         - Copy
+                        - Replicated
                         - Disk
                       default: Memory
                 deadLetter:

@@ -91,7 +91,7 @@ const queue = z
       "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
       { min: "1s", max: "168h" },
     ).optional(),
-    durability: z.enum(["Memory", "Copy", "Disk"]).default("Memory").meta({
+    durability: z.enum(["Memory", "Copy", "Replicated", "Disk"]).default("Memory").meta({
       description:
         "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
     }),

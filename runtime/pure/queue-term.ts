@@ -62,7 +62,7 @@ export interface PodReport {
 /** A term to store, and why. The last two causes mean a loss, and need an event. */
 export interface TermDecision {
   readonly term: Term;
-  readonly cause: "first" | "recovered" | "proposedBackup" | "oldReplica" | "empty";
+  readonly cause: "requested" | "first" | "recovered" | "proposedBackup" | "oldReplica" | "empty";
 }
 
 /** How long the authority waits for the reports of all pods before it decides with fewer. */
@@ -111,7 +111,11 @@ export interface DemandReview {
 }
 
 /** Whether no pod is left that could ask for the next term. */
-export function needsReview({ current, pods }: Pick<DemandReview, "current" | "pods">): boolean {
+export function needsReview(demand: {
+  readonly current: Term | undefined;
+  readonly pods: readonly DemandPod[];
+}): boolean {
+  const { current, pods } = demand;
   const isGone = (member: Member | undefined): boolean =>
     member === undefined || pods.some((it) => it.nodeId === member.nodeId && hasEnded(member, it));
   return isGone(current?.primary) && isGone(current?.backup);

@@ -1,4 +1,5 @@
 /** Starts a node with real IO: WebTransport, multicast and the system clock. */
+import type { AuthorityLink } from "../../runtime/pure/term-authority.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import { isFromSameUser } from "../../runtime/own-client.ts";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -58,6 +59,8 @@ export interface StartNodeComponents
   readonly agent?: AgentAddress;
   /** The initial peers from the operator. Absent if there is no operator. */
   readonly controlPeers?: readonly NamedPeer[];
+  /** The link to the operator or to `spillway up`. Without it, no Demand can be `Replicated`. */
+  readonly authority?: AuthorityLink;
   /** Ends a demand at once when `configure` leaves it out, because its program has closed it. */
   readonly endsRemoved?: boolean;
   /** Replaces the next incarnation from the state folder. */

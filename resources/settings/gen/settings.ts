@@ -41,7 +41,7 @@ export interface DemandSettings {
     /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
     /** What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
-    readonly durability: "memory" | "copy" | "disk";
+    readonly durability: "memory" | "copy" | "replicated" | "disk";
   };
   /** How many dead items are kept, and for how long. */
   readonly deadLetter: {
@@ -123,7 +123,12 @@ export const demandSettings: Settings<DemandSettings> = {
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 268435456 },
         { name: "overflow", is: "choice", of: ["refuse", "wait"], otherwise: "refuse" },
         { name: "deadline", is: "duration", min: 1000, max: 604800000 },
-        { name: "durability", is: "choice", of: ["memory", "copy", "disk"], otherwise: "memory" },
+        {
+          name: "durability",
+          is: "choice",
+          of: ["memory", "copy", "replicated", "disk"],
+          otherwise: "memory",
+        },
       ],
     },
     {

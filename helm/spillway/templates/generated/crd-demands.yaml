@@ -353,6 +353,7 @@ spec:
                       enum:
                         - Memory
                         - Copy
+                        - Replicated
                         - Disk
                       default: Memory
                 deadLetter:
