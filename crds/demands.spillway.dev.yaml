@@ -302,6 +302,13 @@ spec:
                 queue:
                   type: object
                   description: Limits of the queue, and what it survives.
+                  x-kubernetes-validations:
+                    - rule: "!has(self.dedicated) || self.durability == 'Replicated'"
+                      message: "needs durability Replicated. Write durability: Replicated, or remove dedicated."
+                      fieldPath: .dedicated
+                    - rule: has(self.dedicated) == has(oldSelf.dedicated)
+                      message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
+                      fieldPath: .dedicated
                   default:
                     maxItems: 10000
                     maxBytes: 256Mi
@@ -350,6 +357,167 @@ spec:
                         - Replicated
                         - Disk
                       default: Memory
+                    dedicated:
+                      type: object
+                      description: "Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later."
+                      x-kubernetes-validations:
+                        - rule: has(self.storage) == has(oldSelf.storage)
+                          message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
+                          fieldPath: .storage
+                      properties:
+                        storage:
+                          type: string
+                          maxLength: 18
+                          description: Size of the disk of each of these pods, on which it also keeps the queue. The queue then survives the loss of both. The cluster's default storage class provides the disks. It cannot be added, changed or removed later. From 128Mi to 1024Gi.
+                          x-kubernetes-validations:
+                            - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
+                              message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
+                            - rule: self == oldSelf
+                              message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
+                            - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('128Mi')) >= 0 && quantity(self).compareTo(quantity('1024Gi')) <= 0)"
+                              message: is out of range. Write an amount of bytes from 128Mi to 1024Gi.
+                        pods:
+                          type: object
+                          description: Where the dedicated pods run, and what they reserve. A change replaces them one at a time. `spillway up` ignores it.
+                          properties:
+                            resources:
+                              type: object
+                              description: Requests and limits of the container.
+                              x-kubernetes-validations:
+                                - rule: "!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) && self.requests.cpu.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$') && self.limits.cpu.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$') && quantity(self.requests.cpu).isGreaterThan(quantity(self.limits.cpu)))"
+                                  message: requests more cpu than its limit. Lower requests.cpu or raise limits.cpu.
+                                - rule: "!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory) && self.requests.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') && self.limits.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') && quantity(self.requests.memory).isGreaterThan(quantity(self.limits.memory)))"
+                                  message: requests more memory than its limit. Lower requests.memory or raise limits.memory.
+                              properties:
+                                requests:
+                                  type: object
+                                  description: What the scheduler reserves for each pod.
+                                  properties:
+                                    cpu:
+                                      type: string
+                                      maxLength: 7
+                                      description: "CPU request. Default: 250m, or the limit if that is less."
+                                      x-kubernetes-validations:
+                                        - rule: self.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')
+                                          message: is malformed. Write an amount of CPU such as 10m or 0.5.
+                                    memory:
+                                      type: string
+                                      maxLength: 18
+                                      description: "Memory request, including the queue. Default: `queue.maxBytes` plus the chart's value `sidecar.memoryRequest`, or the limit if that is less. From 32Mi to 1024Gi."
+                                      x-kubernetes-validations:
+                                        - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
+                                          message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
+                                        - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('32Mi')) >= 0 && quantity(self).compareTo(quantity('1024Gi')) <= 0)"
+                                          message: is out of range. Write an amount of bytes from 32Mi to 1024Gi.
+                                limits:
+                                  type: object
+                                  description: What each pod may use at most.
+                                  properties:
+                                    cpu:
+                                      type: string
+                                      maxLength: 7
+                                      description: "CPU limit. Default: none. Write one only if a quota requires it."
+                                      x-kubernetes-validations:
+                                        - rule: self.matches(r'^([0-9]{1,3}([.][0-9]{1,3})?|[0-9]{1,6}m)$')
+                                          message: is malformed. Write an amount of CPU such as 10m or 0.5.
+                                    memory:
+                                      type: string
+                                      maxLength: 18
+                                      description: "Memory limit, including the queue. Default: twice `queue.maxBytes` plus 352Mi, or the request if that is more. From 32Mi to 1024Gi."
+                                      x-kubernetes-validations:
+                                        - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
+                                          message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
+                                        - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('32Mi')) >= 0 && quantity(self).compareTo(quantity('1024Gi')) <= 0)"
+                                          message: is out of range. Write an amount of bytes from 32Mi to 1024Gi.
+                            priorityClassName:
+                              type: string
+                              maxLength: 253
+                              description: "PriorityClass of the pods. Absent: the cluster's default."
+                              x-kubernetes-validations:
+                                - rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                  message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
+                                - rule: "!self.startsWith('system-')"
+                                  message: is reserved for the cluster's own pods. Name a PriorityClass that does not begin with system-.
+                            nodeSelector:
+                              type: object
+                              description: Labels that a node must have to run the pods.
+                              maxProperties: 16
+                              x-kubernetes-validations:
+                                - rule: self.all(key, size(key) <= 317 && key.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                                  message: "has an invalid name (allowed: a label's key such as app or example.com/tier). Rename it."
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                description: A label's value.
+                                x-kubernetes-validations:
+                                  - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                    message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
+                            tolerations:
+                              description: Tolerations of the pods. Each must name a key.
+                              maxItems: 16
+                              type: array
+                              items:
+                                type: object
+                                required:
+                                  - key
+                                description: A taint that the pods tolerate.
+                                x-kubernetes-validations:
+                                  - rule: self.operator == 'Equal' || !has(self.value) || self.value == ''
+                                    message: has a value and the operator Exists. Remove the value, or write the operator Equal.
+                                  - rule: "!has(self.tolerationSeconds) || (has(self.effect) && self.effect == 'NoExecute')"
+                                    message: has tolerationSeconds without the effect NoExecute. Remove tolerationSeconds, or write that effect.
+                                properties:
+                                  key:
+                                    type: string
+                                    maxLength: 317
+                                    description: Key of the taint.
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                        message: is malformed. Write a label's key such as app or example.com/tier.
+                                  operator:
+                                    description: "Equal: the taint has this value. Exists: it has any value."
+                                    type: string
+                                    enum:
+                                      - Equal
+                                      - Exists
+                                    default: Equal
+                                  value:
+                                    type: string
+                                    maxLength: 63
+                                    description: Value of the taint.
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
+                                        message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
+                                  effect:
+                                    description: "Effect of the taint. Absent: every effect."
+                                    type: string
+                                    enum:
+                                      - NoSchedule
+                                      - PreferNoSchedule
+                                      - NoExecute
+                                  tolerationSeconds:
+                                    description: "How long the pod stays on a node with a NoExecute taint. Absent: for ever."
+                                    type: integer
+                                    minimum: 0
+                                    maximum: 31536000
+                                    format: int32
+                            imagePullSecrets:
+                              description: Secrets for pulling the sidecar's image.
+                              maxItems: 8
+                              type: array
+                              items:
+                                type: object
+                                required:
+                                  - name
+                                description: A Secret in the same namespace.
+                                properties:
+                                  name:
+                                    type: string
+                                    maxLength: 253
+                                    description: Name of the Secret.
+                                    x-kubernetes-validations:
+                                      - rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                        message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
                 deadLetter:
                   type: object
                   description: How many dead items are kept, and for how long.

@@ -1,6 +1,7 @@
 /** The Demand: a queue beside its producer, and what it requires of providers. */
 import { z } from "zod";
 import { contractField } from "./contract.ts";
+import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
 import { demandStatus } from "./demand-status.ts";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
@@ -95,8 +96,13 @@ const queue = z
       description:
         "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
     }),
+    dedicated: dedicatedField.optional(),
   })
-  .meta({ description: "Limits of the queue, and what it survives." });
+  .refine(dedicatedRules.isMet, dedicatedRules.refusal)
+  .meta({
+    description: "Limits of the queue, and what it survives.",
+    "x-kubernetes-validations": dedicatedRules.cel,
+  });
 
 const deadLetter = z
   .strictObject({

@@ -19,6 +19,7 @@ export { unsupportedFields } from "./unsupported-fields.ts";
 export type { UnsupportedField } from "./unsupported-fields.ts";
 export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
+export { dedicatedPodCount } from "./dedicated-queue.ts";
 export type { Demand } from "./demand.ts";
 export type { DemandStatus } from "./demand-status.ts";
 export { check, schemas } from "./check.ts";

@@ -51,6 +51,13 @@ const demands: readonly BadManifest[] = [
       "spec.desiredProviders: Invalid value: 0: spec.desiredProviders in body should be greater than or equal to 1",
   },
   {
+    name: "dedicated pods for a queue that is not replicated",
+    change: (it) => (it.spec.queue = { dedicated: {} }),
+    up: "spec.queue.dedicated needs durability Replicated. Write durability: Replicated, or remove dedicated.",
+    server:
+      "spec.queue.dedicated: Invalid value: needs durability Replicated. Write durability: Replicated, or remove dedicated.",
+  },
+  {
     name: "desiredProviders above maxProviders",
     change: (it) => Object.assign(it.spec, { desiredProviders: 6, maxProviders: 5 }),
     up: "spec.desiredProviders is above maxProviders (it is 6; allowed: at most 5). Lower desiredProviders or raise maxProviders.",

@@ -42,6 +42,11 @@ export interface DemandSettings {
     readonly deadlineMs?: number;
     /** What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
     readonly durability: "memory" | "copy" | "replicated" | "disk";
+    /** Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later. */
+    readonly dedicated?: {
+      /** Size of the disk of each of these pods, on which it also keeps the queue. The queue then survives the loss of both. The cluster's default storage class provides the disks. It cannot be added, changed or removed later. bytes, 134,217,728 to 1,099,511,627,776. */
+      readonly storage?: number;
+    };
   };
   /** How many dead items are kept, and for how long. */
   readonly deadLetter: {
@@ -128,6 +133,12 @@ export const demandSettings: Settings<DemandSettings> = {
           is: "choice",
           of: ["memory", "copy", "replicated", "disk"],
           otherwise: "memory",
+        },
+        {
+          name: "dedicated",
+          is: "group",
+          fields: [{ name: "storage", is: "bytes", min: 134217728, max: 1099511627776 }],
+          isOptional: true,
         },
       ],
     },

@@ -432,7 +432,7 @@ spec:
                             type: object
                             required:
                               - name
-                            description: A Secret in the tier's namespace.
+                            description: A Secret in the same namespace.
                             properties:
                               name:
                                 type: string
