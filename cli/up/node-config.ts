@@ -67,6 +67,8 @@ export interface ReplicaPaths {
   readonly appSocket: string;
   readonly redisSocket: string;
   readonly opsSocket: string;
+  /** The same for all replicas. */
+  readonly authoritySocket: string;
   readonly readyFile: string;
   /** The sidecar writes here how many items would be lost if it exited. */
   readonly unsavedFile: string;
@@ -126,6 +128,7 @@ export function nodeConfigOf(
       multicast: { interfaces: [loopback], port: run.discoveryPort },
       advertiseAddresses: [loopback],
     },
+    authoritySocket: paths.authoritySocket,
     ownProgramsOnly: process.platform === "linux",
     resources: [
       ...resources,

@@ -16,12 +16,13 @@ import { LocalError } from "./local-error.ts";
 import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
 import type { Output, ReadySummary } from "./output.ts";
 import { isPortFree } from "./port-plan.ts";
+import { QueueAuthorities } from "./queue-authorities.ts";
 import { QueueRosters } from "./queue-rosters.ts";
 import type { Replica } from "./replica.ts";
 import { recordOf, type RunContext } from "./run-plan.ts";
 import { writeRunRecord } from "./run-record.ts";
 import { drainSidecar } from "./sidecar-client.ts";
-import { removeStateFolder, replaceFile } from "./state-folder.ts";
+import { authoritySocketIn, removeStateFolder, replaceFile } from "./state-folder.ts";
 
 export interface RunningFolderOptions {
   readonly loaded: LoadedFolder;
@@ -57,6 +58,7 @@ export class RunningFolder {
   readonly #configTexts = new Map<string, string>();
   /** Whether each tier seen in this run has `relief`. Running programs cannot follow a change. */
   readonly #reliefOf = new Map<string, boolean>();
+  readonly #authorities: QueueAuthorities;
   #manifests: LoadedManifests;
   #warnings: readonly string[];
   /** Why changed files have not been applied. */
@@ -72,6 +74,7 @@ export class RunningFolder {
     this.#context = context;
     this.#output = output;
     this.#manifests = loaded;
+    this.#authorities = new QueueAuthorities(output);
     this.#recordReliefs(loaded);
     this.#warnings = loaded.warnings;
   }
@@ -83,6 +86,7 @@ export class RunningFolder {
     this.#rosters = new QueueRosters(this.#context, plans, this.#manifests);
     this.#output.names(replicas.flatMap(({ plan, sidecarName }) => [plan.name, sidecarName]));
     this.#writeConfigs();
+    this.#authorities.listen(authoritySocketIn(this.#context.stateFolder));
     this.record();
     for (const text of this.#rosters.warnings(this.#manifests)) this.#output.event("warn", text);
   }
@@ -175,6 +179,7 @@ export class RunningFolder {
     await each((replica) => replica.stopProgram(programMs));
     await each((replica) => replica.stopSidecar(sidecarMs));
     this.#context.discovery.close();
+    this.#authorities.close();
     removeStateFolder(this.#context.memoryFolder);
     removeStateFolder(this.#context.stateFolder);
   }
@@ -277,6 +282,7 @@ export class RunningFolder {
     const changed: string[] = [];
     const replicas = this.#replicas.map(({ plan }) => plan);
     const rosters = this.#rosters?.update(this.#manifests);
+    this.#authorities.configure(this.#manifests, replicas);
     for (const plan of replicas) {
       const { sessionSeed, discovery } = this.#context;
       const run = { sessionSeed, replicas, discoveryPort: discovery.port, rosters };

@@ -7,6 +7,7 @@
  *
  *     run.json                 what is running, for the other commands and the next `up`
  *     ca.pem  cluster-key      shared by the sidecars; the CA's key is never written
+ *     terms                    the socket at which `up` grants the terms of replicated queues
  *     PROGRAM-REPLICA.sock     application API
  *     PROGRAM-REPLICA.resp     the Redis protocol
  *     PROGRAM-REPLICA.ops      operations: status, send, drain
@@ -129,10 +130,16 @@ export function replicaPaths(
     // These are not longer than `appSocket`, whose length was checked.
     redisSocket: join(stateFolder, `${name}.resp`),
     opsSocket: join(stateFolder, `${name}.ops`),
+    authoritySocket: authoritySocketIn(stateFolder),
     readyFile: join(own, "ready.json"),
     unsavedFile: join(own, "unsaved.json"),
     sharedMemoryFolder: join(memoryFolder, name),
   };
+}
+
+/** Its path is not longer than that of any replica's socket. */
+export function authoritySocketIn(stateFolder: string): string {
+  return join(stateFolder, "terms");
 }
 
 /** Replaces a file atomically, by writing a temporary file and renaming it. */

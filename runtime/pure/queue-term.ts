@@ -57,6 +57,8 @@ export interface PodReport {
   readonly replica: QueueVersion | undefined;
   /** In `term`, the primary says nothing before this replica has it. */
   readonly isCurrent: boolean;
+  /** The sidecar has begun to stop, which the authority may not know otherwise. */
+  readonly isStopping?: boolean;
 }
 
 /** A term to store, and why. The last two causes mean a loss, and need an event. */

@@ -30,9 +30,24 @@ export interface TermNotice {
   readonly pods: readonly DemandPod[];
 }
 
+/** The lines on the socket of `spillway up`: from a sidecar, and to it. */
+export interface StatusLine {
+  readonly from: Member;
+  readonly demand: string;
+  readonly status: PodStatus;
+}
+
+export interface NoticeLine {
+  readonly demand: string;
+  readonly notice: TermNotice;
+}
+
 /** A sidecar's link to the authority of its replicated queues. */
 export interface AuthorityLink {
-  /** Sends at once. The link repeats the latest report of a watched Demand when it reconnects. */
+  /**
+   * Sends at once. A pod must send its first report unasked. The link repeats the latest report of
+   * a watched Demand when it reconnects.
+   */
   send(demand: string, status: PodStatus): void;
   /**
    * Calls `listener` with each notice, beginning with the latest, and never synchronously.
@@ -87,10 +102,7 @@ export class TermAuthority {
       return this.#grant(current);
     }
     this.#reviewSinceMs ??= nowMs;
-    const pods = this.#allPods().map((pod) => {
-      const status = this.#statuses.get(pod.nodeId);
-      return { ...pod, report: isSameMember(status?.from, pod) ? status?.report : undefined };
-    });
+    const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
     const waitedMs = nowMs - this.#reviewSinceMs;
     return reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
   }
@@ -109,8 +121,17 @@ export class TermAuthority {
     return undefined;
   }
 
+  #reportOf(pod: Member): PodReport | undefined {
+    const status = this.#statuses.get(pod.nodeId);
+    return isSameMember(status?.from, pod) ? status?.report : undefined;
+  }
+
   #allPods(): readonly DemandPod[] {
-    const pods = new Map(this.#pods.map((it) => [it.nodeId, it]));
+    const pods = new Map<NodeId, DemandPod>();
+    for (const pod of this.#pods) {
+      const isStopping = pod.state === "running" && this.#reportOf(pod)?.isStopping === true;
+      pods.set(pod.nodeId, isStopping ? { ...pod, state: "stopping" } : pod);
+    }
     const reported = this.#term ? [] : [...this.#statuses.values()].map((it) => it.report.term);
     for (const term of [this.#term, ...reported]) {
       for (const member of [term?.primary, term?.backup]) {

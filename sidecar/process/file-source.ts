@@ -7,6 +7,7 @@ import {
 import { errorMessage } from "../../runtime/error-message.ts";
 import { type Logger, realTimers, type RootLogger, type Timers } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
+import { AuthoritySocket } from "./authority-socket.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Resources } from "./resources.ts";
 import { type ConfigSource, type NodeExtras, Sidecar, type SidecarOptions } from "./sidecar.ts";
@@ -70,6 +71,7 @@ class FileSource implements ConfigSource {
   readonly #sidecar: Sidecar;
   readonly #options: LoaderOptions;
   readonly #resources: Resources;
+  readonly #authority: AuthoritySocket | undefined;
   #config: NodeConfig;
   #reloading: Promise<void> = Promise.resolve();
   #isStopped = false;
@@ -78,7 +80,9 @@ class FileSource implements ConfigSource {
     this.#sidecar = sidecar;
     this.#options = options;
     this.#config = config;
-    this.#resources = new Resources(config.sharedMemoryFolder);
+    const { authoritySocket: path, sharedMemoryFolder } = config;
+    this.#authority = path === "" ? undefined : new AuthoritySocket(path);
+    this.#resources = new Resources(sharedMemoryFolder, new Map(), { hasAuthority: path !== "" });
   }
 
   /** Starts the node first, so that no listener ever returns NOT_CONFIGURED. */
@@ -86,7 +90,11 @@ class FileSource implements ConfigSource {
     const sidecar = this.#sidecar;
     const { resources, refusals } = this.#resources.update(this.#config);
     this.#reportRefusals(refusals);
-    await sidecar.startNode(this.#config, resources, this.#options.extras);
+    const authority = this.#authority;
+    const extras = { ...this.#options.extras, ...(authority && { authority }) };
+    await sidecar.startNode(this.#config, resources, extras, ({ incarnation }) => {
+      authority?.open({ nodeId: this.#config.nodeId, incarnation });
+    });
     const { admin, opsSocket = "", appSocket = "" } = this.#config.listeners ?? {};
     if (admin !== undefined) {
       const { host, port } = admin;

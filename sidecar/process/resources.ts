@@ -49,6 +49,10 @@ export type OwnPorts = ReadonlyMap<number, string>;
 /** The limit on names declared by all contracts of a sidecar. Each takes about 600 bytes. */
 const maxNames = 131_072;
 
+const needsAuthority =
+  "queue.durability is Replicated, which needs the operator or spillway up to choose the " +
+  "primary. Use Memory or Disk here.";
+
 /** The limit on the reason in an acknowledgement. */
 const maxMessageLength = 1_024;
 
@@ -56,10 +60,19 @@ const maxMessageLength = 1_024;
 export class Resources {
   readonly #sharedMemoryFolder: string;
   readonly #ownPorts: OwnPorts;
+  readonly #hasAuthority: boolean;
   #valid: ReadonlyMap<string, ValidResource> = new Map();
 
-  /** @param sharedMemoryFolder The folder for session tables. If it is "", tiers are refused. */
-  constructor(sharedMemoryFolder: string, ownPorts: OwnPorts = new Map()) {
+  /**
+   * @param sharedMemoryFolder The folder for session tables. If it is "", tiers are refused.
+   * @param hasAuthority Whether anyone grants the terms of replicated queues.
+   */
+  constructor(
+    sharedMemoryFolder: string,
+    ownPorts: OwnPorts = new Map(),
+    { hasAuthority = true } = {},
+  ) {
+    this.#hasAuthority = hasAuthority;
     this.#sharedMemoryFolder = sharedMemoryFolder;
     this.#ownPorts = ownPorts;
   }
@@ -162,6 +175,9 @@ export class Resources {
   #checkEnvironment(parsed: ParsedResource): string | undefined {
     if (parsed.kind === "SessionTier" && !this.#sharedMemoryFolder.startsWith("/")) {
       return "this sidecar has no shared memory, so it cannot keep sessions. Its log says why.";
+    }
+    if (parsed.kind === "Demand" && !this.#hasAuthority) {
+      if (parsed.resource.settings.queue.durability === "replicated") return needsAuthority;
     }
     const { gateway } =
       parsed.kind === "SessionTier" ? (parsed.resource.settings.relief ?? {}) : {};

@@ -151,7 +151,8 @@ export class QueuePod {
 
   report(): PodReport {
     const isCurrent = this.#phase.name === "backup";
-    return { term: this.#term, replica: this.#replica.version, isCurrent };
+    const isStopping = this.#isStopping;
+    return { term: this.#term, replica: this.#replica.version, isCurrent, isStopping };
   }
 
   begin(nowMs: number): void {
@@ -187,6 +188,7 @@ export class QueuePod {
         return;
       case "stopping":
         this.#isStopping = true;
+        this.#effects.push({ type: "reportChanged" });
         return;
       default:
         this.#takeForQueue(input, nowMs);

@@ -65,6 +65,7 @@ function placeOf(program: string, labels: Record<string, string>, port?: number)
       appSocket: `/run/x/${program}-0.sock`,
       redisSocket: `/run/x/${program}-0.resp`,
       opsSocket: `/run/x/${program}-0.ops`,
+      authoritySocket: "/run/x/terms",
       readyFile: `/run/x/${program}-0/ready.json`,
       unsavedFile: "/run/x/web-0/unsaved.json",
       sharedMemoryFolder: `/dev/shm/x/${program}-0`,
