@@ -15,7 +15,7 @@ import { readMessage } from "../../runtime/pure/read-message.ts";
 
 export const maxAnnouncedDemands = 1_000;
 
-/** 1,000 demands with the longest names take 92 KiB. */
+/** 1,000 demands with the longest names take 112 KiB. */
 export const maxAnnouncementBytes = 128 * 1_024;
 
 export interface AnnouncingNode {

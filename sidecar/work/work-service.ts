@@ -155,6 +155,23 @@ export interface ProviderView {
   readonly credit: number;
 }
 
+/** A pod's part in a replicated queue, as far as that pod knows. */
+export interface ReplicationView {
+  /** A forwarder only passes calls on to the primary. */
+  readonly role: "primary" | "backup" | "forwarder";
+  /** The number of the term. It is absent, like `primary`, until the authority has named one. */
+  readonly term?: number;
+  /** Node ids. */
+  readonly primary?: string;
+  readonly backup?: string;
+  /** The backup has every acknowledged change. Only the primary knows it. */
+  readonly isRedundant?: boolean;
+  /** The primary does nothing, because its backup is silent. Only the primary knows it. */
+  readonly isStalled?: boolean;
+  /** The primary that the view's numbers are from. If it is absent, they are 0 and mean nothing. */
+  readonly countsFrom?: string;
+}
+
 /** A Demand of this node. */
 export interface DemandView {
   readonly name: string;
@@ -186,6 +203,8 @@ export interface DemandView {
   readonly droppedInSeconds?: number;
   /** The replica at another pod, which can take over the queue. */
   readonly copy?: { readonly nodeId: string; readonly items: number; readonly isWhole: boolean };
+  /** Only with `durability: Replicated`. */
+  readonly replication?: ReplicationView;
   /** The pod is shutting down, and will hand its queue over to another pod. */
   readonly isEnding?: boolean;
   /** Items with an idempotency key or ordering key were added in the last 5 minutes. */

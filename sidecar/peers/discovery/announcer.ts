@@ -31,6 +31,7 @@ import {
   announcementSources,
   demandKey,
   type Sighting,
+  isSamePrimary,
 } from "./sighting.ts";
 
 /** Errors in this node's configuration. Invalid packets are refused and counted instead. */
@@ -232,6 +233,7 @@ function isMaterialChange(
       other === undefined ||
       other.desiredProviders !== demand.desiredProviders ||
       other.maxProviders !== demand.maxProviders ||
+      !isSamePrimary(other, demand) ||
       group(other) !== group(demand)
     );
   });

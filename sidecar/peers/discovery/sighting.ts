@@ -57,9 +57,19 @@ export function sameDemands(
       other !== undefined &&
       other.desiredProviders === demand.desiredProviders &&
       other.maxProviders === demand.maxProviders &&
-      other.connectedProviders === demand.connectedProviders
+      other.connectedProviders === demand.connectedProviders &&
+      isSamePrimary(other, demand)
     );
   });
+}
+
+/** Whether both say the same about a replicated queue. */
+export function isSamePrimary(a: DemandSummary, b: DemandSummary): boolean {
+  return (
+    a.isReplicated === b.isReplicated &&
+    a.queueId === b.queueId &&
+    a.primarySince === b.primarySince
+  );
 }
 
 /** Whether both lists have the same endpoints, in any order. */

@@ -90,6 +90,8 @@ export type DemandInput =
   | { readonly type: "addCancelled"; readonly call: number }
   /** The submitter has handled the outcome, so the item loses its submitter. No reply follows. */
   | { readonly type: "acknowledge"; readonly sequence: number }
+  /** Changes nothing. Like any reply, `committed` leaves the pod only after all earlier changes. */
+  | { readonly type: "commit"; readonly call: number }
   /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
   /** Starts run n + 1 of a dead item. The reply is `redriven` or `refused`. */
@@ -163,6 +165,7 @@ export type DemandReply =
       /** False for a repeat, and if the idempotency key or unique key matched an item. */
       readonly created: boolean;
     }
+  | { readonly kind: "committed" }
   | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
   | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
   | {

@@ -183,6 +183,9 @@ export class DemandQueue {
       case "acknowledge":
         state.store.acknowledge(input.sequence);
         return;
+      case "commit":
+        state.emit({ type: "reply", call: input.call, reply: { kind: "committed" } });
+        return;
       case "cancel":
         this.#calls.cancel(input, nowMs);
         return;
@@ -308,6 +311,18 @@ export class DemandQueue {
   /** The sequence of the item that was adopted with this ticket, while it is retained. */
   adoptedSequence(ticket: string): number | undefined {
     return this.#state.store.adoptedSequence(ticket);
+  }
+
+  /** The sequence of the item with this ticket, whoever issued it, while it is retained. */
+  sequenceOf(ticket: string): number | undefined {
+    return this.#state.store.byTicket(ticket)?.sequence;
+  }
+
+  /** The tickets of the items that still have a submitter. Scans all items. */
+  unacknowledgedTickets(): string[] {
+    const { store, tickets } = this.#state;
+    const named = [...store.all()].filter(({ submitter }) => submitter !== undefined);
+    return named.map((it) => ticketOf(it, tickets));
   }
 
   /** Turns change tracking on or off. */

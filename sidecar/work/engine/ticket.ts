@@ -90,9 +90,15 @@ export class Tickets {
     this.#tail = bytes.slice(alignedLength);
   }
 
-  /** The issuer for one Demand of this node. It shares this issuer's counter. */
-  of(demand: string): Tickets {
-    const tickets = new Tickets(this.#self, this.#key, demand);
+  /**
+   * The issuer for one Demand of this node. It shares this issuer's counter.
+   * @param queueId of a replicated queue. Its tickets name no lower incarnation. Both are times, so
+   *   a ticket with a lower one is from before the queue began.
+   */
+  of(demand: string, queueId = 0): Tickets {
+    const { nodeId, incarnation } = this.#self;
+    const self = { nodeId, incarnation: Math.max(incarnation, queueId) };
+    const tickets = new Tickets(self, this.#key, demand);
     tickets.#counter = this.#counter;
     return tickets;
   }

@@ -5,9 +5,11 @@ import type {
   Ended,
   Forward,
   ForwardedAdd,
+  Results,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { Member } from "../../../runtime/pure/queue-term.ts";
 import {
   type DemandEffect,
   type DemandInput,
@@ -15,6 +17,7 @@ import {
   type DemandReply,
   type ItemSnapshot,
   outcomeToRecord,
+  parseTicket,
   type WorkRefusal,
 } from "../engine/index.ts";
 import type { Outgoing } from "./pod-events.ts";
@@ -33,7 +36,9 @@ interface Sender {
   /** The calls of its adds that have no reply yet, by number. */
   readonly calls: ChurnMap<number, number>;
   adds: AddResult[];
-  ended: Ended[];
+  ended: { readonly ticket: string; readonly item: ItemSnapshot | undefined }[];
+  /** Set if the pod has asked for them in this tick. */
+  unacknowledged?: string[] | undefined;
 }
 
 /** Nothing here is replicated. A pod repeats its open adds and tickets to each new primary. */
@@ -52,7 +57,8 @@ export class ForwardedAdds {
     this.#queue = queue;
   }
 
-  take(nodeId: NodeId, { round, adds, abandoned, watched }: Forward, nowMs: number): void {
+  take({ nodeId, incarnation }: Member, forward: Forward, nowMs: number): void {
+    const { round, adds, abandoned, watched, acknowledged } = forward;
     let sender = this.#senders.get(nodeId);
     if (sender?.round !== round) {
       this.forget(nodeId, nowMs);
@@ -68,6 +74,15 @@ export class ForwardedAdds {
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
     for (const ticket of watched) this.#watch(sender, ticket, this.#queue.adoptedSequence(ticket));
+    for (const ticket of acknowledged) {
+      const sequence = this.#queue.adoptedSequence(ticket);
+      if (sequence !== undefined) this.#queue.take({ type: "acknowledge", sequence }, nowMs);
+    }
+    if (!forward.wantsUnacknowledged) return;
+    sender.unacknowledged = this.#queue.unacknowledgedTickets().filter((ticket) => {
+      const issuer = parseTicket(ticket);
+      return issuer?.nodeId === nodeId && issuer.incarnation < incarnation;
+    });
   }
 
   /** Withdraws a pod's adds that wait for capacity. It repeats them if it comes back. */
@@ -79,7 +94,7 @@ export class ForwardedAdds {
   }
 
   /** @returns the effects of a tick, with Results in place of the replies to forwarded adds. */
-  route(effects: readonly DemandEffect[]): (DemandEffect | Outgoing)[] {
+  route(effects: readonly DemandEffect[], nowMs: number): (DemandEffect | Outgoing)[] {
     const routed: (DemandEffect | Outgoing)[] = [];
     for (const effect of effects) {
       if (effect.type === "outcome") this.#announce(effect.item);
@@ -91,7 +106,8 @@ export class ForwardedAdds {
       waiting?.sender.adds.push(resultOf(waiting.number, "", ""));
     }
     for (const sender of this.#senders.values()) {
-      if (sender.adds.length + sender.ended.length > 0) routed.push(...takeResults(sender));
+      const hasResults = sender.adds.length + sender.ended.length > 0 || sender.unacknowledged;
+      if (hasResults) routed.push(...takeResults(sender, nowMs));
     }
     return routed;
   }
@@ -122,7 +138,7 @@ export class ForwardedAdds {
   #watch(sender: Sender, ticket: string, sequence = 0): void {
     const item = this.#queue.item(sequence);
     if (item === undefined || item.outcome !== undefined) {
-      sender.ended.push(endedOf(ticket, item));
+      sender.ended.push({ ticket, item });
       return;
     }
     const watchers = this.#watchers.get(sequence) ?? [];
@@ -131,8 +147,12 @@ export class ForwardedAdds {
   }
 
   #announce(item: ItemSnapshot): void {
-    for (const nodeId of this.#watchers.get(item.sequence) ?? []) {
-      this.#senders.get(nodeId)?.ended.push(endedOf(item.ticket, item));
+    const { ticket, outcome } = item;
+    const watchers = this.#watchers.get(item.sequence) ?? [];
+    const issuer = (outcome?.run ?? 1) > 1 ? parseTicket(ticket)?.nodeId : undefined;
+    const isUnasked = issuer !== undefined && !watchers.includes(issuer);
+    for (const nodeId of isUnasked ? [...watchers, issuer] : watchers) {
+      this.#senders.get(nodeId)?.ended.push({ ticket, item });
     }
     this.#watchers.delete(item.sequence);
   }
@@ -157,28 +177,46 @@ function addInput(add: ForwardedAdd, call: number): DemandInput {
   return add.isLookup ? { ...input, refusal: noReceipt } : input;
 }
 
-function takeResults(sender: Sender): Outgoing[] {
-  const { nodeId: to, round } = sender;
-  const message = (adds: AddResult[], ended: Ended[]): Outgoing => {
-    const value = { $typeName: "spillway.queues.v1.Results", round, adds, ended } as const;
+function takeResults(sender: Sender, nowMs: number): Outgoing[] {
+  const { nodeId: to, round, unacknowledged } = sender;
+  const message = (part: Partial<Results>): Outgoing => {
+    const empty = { adds: [], ended: [], unacknowledged: [], endsUnacknowledged: false };
+    const value: Results = { $typeName: "spillway.queues.v1.Results", round, ...empty, ...part };
     return { type: "sendToPod", to, kind: { case: "results", value } };
   };
   const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);
-  const ended = inMessages(sender.ended, ({ outcome }) =>
-    outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes,
+  const ended = inMessages(
+    sender.ended.map(({ ticket, item }) => endedOf(ticket, item, nowMs)),
+    ({ outcome }) => (outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes),
   );
   sender.adds = [];
   sender.ended = [];
-  return [...adds.map((it) => message(it, [])), ...ended.map((it) => message([], it))];
+  sender.unacknowledged = undefined;
+  return [
+    ...adds.map((it) => message({ adds: it })),
+    ...ended.map((it) => message({ ended: it })),
+    ...inMessages(unacknowledged ?? [], () => 0).map((it) => message({ unacknowledged: it })),
+    ...(unacknowledged ? [message({ endsUnacknowledged: true })] : []),
+  ];
 }
 
 function resultOf(number: number, ticket: string, state: string): AddResult {
   return { $typeName: "spillway.queues.v1.AddResult", number, ticket, state };
 }
 
-function endedOf(ticket: string, item: ItemSnapshot | undefined): Ended {
-  const outcome = item?.outcome && outcomeToRecord(item.outcome);
-  return { $typeName: "spillway.queues.v1.Ended", ticket, state: item?.state ?? "", outcome };
+function endedOf(ticket: string, item: ItemSnapshot | undefined, nowMs: number): Ended {
+  return {
+    $typeName: "spillway.queues.v1.Ended",
+    ticket,
+    state: item?.state ?? "",
+    outcome: item?.outcome && outcomeToRecord(item.outcome),
+    provider: item?.provider,
+    submitter: item?.submitter,
+    priority: item?.priority ?? 0,
+    acquired: item?.acquired ?? 0,
+    failed: item?.failed ?? 0,
+    createdMsAgo: nowMs - (item?.createdAtMs ?? nowMs),
+  };
 }
 
 function refusalMessage({ code, detail, retryAfterMs, bound, value }: WorkRefusal): AddRefusal {

@@ -2,6 +2,7 @@
 import type {
   AddRefusal,
   AddResult,
+  Ended,
   Forward,
   ForwardedAdd,
   Results,
@@ -13,6 +14,7 @@ import {
   type DemandInput,
   type DemandOptions,
   type DemandReply,
+  type ItemSnapshot,
   itemStates,
   outcomeFromRecord,
   type Tickets,
@@ -49,8 +51,10 @@ interface PendingAdd {
   timeoutAtMs: number;
 }
 
+type Unsent = Omit<Forward, "$typeName" | "round">;
+
 export interface ForwarderComponents {
-  /** This pod's own, shared with its queue if it has one. */
+  /** This pod's own, shared with its queue if it has one. It is read for each ticket. */
   readonly tickets: Tickets;
   readonly random: Random;
   /** The Demand's current options. */
@@ -71,7 +75,8 @@ export class Forwarder {
   /** No add up to this number is pending. */
   #confirmedThrough = 0;
   #round = 0;
-  #unsent: Pick<Forward, "adds" | "abandoned" | "watched"> = nothingUnsent();
+  #unsent = nothingUnsent();
+  #unacknowledged: "unwanted" | "wanted" | "received" = "unwanted";
 
   constructor(components: ForwarderComponents, emit: (effect: QueuePodEffect) => void) {
     this.#components = components;
@@ -98,12 +103,11 @@ export class Forwarder {
       return;
     }
     this.#lastNumber += 1;
-    const { tickets } = this.#components;
     const { origin, ...sent } = refusal === undefined ? options : { origin: options.origin };
     const message: ForwardedAdd = {
       $typeName: "spillway.queues.v1.ForwardedAdd",
       number: this.#lastNumber,
-      ticket: tickets.write(tickets.next()),
+      ticket: "",
       request: refusal === undefined ? request : noBytes,
       contractTag: input.contractTag ?? 0,
       producerId: origin?.producerId ?? this.#id,
@@ -125,7 +129,24 @@ export class Forwarder {
     const pending = this.#byCall.get(call);
     if (pending === undefined) return;
     this.#remove(pending);
-    this.#unsent.abandoned.push(pending.message.number);
+    const { message } = pending;
+    if (message.ticket !== "") this.#unsent.abandoned.push(message.number);
+    else this.#unsent.adds = this.#unsent.adds.filter((it) => it !== message);
+  }
+
+  /** Whether `addedItemEnded` will follow for this ticket. */
+  awaits(ticket: string): boolean {
+    return this.#watched.get(ticket) !== undefined;
+  }
+
+  acknowledge(ticket: string): void {
+    if (this.#unsent.acknowledged.length < maxPendingAdds) this.#unsent.acknowledged.push(ticket);
+  }
+
+  watchUnacknowledged(): void {
+    if (this.#unacknowledged !== "unwanted") return;
+    this.#unacknowledged = "wanted";
+    this.#unsent.wantsUnacknowledged = true;
   }
 
   /** Begins a new round, because what was sent or responded so far may have been lost. */
@@ -134,7 +155,13 @@ export class Forwarder {
     const pending = [...this.#pending.values()];
     for (const it of pending) it.timeoutAtMs = Math.min(it.timeoutAtMs, nowMs + responseTimeoutMs);
     const adds = pending.map(({ message }) => message);
-    this.#unsent = { adds, abandoned: [], watched: [...this.#watched.values()] };
+    this.#unsent = {
+      adds,
+      abandoned: [],
+      watched: [...this.#watched.values()],
+      acknowledged: this.#unsent.acknowledged,
+      wantsUnacknowledged: this.#unacknowledged === "wanted",
+    };
   }
 
   /** Refuses the adds that have waited too long. Scans all pending adds. */
@@ -142,33 +169,33 @@ export class Forwarder {
     for (const { call, message, timeoutAtMs } of [...this.#pending.values()]) {
       if (nowMs < timeoutAtMs) continue;
       this.abandon(call);
-      const detail =
-        `The Demand's primary did not respond in ${String(responseTimeoutMs / 1_000)} s. The ` +
-        `item may exist with the ticket ${message.ticket}. Look it up, or repeat the add with an ` +
-        "idempotency key.";
-      const refusal = { code: "QUEUE_AWAY", detail, value: message.ticket } as const;
-      this.#emit({ type: "reply", call, reply: { kind: "refused", refusal } });
+      this.#emit({ type: "reply", call, reply: { kind: "refused", refusal: timedOut(message) } });
     }
   }
 
-  /** @returns the messages for the primary. */
+  /** Tickets are made only now, when the queue is known. @returns the messages for its primary. */
   flush(): Forward[] {
-    const { adds, abandoned, watched } = this.#unsent;
-    if (adds.length + abandoned.length + watched.length === 0) return [];
+    const { adds, abandoned, watched, acknowledged, wantsUnacknowledged } = this.#unsent;
+    const entries = adds.length + abandoned.length + watched.length + acknowledged.length;
+    if (entries === 0 && !wantsUnacknowledged) return [];
     this.#unsent = nothingUnsent();
+    const { tickets } = this.#components;
+    for (const add of adds) add.ticket ||= tickets.write(tickets.next());
     const $typeName = "spillway.queues.v1.Forward";
     const empty = { $typeName, round: this.#round, ...nothingUnsent() } as const;
     return [
       ...inMessages(adds, ({ request }) => request.length).map((it) => ({ ...empty, adds: it })),
       ...inMessages(abandoned, () => 0).map((it) => ({ ...empty, abandoned: it })),
       ...inMessages(watched, () => 0).map((it) => ({ ...empty, watched: it })),
+      ...inMessages(acknowledged, () => 0).map((it) => ({ ...empty, acknowledged: it })),
+      ...(wantsUnacknowledged ? [{ ...empty, wantsUnacknowledged }] : []),
     ];
   }
 
   /** Ignores results of an earlier round: the add may have had another result since. */
-  receive({ round, adds, ended }: Results): void {
-    if (round !== this.#round) return;
-    for (const result of adds) {
+  receive(results: Results, nowMs: number): void {
+    if (results.round !== this.#round) return;
+    for (const result of results.adds) {
       const pending = this.#pending.get(result.number);
       if (pending === undefined) continue;
       if (result.ticket === "" && result.refusal === undefined) {
@@ -179,11 +206,17 @@ export class Forwarder {
       if (result.refusal === undefined) this.#watched.set(result.ticket, result.ticket);
       this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
     }
-    for (const { ticket, state: name, outcome } of ended) {
-      if (!this.#watched.delete(ticket)) continue;
-      const state = itemStates.find((it) => it === name);
-      this.#emit({ type: "addedItemEnded", ticket, state, outcome: outcomeFromRecord(outcome) });
+    for (const ended of results.ended) {
+      const { ticket, outcome } = ended;
+      // Nobody awaits the outcome of a redriven item, so it is sent unasked.
+      if (!this.#watched.delete(ticket) && (outcome?.run ?? 1) === 1) continue;
+      this.#emit({ type: "addedItemEnded", ticket, item: snapshotOf(ended, nowMs) });
     }
+    for (const ticket of results.unacknowledged) {
+      this.#watched.set(ticket, ticket);
+      this.#unsent.watched.push(ticket);
+    }
+    if (results.endsUnacknowledged) this.#unacknowledged = "received";
   }
 
   #remove({ call, message }: PendingAdd): void {
@@ -211,8 +244,43 @@ export class Forwarder {
   }
 }
 
-function nothingUnsent(): Pick<Forward, "adds" | "abandoned" | "watched"> {
-  return { adds: [], abandoned: [], watched: [] };
+function nothingUnsent(): Unsent {
+  return { adds: [], abandoned: [], watched: [], acknowledged: [], wantsUnacknowledged: false };
+}
+
+function timedOut({ ticket }: ForwardedAdd): WorkRefusal {
+  const time = `${String(responseTimeoutMs / 1_000)} s`;
+  if (ticket === "") {
+    const detail =
+      `The Demand has had no primary for ${time}, so the item was not added. Try again. If this ` +
+      "lasts, run `spillway status`.";
+    return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
+  }
+  const detail =
+    `The Demand's primary did not respond in ${time}. The item may exist with the ticket ` +
+    `${ticket}. Look it up, or repeat the add with an idempotency key.`;
+  return { code: "QUEUE_AWAY", detail, value: ticket };
+}
+
+function snapshotOf(ended: Ended, nowMs: number): ItemSnapshot | undefined {
+  const { ticket, acquired, failed, priority, provider, submitter } = ended;
+  const state = itemStates.find((it) => it === ended.state);
+  const outcome = outcomeFromRecord(ended.outcome);
+  if (state === undefined || outcome === undefined) return undefined;
+  return {
+    sequence: 0,
+    ticket,
+    state,
+    acquired,
+    failed,
+    priority,
+    createdAtMs: nowMs - ended.createdMsAgo,
+    delayedUntilMs: undefined,
+    provider,
+    progress: undefined,
+    submitter,
+    outcome,
+  };
 }
 
 function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAdd): DemandReply {

@@ -2,7 +2,7 @@
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandPod, Member, Term, TermRequest } from "../../../runtime/pure/queue-term.ts";
-import type { DemandEffect, DemandInput, ItemState, Outcome } from "../engine/index.ts";
+import type { DemandEffect, DemandInput, ItemSnapshot } from "../engine/index.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;
 
@@ -16,12 +16,16 @@ export interface Outgoing {
 /** The inputs that only the primary's queue can take. `call` must be positive. */
 export type PrimaryInput = Exclude<
   DemandInput,
-  { readonly type: "add" | "addCancelled" | "drain" | "close" }
+  { readonly type: "add" | "addCancelled" | "acknowledge" | "drain" | "close" }
 >;
 
 export type QueuePodInput =
   /** Works at every pod. The reply has `sequence` 0, because only the primary has the item. */
   | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
+  /** The named producer has handled this outcome. It may be lost in a failover. */
+  | { readonly type: "acknowledgeTicket"; readonly ticket: string }
+  /** Also awaits the unacknowledged outcomes that earlier incarnations of this pod awaited. */
+  | { readonly type: "watchUnacknowledged" }
   /** At any other pod than the primary, a channel is closed and a call is refused. */
   | PrimaryInput
   /** What the authority says. `pods` includes this pod, and the term's members that have ended. */
@@ -46,10 +50,10 @@ export type QueuePodEffect =
   | { readonly type: "requestTerm"; readonly request: TermRequest }
   /** `report()` has changed, and perhaps `term`. Tell the authority, and announce the primary. */
   | { readonly type: "reportChanged" }
-  /** An item that this pod added has ended. `state` is undefined if the queue has lost it. */
+  /** An item that this pod added has ended. `item` is undefined if the queue does not have it. */
   | {
       readonly type: "addedItemEnded";
       readonly ticket: string;
-      readonly state: ItemState | undefined;
-      readonly outcome: Outcome | undefined;
+      /** Its `sequence` is 0. */
+      readonly item: ItemSnapshot | undefined;
     };

@@ -107,7 +107,7 @@ export class Primary {
 
   /** Ends the queue's tick, and holds its effects. */
   finish(nowMs: number): void {
-    const effects = this.adds.route(this.queue.finish(nowMs));
+    const effects = this.adds.route(this.queue.finish(nowMs), nowMs);
     const changes = this.queue.takeChanges();
     if (effects.length === 0 && changes.size === 0) return;
     this.#tick += 1;

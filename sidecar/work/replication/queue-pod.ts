@@ -149,6 +149,16 @@ export class QueuePod {
     return this.#primary?.isRedundant(nowMs) ?? false;
   }
 
+  /** Whether this pod is the primary, and has waited for its backup for a long time. */
+  isStalled(nowMs: number): boolean {
+    return nowMs - (this.#primary?.silentSinceMs ?? Infinity) >= patience.primary.witnessedMs;
+  }
+
+  /** Whether `addedItemEnded` will follow for this ticket. */
+  awaits(ticket: string): boolean {
+    return this.#forwarder.awaits(ticket);
+  }
+
   report(): PodReport {
     const isCurrent = this.#phase.name === "backup";
     const isStopping = this.#isStopping;
@@ -173,6 +183,12 @@ export class QueuePod {
         return;
       case "addCancelled":
         this.#forwarder.abandon(input.call);
+        return;
+      case "acknowledgeTicket":
+        this.#forwarder.acknowledge(input.ticket);
+        return;
+      case "watchUnacknowledged":
+        this.#forwarder.watchUnacknowledged();
         return;
       case "authority":
         this.#witnesses.setPods(input.pods);
@@ -268,10 +284,10 @@ export class QueuePod {
     const phase = this.#phase;
     if (kind.case === "changes") this.#store(from, kind.value, nowMs);
     else if (kind.case === "confirmed") this.#primary?.confirm(from, kind.value, nowMs);
-    else if (kind.case === "results") this.#forwarder.receive(kind.value);
+    else if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
     else if (kind.case === "probe") this.#send(from.nodeId, alive, nowMs);
     else if (kind.case !== "forward") return;
-    else if (phase.name === "primary") phase.primary.adds.take(from.nodeId, kind.value, nowMs);
+    else if (phase.name === "primary") phase.primary.adds.take(from, kind.value, nowMs);
     else if (phase.name === "handingOver")
       phase.deferred.push({ type: "podMessage", from, message });
     else this.#send(from.nodeId, alive, nowMs);

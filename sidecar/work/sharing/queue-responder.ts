@@ -98,7 +98,7 @@ export class QueueResponder implements ChannelHandler {
 
   async #respond(kind: ToQueue["kind"]): Promise<QueueResponse> {
     // A request type from a newer version. Its sender expects that older pods do not know it.
-    if (kind.case === undefined) return notHere;
+    if (kind.case === undefined || kind.case === "describe") return notHere;
     if (kind.case === "item") return this.#item(kind.value);
     if (kind.case === "list") return this.#list(kind.value);
     if (kind.case === "deadItems") return this.#deadItems(kind.value);

@@ -167,7 +167,7 @@ export class SimPod extends SimProcess {
       this.#calls.delete(effect.call);
       if (call !== undefined) promises.addEnded(call, effect.reply);
     } else if (effect.type === "addedItemEnded") {
-      promises.outcomeArrived(this, effect.ticket, effect.state);
+      promises.outcomeArrived(this, effect.ticket, effect.item?.state);
     } else if (effect.type === "requestTerm") {
       this.#listener.requestTerm(this, effect.request);
     } else if (effect.type === "reportChanged") {

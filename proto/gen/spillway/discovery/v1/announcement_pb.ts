@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/discovery/v1/announcement.proto.
  */
 export const file_spillway_discovery_v1_announcement: GenFile = /*@__PURE__*/
-  fileDesc("CihzcGlsbHdheS9kaXNjb3ZlcnkvdjEvYW5ub3VuY2VtZW50LnByb3RvEhVzcGlsbHdheS5kaXNjb3ZlcnkudjEiSQoSU2lnbmVkQW5ub3VuY2VtZW50Eg8KB3ZlcnNpb24YASABKA0SFAoMYW5ub3VuY2VtZW50GAIgASgMEgwKBG1hcmsYAyABKAwizwIKDEFubm91bmNlbWVudBISCgpjbHVzdGVyX2lkGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhAKCHNlcXVlbmNlGAUgASgEEhIKCnNlbnRfYXRfbXMYBiABKAQSEQoJYWRkcmVzc2VzGAcgAygJEhQKDHNlc3Npb25fcG9ydBgIIAEoDRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgJIAEoDBI1CgdkZW1hbmRzGAogAygLMiQuc3BpbGx3YXkuZGlzY292ZXJ5LnYxLkRlbWFuZFN1bW1hcnkSDgoGdHRsX21zGAsgASgNEg8KB2dvb2RieWUYDCABKAgSFAoMcGFja2V0X2luZGV4GA0gASgNEhQKDHBhY2tldF9jb3VudBgOIAEoDSKAAQoNRGVtYW5kU3VtbWFyeRISCgpyb3V0ZV9oYXNoGAEgASgGEgwKBG5hbWUYAiABKAkSGQoRZGVzaXJlZF9wcm92aWRlcnMYAyABKA0SFQoNbWF4X3Byb3ZpZGVycxgEIAEoDRIbChNjb25uZWN0ZWRfcHJvdmlkZXJzGAUgASgNYgZwcm90bzM");
+  fileDesc("CihzcGlsbHdheS9kaXNjb3ZlcnkvdjEvYW5ub3VuY2VtZW50LnByb3RvEhVzcGlsbHdheS5kaXNjb3ZlcnkudjEiSQoSU2lnbmVkQW5ub3VuY2VtZW50Eg8KB3ZlcnNpb24YASABKA0SFAoMYW5ub3VuY2VtZW50GAIgASgMEgwKBG1hcmsYAyABKAwizwIKDEFubm91bmNlbWVudBISCgpjbHVzdGVyX2lkGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhAKCHNlcXVlbmNlGAUgASgEEhIKCnNlbnRfYXRfbXMYBiABKAQSEQoJYWRkcmVzc2VzGAcgAygJEhQKDHNlc3Npb25fcG9ydBgIIAEoDRIfChdjZXJ0aWZpY2F0ZV9maW5nZXJwcmludBgJIAEoDBI1CgdkZW1hbmRzGAogAygLMiQuc3BpbGx3YXkuZGlzY292ZXJ5LnYxLkRlbWFuZFN1bW1hcnkSDgoGdHRsX21zGAsgASgNEg8KB2dvb2RieWUYDCABKAgSFAoMcGFja2V0X2luZGV4GA0gASgNEhQKDHBhY2tldF9jb3VudBgOIAEoDSLAAQoNRGVtYW5kU3VtbWFyeRISCgpyb3V0ZV9oYXNoGAEgASgGEgwKBG5hbWUYAiABKAkSGQoRZGVzaXJlZF9wcm92aWRlcnMYAyABKA0SFQoNbWF4X3Byb3ZpZGVycxgEIAEoDRIbChNjb25uZWN0ZWRfcHJvdmlkZXJzGAUgASgNEhUKDWlzX3JlcGxpY2F0ZWQYBiABKAgSEAoIcXVldWVfaWQYByABKAESFQoNcHJpbWFyeV9zaW5jZRgIIAEoAWIGcHJvdG8z");
 
 /**
  * The packet: an encoded Announcement and its MAC.
@@ -204,6 +204,27 @@ export type DemandSummary = Message<"spillway.discovery.v1.DemandSummary"> & {
    * @generated from field: uint32 connected_providers = 5;
    */
   connectedProviders: number;
+
+  /**
+   * The Demand has one queue for all its pods. Workers connect only to its primary.
+   *
+   * @generated from field: bool is_replicated = 6;
+   */
+  isReplicated: boolean;
+
+  /**
+   * Only at that primary: see spillway.queues.v1.Term.queue_id.
+   *
+   * @generated from field: double queue_id = 7;
+   */
+  queueId: number;
+
+  /**
+   * Only at that primary: the number of the term in which it became it. 0 at all other pods.
+   *
+   * @generated from field: double primary_since = 8;
+   */
+  primarySince: number;
 };
 
 /**

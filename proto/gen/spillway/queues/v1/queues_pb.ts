@@ -18,7 +18,7 @@ import type { JsonObject, Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/queues.proto.
  */
 export const file_spillway_queues_v1_queues: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEizwMKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IABIsCgRsaXN0GAggASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxpc3RDYWxsSAASNwoKZGVhZF9pdGVtcxgJIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNDYWxsSAASOQoNZmluZF9yZWNlaXB0cxgKIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5GaW5kUmVjZWlwdHNIAEIGCgRraW5kIq0ECglGcm9tUXVldWUSDAoEY2FsbBgBIAEoBBIoCgRpdGVtGAIgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1IABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlZnVzZWRIABIyCglleHBsYWluZWQYBCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuRXhwbGFpbmVkSAASLgoHb2ZmZXJlZBgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PZmZlcmVkSAASKAoEa2VwdBgGIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5LZXB0SAASKgoFdGFrZW4YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuVGFrZW5IABIsCgZlbmRpbmcYCCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRW5kaW5nSAASLgoHY2xhaW1lZBgJIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DbGFpbWVkSAASKAoEcGFnZRgKIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5QYWdlSAASPAoPZGVhZF9pdGVtc19kb25lGAsgASgLMiEuc3BpbGx3YXkucXVldWVzLnYxLkRlYWRJdGVtc0RvbmVIABIwCghyZWNlaXB0cxgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlaXB0c0gAQgYKBGtpbmQiBwoFT2ZmZXIiRAoHT2ZmZXJlZBISCgppc193aWxsaW5nGAEgASgIEhIKCnJ1bm5pbmdfbXMYAiABKAESEQoJaXNfZW5kaW5nGAMgASgIIlYKB1JlY29yZHMSDAoEY29weRgBIAEoDRIrCgdyZWNvcmRzGAIgAygLMhouc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZBIQCghpc193aG9sZRgDIAEoCCJCCgZSZWNvcmQSEAoIc2VxdWVuY2UYASABKAQSJgoEaXRlbRgCIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtIgYKBEtlcHQiRgoER2l2ZRIMCgRjb3B5GAEgASgNEjAKBmxlYXNlcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5SdW5uaW5nTGVhc2UioQEKDFJ1bm5pbmdMZWFzZRIQCghzZXF1ZW5jZRgBIAEoBBIQCghkZWxpdmVyeRgCIAEoDRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhIKCmNhcGFiaWxpdHkYBSABKAkSFwoKcnVubmluZ19tcxgGIAEoAUgAiAEBEgsKA2VuZBgoIAEoCUINCgtfcnVubmluZ19tcyJMCgVUYWtlbhITCgtpbmNhcm5hdGlvbhgBIAEoBBIuCgZsZWFzZXMYAiADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuTW92ZWRMZWFzZSJkCgpNb3ZlZExlYXNlEhUKDWZyb21fc2VxdWVuY2UYASABKAQSFQoNZnJvbV9kZWxpdmVyeRgCIAEoDRITCgt0b19zZXF1ZW5jZRgDIAEoBBITCgt0b19kZWxpdmVyeRgEIAEoDSIWCgZGb3JnZXQSDAoEY29weRgBIAEoDSIICgZFbmRpbmciTAoFQ2xhaW0SDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIMCgRjb3B5GAMgASgNEg8KB3RpY2tldHMYBCADKAkiLAoHQ2xhaW1lZBIQCghpc19vbGRlchgBIAEoCBIPCgd0aWNrZXRzGAIgAygJIj4KDEZpbmRSZWNlaXB0cxITCgtwcm9kdWNlcl9pZBgBIAEoCRIZChFjb25maXJtZWRfdGhyb3VnaBgCIAEoASI5CghSZWNlaXB0cxItCghyZWNlaXB0cxgBIAMoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlaXB0IikKB1JlY2VpcHQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCSJVCghMaXN0Q2FsbBINCgVsaW1pdBgBIAEoDRISCgVzdGF0ZRgCIAEoCUgAiAEBEhIKBWFmdGVyGAMgASgJSAGIAQFCCAoGX3N0YXRlQggKBl9hZnRlciI9CgRQYWdlEicKBWl0ZW1zGAEgAygLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCCJzCg1EZWFkSXRlbXNDYWxsEg8KB2Rpc2NhcmQYASABKAgSDQoFbGltaXQYAiABKA0SDwoHdGlja2V0cxgDIAMoCRIRCgRjb2RlGAQgASgJSACIAQESFQoNb2xkZXJfdGhhbl9tcxgFIAEoAUIHCgVfY29kZSIrCg1EZWFkSXRlbXNEb25lEgwKBGRvbmUYASABKA0SDAoEbGVmdBgCIAEoDSJXCghJdGVtQ2FsbBIOCgZ0aWNrZXQYASABKAkSKgoEdmVyYhgCIAEoDjIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtVmVyYhIPCgd3YWl0X21zGAMgASgNIlcKB1JlZnVzZWQSDAoEY29kZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSGwoOcmV0cnlfYWZ0ZXJfbXMYAyABKA1IAIgBAUIRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoJRXhwbGFpbmVkEg0KBXN0YXRlGAEgASgJEisKB3JlYXNvbnMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVhc29uIk8KBlJlYXNvbhIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSJgoFZmFjdHMYAyABKAsyFy5nb29nbGUucHJvdG9idWYuU3RydWN0IqQJCgRJdGVtEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIQCghwcmlvcml0eRgDIAEoDRIWCg5jcmVhdGVkX21zX2FnbxgEIAEoARIQCghhY3F1aXJlZBgFIAEoDRIOCgZmYWlsZWQYBiABKA0SCwoDcnVuGAcgASgNEhMKC3JlYWR5X2luX21zGAggASgBEhYKCXN1Ym1pdHRlchgJIAEoCUgAiAEBEhUKCHByb3ZpZGVyGAogASgJSAGIAQESLgoIcHJvZ3Jlc3MYCyABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3MSLAoHb3V0Y29tZRgMIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEg8KB3JlcXVlc3QYDSABKAwSMAoGZXJyb3JzGA4gAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkF0dGVtcHRFcnJvchIQCghkZWxpdmVyeRgPIAEoDRIbCg5kZWFkbGluZV9pbl9tcxgQIAEoAUgCiAEBEhgKC2xpZmV0aW1lX21zGBEgASgBSAOIAQESGQoMb3JkZXJpbmdfa2V5GBIgASgJSASIAQESHAoPaWRlbXBvdGVuY3lfa2V5GBMgASgJSAWIAQESDgoGZGlnZXN0GBQgASgJEhMKC3RyYWNlcGFyZW50GBUgASgJEhQKDHJlYWR5X21zX2FnbxgWIAEoARIQCghwb3NpdGlvbhgXIAEoARITCgtpbnRlcnJ1cHRlZBgYIAEoDRITCgtwcm9kdWNlcl9pZBgZIAEoCRISCgphZGRfbnVtYmVyGBogASgBEhMKC3JlY2VpcHRfZm9yGBsgASgJEhQKDGNvbnRyYWN0X3RhZxgcIAEoDRIvCgVsZWFzZRgoIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5SdW5uaW5nTGVhc2USGwoOb3V0Y29tZV9udW1iZXIYKSABKAFIBogBARIZCgxlbmRlZF9tc19hZ28YKiABKAFIB4gBARIOCgZ3b3JrZXIYHSABKAkSFgoOc3RhcnRlZF9tc19hZ28YHiABKAESEwoLZHVyYXRpb25fbXMYHyABKAESGQoMZmFpcm5lc3Nfa2V5GDIgASgJSAiIAQESFwoKdW5pcXVlX2tleRgzIAEoCUgJiAEBEhUKCHNjaGVkdWxlGDQgASgJSAqIAQESHgoRc2NoZWR1bGVfZXBvY2hfbXMYNSABKAFIC4gBARIaCg1za2lwcGVkX3RpbWVzGDYgASgBSAyIAQFCDAoKX3N1Ym1pdHRlckILCglfcHJvdmlkZXJCEQoPX2RlYWRsaW5lX2luX21zQg4KDF9saWZldGltZV9tc0IPCg1fb3JkZXJpbmdfa2V5QhIKEF9pZGVtcG90ZW5jeV9rZXlCEQoPX291dGNvbWVfbnVtYmVyQg8KDV9lbmRlZF9tc19hZ29CDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUILCglfc2NoZWR1bGVCFAoSX3NjaGVkdWxlX2Vwb2NoX21zQhAKDl9za2lwcGVkX3RpbWVzIi0KCFByb2dyZXNzEgwKBHRleHQYASABKAkSEwoLc2FpZF9tc19hZ28YAiABKAEimgEKB091dGNvbWUSCwoDcnVuGAEgASgNEhAKBnJlc3VsdBgCIAEoDEgAEjUKBWVycm9yGAMgASgLMiQuc3BpbGx3YXkucXVldWVzLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIxCgZzeXN0ZW0YBCABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuU3lzdGVtRXJyb3JIAEIGCgRraW5kIlUKEEFwcGxpY2F0aW9uRXJyb3ISDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCXJldHJ5YWJsZRgDIAEoCBIPCgdkZXRhaWxzGAQgASgJIiwKC1N5c3RlbUVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCSJ4CgxBdHRlbXB0RXJyb3ISEQoEY29kZRgBIAEoCUgAiAEBEg8KB21lc3NhZ2UYAiABKAkSDgoGd29ya2VyGAMgASgJEhYKDnN0YXJ0ZWRfbXNfYWdvGAQgASgBEhMKC2R1cmF0aW9uX21zGAUgASgBQgcKBV9jb2RlKn0KCEl0ZW1WZXJiEhkKFUlURU1fVkVSQl9VTlNQRUNJRklFRBAAEhIKDklURU1fVkVSQl9MT09LEAESFQoRSVRFTV9WRVJCX0VYUExBSU4QAhIUChBJVEVNX1ZFUkJfQ0FOQ0VMEAMSFQoRSVRFTV9WRVJCX1JFRFJJVkUQBGIGcHJvdG8z", [file_google_protobuf_struct]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcXVldWVzLnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEigQQKB1RvUXVldWUSDAoEY2FsbBgBIAEoBBIsCgRpdGVtGAIgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1DYWxsSAASKgoFb2ZmZXIYAyABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuT2ZmZXJIABIuCgdyZWNvcmRzGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZHNIABIoCgRnaXZlGAUgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLkdpdmVIABIsCgZmb3JnZXQYBiABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuRm9yZ2V0SAASKgoFY2xhaW0YByABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQ2xhaW1IABIsCgRsaXN0GAggASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxpc3RDYWxsSAASNwoKZGVhZF9pdGVtcxgJIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EZWFkSXRlbXNDYWxsSAASOQoNZmluZF9yZWNlaXB0cxgKIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5GaW5kUmVjZWlwdHNIABIwCghkZXNjcmliZRgLIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5EZXNjcmliZUgAQgYKBGtpbmQi4QQKCUZyb21RdWV1ZRIMCgRjYWxsGAEgASgEEigKBGl0ZW0YAiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuSXRlbUgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVmdXNlZEgAEjIKCWV4cGxhaW5lZBgEIAEoCzIdLnNwaWxsd2F5LnF1ZXVlcy52MS5FeHBsYWluZWRIABIuCgdvZmZlcmVkGAUgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLk9mZmVyZWRIABIoCgRrZXB0GAYgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLktlcHRIABIqCgV0YWtlbhgHIAEoCzIZLnNwaWxsd2F5LnF1ZXVlcy52MS5UYWtlbkgAEiwKBmVuZGluZxgIIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5FbmRpbmdIABIuCgdjbGFpbWVkGAkgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkNsYWltZWRIABIoCgRwYWdlGAogASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlBhZ2VIABI8Cg9kZWFkX2l0ZW1zX2RvbmUYCyABKAsyIS5zcGlsbHdheS5xdWV1ZXMudjEuRGVhZEl0ZW1zRG9uZUgAEjAKCHJlY2VpcHRzGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLlJlY2VpcHRzSAASMgoJZGVzY3JpYmVkGA0gASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkRlc2NyaWJlZEgAQgYKBGtpbmQiCgoIRGVzY3JpYmUiGQoJRGVzY3JpYmVkEgwKBGpzb24YASABKAkiBwoFT2ZmZXIiRAoHT2ZmZXJlZBISCgppc193aWxsaW5nGAEgASgIEhIKCnJ1bm5pbmdfbXMYAiABKAESEQoJaXNfZW5kaW5nGAMgASgIIlYKB1JlY29yZHMSDAoEY29weRgBIAEoDRIrCgdyZWNvcmRzGAIgAygLMhouc3BpbGx3YXkucXVldWVzLnYxLlJlY29yZBIQCghpc193aG9sZRgDIAEoCCJCCgZSZWNvcmQSEAoIc2VxdWVuY2UYASABKAQSJgoEaXRlbRgCIAEoCzIYLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtIgYKBEtlcHQiRgoER2l2ZRIMCgRjb3B5GAEgASgNEjAKBmxlYXNlcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5SdW5uaW5nTGVhc2UioQEKDFJ1bm5pbmdMZWFzZRIQCghzZXF1ZW5jZRgBIAEoBBIQCghkZWxpdmVyeRgCIAEoDRIPCgdub2RlX2lkGAMgASgJEhMKC2luY2FybmF0aW9uGAQgASgEEhIKCmNhcGFiaWxpdHkYBSABKAkSFwoKcnVubmluZ19tcxgGIAEoAUgAiAEBEgsKA2VuZBgoIAEoCUINCgtfcnVubmluZ19tcyJMCgVUYWtlbhITCgtpbmNhcm5hdGlvbhgBIAEoBBIuCgZsZWFzZXMYAiADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuTW92ZWRMZWFzZSJkCgpNb3ZlZExlYXNlEhUKDWZyb21fc2VxdWVuY2UYASABKAQSFQoNZnJvbV9kZWxpdmVyeRgCIAEoDRITCgt0b19zZXF1ZW5jZRgDIAEoBBITCgt0b19kZWxpdmVyeRgEIAEoDSIWCgZGb3JnZXQSDAoEY29weRgBIAEoDSIICgZFbmRpbmciTAoFQ2xhaW0SDwoHbm9kZV9pZBgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBIMCgRjb3B5GAMgASgNEg8KB3RpY2tldHMYBCADKAkiLAoHQ2xhaW1lZBIQCghpc19vbGRlchgBIAEoCBIPCgd0aWNrZXRzGAIgAygJIj4KDEZpbmRSZWNlaXB0cxITCgtwcm9kdWNlcl9pZBgBIAEoCRIZChFjb25maXJtZWRfdGhyb3VnaBgCIAEoASI5CghSZWNlaXB0cxItCghyZWNlaXB0cxgBIAMoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlaXB0IikKB1JlY2VpcHQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCSJVCghMaXN0Q2FsbBINCgVsaW1pdBgBIAEoDRISCgVzdGF0ZRgCIAEoCUgAiAEBEhIKBWFmdGVyGAMgASgJSAGIAQFCCAoGX3N0YXRlQggKBl9hZnRlciI9CgRQYWdlEicKBWl0ZW1zGAEgAygLMhguc3BpbGx3YXkucXVldWVzLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCCJzCg1EZWFkSXRlbXNDYWxsEg8KB2Rpc2NhcmQYASABKAgSDQoFbGltaXQYAiABKA0SDwoHdGlja2V0cxgDIAMoCRIRCgRjb2RlGAQgASgJSACIAQESFQoNb2xkZXJfdGhhbl9tcxgFIAEoAUIHCgVfY29kZSIrCg1EZWFkSXRlbXNEb25lEgwKBGRvbmUYASABKA0SDAoEbGVmdBgCIAEoDSJXCghJdGVtQ2FsbBIOCgZ0aWNrZXQYASABKAkSKgoEdmVyYhgCIAEoDjIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtVmVyYhIPCgd3YWl0X21zGAMgASgNIlcKB1JlZnVzZWQSDAoEY29kZRgBIAEoCRIOCgZkZXRhaWwYAiABKAkSGwoOcmV0cnlfYWZ0ZXJfbXMYAyABKA1IAIgBAUIRCg9fcmV0cnlfYWZ0ZXJfbXMiRwoJRXhwbGFpbmVkEg0KBXN0YXRlGAEgASgJEisKB3JlYXNvbnMYAiADKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuUmVhc29uIk8KBlJlYXNvbhIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSJgoFZmFjdHMYAyABKAsyFy5nb29nbGUucHJvdG9idWYuU3RydWN0IqQJCgRJdGVtEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIQCghwcmlvcml0eRgDIAEoDRIWCg5jcmVhdGVkX21zX2FnbxgEIAEoARIQCghhY3F1aXJlZBgFIAEoDRIOCgZmYWlsZWQYBiABKA0SCwoDcnVuGAcgASgNEhMKC3JlYWR5X2luX21zGAggASgBEhYKCXN1Ym1pdHRlchgJIAEoCUgAiAEBEhUKCHByb3ZpZGVyGAogASgJSAGIAQESLgoIcHJvZ3Jlc3MYCyABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3MSLAoHb3V0Y29tZRgMIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEg8KB3JlcXVlc3QYDSABKAwSMAoGZXJyb3JzGA4gAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkF0dGVtcHRFcnJvchIQCghkZWxpdmVyeRgPIAEoDRIbCg5kZWFkbGluZV9pbl9tcxgQIAEoAUgCiAEBEhgKC2xpZmV0aW1lX21zGBEgASgBSAOIAQESGQoMb3JkZXJpbmdfa2V5GBIgASgJSASIAQESHAoPaWRlbXBvdGVuY3lfa2V5GBMgASgJSAWIAQESDgoGZGlnZXN0GBQgASgJEhMKC3RyYWNlcGFyZW50GBUgASgJEhQKDHJlYWR5X21zX2FnbxgWIAEoARIQCghwb3NpdGlvbhgXIAEoARITCgtpbnRlcnJ1cHRlZBgYIAEoDRITCgtwcm9kdWNlcl9pZBgZIAEoCRISCgphZGRfbnVtYmVyGBogASgBEhMKC3JlY2VpcHRfZm9yGBsgASgJEhQKDGNvbnRyYWN0X3RhZxgcIAEoDRIvCgVsZWFzZRgoIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5SdW5uaW5nTGVhc2USGwoOb3V0Y29tZV9udW1iZXIYKSABKAFIBogBARIZCgxlbmRlZF9tc19hZ28YKiABKAFIB4gBARIOCgZ3b3JrZXIYHSABKAkSFgoOc3RhcnRlZF9tc19hZ28YHiABKAESEwoLZHVyYXRpb25fbXMYHyABKAESGQoMZmFpcm5lc3Nfa2V5GDIgASgJSAiIAQESFwoKdW5pcXVlX2tleRgzIAEoCUgJiAEBEhUKCHNjaGVkdWxlGDQgASgJSAqIAQESHgoRc2NoZWR1bGVfZXBvY2hfbXMYNSABKAFIC4gBARIaCg1za2lwcGVkX3RpbWVzGDYgASgBSAyIAQFCDAoKX3N1Ym1pdHRlckILCglfcHJvdmlkZXJCEQoPX2RlYWRsaW5lX2luX21zQg4KDF9saWZldGltZV9tc0IPCg1fb3JkZXJpbmdfa2V5QhIKEF9pZGVtcG90ZW5jeV9rZXlCEQoPX291dGNvbWVfbnVtYmVyQg8KDV9lbmRlZF9tc19hZ29CDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUILCglfc2NoZWR1bGVCFAoSX3NjaGVkdWxlX2Vwb2NoX21zQhAKDl9za2lwcGVkX3RpbWVzIi0KCFByb2dyZXNzEgwKBHRleHQYASABKAkSEwoLc2FpZF9tc19hZ28YAiABKAEimgEKB091dGNvbWUSCwoDcnVuGAEgASgNEhAKBnJlc3VsdBgCIAEoDEgAEjUKBWVycm9yGAMgASgLMiQuc3BpbGx3YXkucXVldWVzLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIxCgZzeXN0ZW0YBCABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuU3lzdGVtRXJyb3JIAEIGCgRraW5kIlUKEEFwcGxpY2F0aW9uRXJyb3ISDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCXJldHJ5YWJsZRgDIAEoCBIPCgdkZXRhaWxzGAQgASgJIiwKC1N5c3RlbUVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCSJ4CgxBdHRlbXB0RXJyb3ISEQoEY29kZRgBIAEoCUgAiAEBEg8KB21lc3NhZ2UYAiABKAkSDgoGd29ya2VyGAMgASgJEhYKDnN0YXJ0ZWRfbXNfYWdvGAQgASgBEhMKC2R1cmF0aW9uX21zGAUgASgBQgcKBV9jb2RlKn0KCEl0ZW1WZXJiEhkKFUlURU1fVkVSQl9VTlNQRUNJRklFRBAAEhIKDklURU1fVkVSQl9MT09LEAESFQoRSVRFTV9WRVJCX0VYUExBSU4QAhIUChBJVEVNX1ZFUkJfQ0FOQ0VMEAMSFQoRSVRFTV9WRVJCX1JFRFJJVkUQBGIGcHJvdG8z", [file_google_protobuf_struct]);
 
 /**
  * A request.
@@ -109,6 +109,14 @@ export type ToQueue = Message<"spillway.queues.v1.ToQueue"> & {
      */
     value: FindReceipts;
     case: "findReceipts";
+  } | {
+    /**
+     * Asks the primary of a replicated queue for its counts, providers and schedules.
+     *
+     * @generated from field: spillway.queues.v1.Describe describe = 11;
+     */
+    value: Describe;
+    case: "describe";
   } | { case: undefined; value?: undefined };
 };
 
@@ -220,6 +228,14 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
      */
     value: Receipts;
     case: "receipts";
+  } | {
+    /**
+     * Response to ToQueue.describe.
+     *
+     * @generated from field: spillway.queues.v1.Described described = 13;
+     */
+    value: Described;
+    case: "described";
   } | { case: undefined; value?: undefined };
 };
 
@@ -229,6 +245,42 @@ export type FromQueue = Message<"spillway.queues.v1.FromQueue"> & {
  */
 export const FromQueueSchema: GenMessage<FromQueue> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_queues, 1);
+
+/**
+ * See ToQueue.describe.
+ *
+ * @generated from message spillway.queues.v1.Describe
+ */
+export type Describe = Message<"spillway.queues.v1.Describe"> & {
+};
+
+/**
+ * Describes the message spillway.queues.v1.Describe.
+ * Use `create(DescribeSchema)` to create a new message.
+ */
+export const DescribeSchema: GenMessage<Describe> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 2);
+
+/**
+ * See FromQueue.described.
+ *
+ * @generated from message spillway.queues.v1.Described
+ */
+export type Described = Message<"spillway.queues.v1.Described"> & {
+  /**
+   * The Demand as the HTTP API shows it.
+   *
+   * @generated from field: string json = 1;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message spillway.queues.v1.Described.
+ * Use `create(DescribedSchema)` to create a new message.
+ */
+export const DescribedSchema: GenMessage<Described> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_queues, 3);
 
 /**
  * See ToQueue.offer.
@@ -243,7 +295,7 @@ export type Offer = Message<"spillway.queues.v1.Offer"> & {
  * Use `create(OfferSchema)` to create a new message.
  */
 export const OfferSchema: GenMessage<Offer> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 2);
+  messageDesc(file_spillway_queues_v1_queues, 4);
 
 /**
  * See FromQueue.offered.
@@ -278,7 +330,7 @@ export type Offered = Message<"spillway.queues.v1.Offered"> & {
  * Use `create(OfferedSchema)` to create a new message.
  */
 export const OfferedSchema: GenMessage<Offered> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 3);
+  messageDesc(file_spillway_queues_v1_queues, 5);
 
 /**
  * See ToQueue.records.
@@ -313,7 +365,7 @@ export type Records = Message<"spillway.queues.v1.Records"> & {
  * Use `create(RecordsSchema)` to create a new message.
  */
 export const RecordsSchema: GenMessage<Records> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 4);
+  messageDesc(file_spillway_queues_v1_queues, 6);
 
 /**
  * An item of the queue.
@@ -341,7 +393,7 @@ export type Record = Message<"spillway.queues.v1.Record"> & {
  * Use `create(RecordSchema)` to create a new message.
  */
 export const RecordSchema: GenMessage<Record> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 5);
+  messageDesc(file_spillway_queues_v1_queues, 7);
 
 /**
  * See FromQueue.kept.
@@ -356,7 +408,7 @@ export type Kept = Message<"spillway.queues.v1.Kept"> & {
  * Use `create(KeptSchema)` to create a new message.
  */
 export const KeptSchema: GenMessage<Kept> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 6);
+  messageDesc(file_spillway_queues_v1_queues, 8);
 
 /**
  * See ToQueue.give.
@@ -384,7 +436,7 @@ export type Give = Message<"spillway.queues.v1.Give"> & {
  * Use `create(GiveSchema)` to create a new message.
  */
 export const GiveSchema: GenMessage<Give> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 7);
+  messageDesc(file_spillway_queues_v1_queues, 9);
 
 /**
  * A lease that continues after a hand-over.
@@ -447,7 +499,7 @@ export type RunningLease = Message<"spillway.queues.v1.RunningLease"> & {
  * Use `create(RunningLeaseSchema)` to create a new message.
  */
 export const RunningLeaseSchema: GenMessage<RunningLease> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 8);
+  messageDesc(file_spillway_queues_v1_queues, 10);
 
 /**
  * See FromQueue.taken.
@@ -475,7 +527,7 @@ export type Taken = Message<"spillway.queues.v1.Taken"> & {
  * Use `create(TakenSchema)` to create a new message.
  */
 export const TakenSchema: GenMessage<Taken> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 9);
+  messageDesc(file_spillway_queues_v1_queues, 11);
 
 /**
  * The ids of a lease before and after a hand-over.
@@ -513,7 +565,7 @@ export type MovedLease = Message<"spillway.queues.v1.MovedLease"> & {
  * Use `create(MovedLeaseSchema)` to create a new message.
  */
 export const MovedLeaseSchema: GenMessage<MovedLease> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 10);
+  messageDesc(file_spillway_queues_v1_queues, 12);
 
 /**
  * See ToQueue.forget.
@@ -534,7 +586,7 @@ export type Forget = Message<"spillway.queues.v1.Forget"> & {
  * Use `create(ForgetSchema)` to create a new message.
  */
 export const ForgetSchema: GenMessage<Forget> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 11);
+  messageDesc(file_spillway_queues_v1_queues, 13);
 
 /**
  * See FromQueue.ending.
@@ -549,7 +601,7 @@ export type Ending = Message<"spillway.queues.v1.Ending"> & {
  * Use `create(EndingSchema)` to create a new message.
  */
 export const EndingSchema: GenMessage<Ending> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 12);
+  messageDesc(file_spillway_queues_v1_queues, 14);
 
 /**
  * See ToQueue.claim.
@@ -591,7 +643,7 @@ export type Claim = Message<"spillway.queues.v1.Claim"> & {
  * Use `create(ClaimSchema)` to create a new message.
  */
 export const ClaimSchema: GenMessage<Claim> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 13);
+  messageDesc(file_spillway_queues_v1_queues, 15);
 
 /**
  * See FromQueue.claimed.
@@ -619,7 +671,7 @@ export type Claimed = Message<"spillway.queues.v1.Claimed"> & {
  * Use `create(ClaimedSchema)` to create a new message.
  */
 export const ClaimedSchema: GenMessage<Claimed> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 14);
+  messageDesc(file_spillway_queues_v1_queues, 16);
 
 /**
  * See ToQueue.find_receipts.
@@ -647,7 +699,7 @@ export type FindReceipts = Message<"spillway.queues.v1.FindReceipts"> & {
  * Use `create(FindReceiptsSchema)` to create a new message.
  */
 export const FindReceiptsSchema: GenMessage<FindReceipts> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 15);
+  messageDesc(file_spillway_queues_v1_queues, 17);
 
 /**
  * See FromQueue.receipts.
@@ -668,7 +720,7 @@ export type Receipts = Message<"spillway.queues.v1.Receipts"> & {
  * Use `create(ReceiptsSchema)` to create a new message.
  */
 export const ReceiptsSchema: GenMessage<Receipts> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 16);
+  messageDesc(file_spillway_queues_v1_queues, 18);
 
 /**
  * The ticket that an add got.
@@ -696,7 +748,7 @@ export type Receipt = Message<"spillway.queues.v1.Receipt"> & {
  * Use `create(ReceiptSchema)` to create a new message.
  */
 export const ReceiptSchema: GenMessage<Receipt> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 17);
+  messageDesc(file_spillway_queues_v1_queues, 19);
 
 /**
  * See ToQueue.list.
@@ -731,7 +783,7 @@ export type ListCall = Message<"spillway.queues.v1.ListCall"> & {
  * Use `create(ListCallSchema)` to create a new message.
  */
 export const ListCallSchema: GenMessage<ListCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 18);
+  messageDesc(file_spillway_queues_v1_queues, 20);
 
 /**
  * See FromQueue.page.
@@ -759,7 +811,7 @@ export type Page = Message<"spillway.queues.v1.Page"> & {
  * Use `create(PageSchema)` to create a new message.
  */
 export const PageSchema: GenMessage<Page> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 19);
+  messageDesc(file_spillway_queues_v1_queues, 21);
 
 /**
  * See ToQueue.dead_items. An item is selected if all filters match.
@@ -808,7 +860,7 @@ export type DeadItemsCall = Message<"spillway.queues.v1.DeadItemsCall"> & {
  * Use `create(DeadItemsCallSchema)` to create a new message.
  */
 export const DeadItemsCallSchema: GenMessage<DeadItemsCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 20);
+  messageDesc(file_spillway_queues_v1_queues, 22);
 
 /**
  * See FromQueue.dead_items_done.
@@ -836,7 +888,7 @@ export type DeadItemsDone = Message<"spillway.queues.v1.DeadItemsDone"> & {
  * Use `create(DeadItemsDoneSchema)` to create a new message.
  */
 export const DeadItemsDoneSchema: GenMessage<DeadItemsDone> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 21);
+  messageDesc(file_spillway_queues_v1_queues, 23);
 
 /**
  * An operation on one item.
@@ -869,7 +921,7 @@ export type ItemCall = Message<"spillway.queues.v1.ItemCall"> & {
  * Use `create(ItemCallSchema)` to create a new message.
  */
 export const ItemCallSchema: GenMessage<ItemCall> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 22);
+  messageDesc(file_spillway_queues_v1_queues, 24);
 
 /**
  * Why a request was refused.
@@ -904,7 +956,7 @@ export type Refused = Message<"spillway.queues.v1.Refused"> & {
  * Use `create(RefusedSchema)` to create a new message.
  */
 export const RefusedSchema: GenMessage<Refused> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 23);
+  messageDesc(file_spillway_queues_v1_queues, 25);
 
 /**
  * Why an item is in its state.
@@ -932,7 +984,7 @@ export type Explained = Message<"spillway.queues.v1.Explained"> & {
  * Use `create(ExplainedSchema)` to create a new message.
  */
 export const ExplainedSchema: GenMessage<Explained> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 24);
+  messageDesc(file_spillway_queues_v1_queues, 26);
 
 /**
  * One reason.
@@ -967,7 +1019,7 @@ export type Reason = Message<"spillway.queues.v1.Reason"> & {
  * Use `create(ReasonSchema)` to create a new message.
  */
 export const ReasonSchema: GenMessage<Reason> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 25);
+  messageDesc(file_spillway_queues_v1_queues, 27);
 
 /**
  * The state of an item.
@@ -1262,7 +1314,7 @@ export type Item = Message<"spillway.queues.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 26);
+  messageDesc(file_spillway_queues_v1_queues, 28);
 
 /**
  * The progress that an application has reported.
@@ -1290,7 +1342,7 @@ export type Progress = Message<"spillway.queues.v1.Progress"> & {
  * Use `create(ProgressSchema)` to create a new message.
  */
 export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 27);
+  messageDesc(file_spillway_queues_v1_queues, 29);
 
 /**
  * The outcome of a run.
@@ -1340,7 +1392,7 @@ export type Outcome = Message<"spillway.queues.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 28);
+  messageDesc(file_spillway_queues_v1_queues, 30);
 
 /**
  * An error that the application raised.
@@ -1382,7 +1434,7 @@ export type ApplicationError = Message<"spillway.queues.v1.ApplicationError"> & 
  * Use `create(ApplicationErrorSchema)` to create a new message.
  */
 export const ApplicationErrorSchema: GenMessage<ApplicationError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 29);
+  messageDesc(file_spillway_queues_v1_queues, 31);
 
 /**
  * Why the queue finished the item without a result.
@@ -1410,7 +1462,7 @@ export type SystemError = Message<"spillway.queues.v1.SystemError"> & {
  * Use `create(SystemErrorSchema)` to create a new message.
  */
 export const SystemErrorSchema: GenMessage<SystemError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 30);
+  messageDesc(file_spillway_queues_v1_queues, 32);
 
 /**
  * A failed attempt. An older sidecar sends only its code and its message.
@@ -1459,7 +1511,7 @@ export type AttemptError = Message<"spillway.queues.v1.AttemptError"> & {
  * Use `create(AttemptErrorSchema)` to create a new message.
  */
 export const AttemptErrorSchema: GenMessage<AttemptError> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_queues, 31);
+  messageDesc(file_spillway_queues_v1_queues, 33);
 
 /**
  * The operation.

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLYAgoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIAEIGCgRraW5kIpgBCgRUZXJtEg4KBm51bWJlchgBIAEoARIQCghxdWV1ZV9pZBgCIAEoARIrCgdwcmltYXJ5GAMgASgLMhouc3BpbGx3YXkucXVldWVzLnYxLk1lbWJlchIVCg1wcmltYXJ5X3NpbmNlGAQgASgBEioKBmJhY2t1cBgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXIiLgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAEiLgoHVmVyc2lvbhIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEgwKBHRpY2sYAiABKAEi4QEKB0NoYW5nZXMSLAoHcmVjb3JkcxgBIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNvcmRzEg0KBWluZGV4GAIgASgBEiwKB3ZlcnNpb24YAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuVmVyc2lvbhIpCgRiYXNlGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEwoLcHJvcG9zZWRfaW4YBSABKAESFQoNbGFzdF9zZXF1ZW5jZRgGIAEoARIUCgxsYXN0X291dGNvbWUYByABKAEiQQoJQ29uZmlybWVkEhUKDXByaW1hcnlfc2luY2UYASABKAESDgoGc3RyZWFtGAIgASgNEg0KBWluZGV4GAMgASgBIgcKBVByb2JlIgcKBUFsaXZlImwKB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkiswQKDEZvcndhcmRlZEFkZBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg8KB3JlcXVlc3QYAyABKAwSFAoMY29udHJhY3RfdGFnGAQgASgNEhMKC3Byb2R1Y2VyX2lkGAUgASgJEhIKCmFkZF9udW1iZXIYBiABKAESGQoRY29uZmlybWVkX3Rocm91Z2gYByABKAESEQoJaXNfcmVwZWF0GAggASgIEhEKCWlzX2xvb2t1cBgJIAEoCBIcCg9pZGVtcG90ZW5jeV9rZXkYCiABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYCyABKAlIAYgBARIVCghwcmlvcml0eRgMIAEoDUgCiAEBEhUKCGRlbGF5X21zGA0gASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYDiABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgPIAEoCUgFiAEBEhYKCXN1Ym1pdHRlchgQIAEoCUgGiAEBEhkKDGZhaXJuZXNzX2tleRgRIAEoCUgHiAEBEhcKCnVuaXF1ZV9rZXkYEiABKAlICIgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleSJvCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EigKBWVuZGVkGAMgAygLMhkuc3BpbGx3YXkucXVldWVzLnYxLkVuZGVkImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLMAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESFwoKdmFsdWVfdGV4dBgGIAEoCUgDiAEBQhEKD19yZXRyeV9hZnRlcl9tc0IICgZfYm91bmRCDwoNX3ZhbHVlX251bWJlckINCgtfdmFsdWVfdGV4dCJUCgVFbmRlZBIOCgZ0aWNrZXQYASABKAkSDQoFc3RhdGUYAiABKAkSLAoHb3V0Y29tZRgDIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lYgZwcm90bzM", [file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLYAgoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIAEIGCgRraW5kIpgBCgRUZXJtEg4KBm51bWJlchgBIAEoARIQCghxdWV1ZV9pZBgCIAEoARIrCgdwcmltYXJ5GAMgASgLMhouc3BpbGx3YXkucXVldWVzLnYxLk1lbWJlchIVCg1wcmltYXJ5X3NpbmNlGAQgASgBEioKBmJhY2t1cBgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXIiLgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAEiLgoHVmVyc2lvbhIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEgwKBHRpY2sYAiABKAEi4QEKB0NoYW5nZXMSLAoHcmVjb3JkcxgBIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNvcmRzEg0KBWluZGV4GAIgASgBEiwKB3ZlcnNpb24YAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuVmVyc2lvbhIpCgRiYXNlGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEwoLcHJvcG9zZWRfaW4YBSABKAESFQoNbGFzdF9zZXF1ZW5jZRgGIAEoARIUCgxsYXN0X291dGNvbWUYByABKAEiQQoJQ29uZmlybWVkEhUKDXByaW1hcnlfc2luY2UYASABKAESDgoGc3RyZWFtGAIgASgNEg0KBWluZGV4GAMgASgBIgcKBVByb2JlIgcKBUFsaXZlIqABCgdGb3J3YXJkEg0KBXJvdW5kGAEgASgBEi4KBGFkZHMYAiADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuRm9yd2FyZGVkQWRkEhEKCWFiYW5kb25lZBgDIAMoARIPCgd3YXRjaGVkGAQgAygJEhQKDGFja25vd2xlZGdlZBgFIAMoCRIcChR3YW50c191bmFja25vd2xlZGdlZBgGIAEoCCKzBAoMRm9yd2FyZGVkQWRkEg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDwoHcmVxdWVzdBgDIAEoDBIUCgxjb250cmFjdF90YWcYBCABKA0SEwoLcHJvZHVjZXJfaWQYBSABKAkSEgoKYWRkX251bWJlchgGIAEoARIZChFjb25maXJtZWRfdGhyb3VnaBgHIAEoARIRCglpc19yZXBlYXQYCCABKAgSEQoJaXNfbG9va3VwGAkgASgIEhwKD2lkZW1wb3RlbmN5X2tleRgKIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgLIAEoCUgBiAEBEhUKCHByaW9yaXR5GAwgASgNSAKIAQESFQoIZGVsYXlfbXMYDSABKAFIA4gBARIYCgtkZWFkbGluZV9tcxgOIAEoAUgEiAEBEhgKC3RyYWNlcGFyZW50GA8gASgJSAWIAQESFgoJc3VibWl0dGVyGBAgASgJSAaIAQESGQoMZmFpcm5lc3Nfa2V5GBEgASgJSAeIAQESFwoKdW5pcXVlX2tleRgSIAEoCUgIiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDAoKX3N1Ym1pdHRlckIPCg1fZmFpcm5lc3Nfa2V5Qg0KC191bmlxdWVfa2V5IqQBCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EigKBWVuZGVkGAMgAygLMhkuc3BpbGx3YXkucXVldWVzLnYxLkVuZGVkEhYKDnVuYWNrbm93bGVkZ2VkGAQgAygJEhsKE2VuZHNfdW5hY2tub3dsZWRnZWQYBSABKAgiawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsIswBCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIXCgp2YWx1ZV90ZXh0GAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg0KC192YWx1ZV90ZXh0IuoBCgVFbmRlZBIOCgZ0aWNrZXQYASABKAkSDQoFc3RhdGUYAiABKAkSLAoHb3V0Y29tZRgDIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5PdXRjb21lEhUKCHByb3ZpZGVyGAQgASgJSACIAQESFgoJc3VibWl0dGVyGAUgASgJSAGIAQESEAoIcHJpb3JpdHkYBiABKA0SEAoIYWNxdWlyZWQYByABKA0SDgoGZmFpbGVkGAggASgNEhYKDmNyZWF0ZWRfbXNfYWdvGAkgASgBQgsKCV9wcm92aWRlckIMCgpfc3VibWl0dGVyYgZwcm90bzM", [file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -359,6 +359,20 @@ export type Forward = Message<"spillway.queues.v1.Forward"> & {
    * @generated from field: repeated string watched = 4;
    */
   watched: string[];
+
+  /**
+   * The tickets whose outcomes their named producer has handled.
+   *
+   * @generated from field: repeated string acknowledged = 5;
+   */
+  acknowledged: string[];
+
+  /**
+   * Asks for Results.unacknowledged.
+   *
+   * @generated from field: bool wants_unacknowledged = 6;
+   */
+  wantsUnacknowledged: boolean;
 };
 
 /**
@@ -534,6 +548,21 @@ export type Results = Message<"spillway.queues.v1.Results"> & {
    * @generated from field: repeated spillway.queues.v1.Ended ended = 3;
    */
   ended: Ended[];
+
+  /**
+   * Tickets of named producers that an earlier incarnation of the receiver issued, and whose
+   * outcomes are not acknowledged. The list may take several messages.
+   *
+   * @generated from field: repeated string unacknowledged = 4;
+   */
+  unacknowledged: string[];
+
+  /**
+   * This message ends that list.
+   *
+   * @generated from field: bool ends_unacknowledged = 5;
+   */
+  endsUnacknowledged: boolean;
 };
 
 /**
@@ -667,6 +696,48 @@ export type Ended = Message<"spillway.queues.v1.Ended"> & {
    * @generated from field: spillway.queues.v1.Outcome outcome = 3;
    */
   outcome?: Outcome | undefined;
+
+  /**
+   * The node that worked on the item last.
+   *
+   * @generated from field: optional string provider = 4;
+   */
+  provider?: string | undefined;
+
+  /**
+   * The name of the producer, unless it has acknowledged the outcome.
+   *
+   * @generated from field: optional string submitter = 5;
+   */
+  submitter?: string | undefined;
+
+  /**
+   * 0 to 9.
+   *
+   * @generated from field: uint32 priority = 6;
+   */
+  priority: number;
+
+  /**
+   * Deliveries of this run.
+   *
+   * @generated from field: uint32 acquired = 7;
+   */
+  acquired: number;
+
+  /**
+   * Failed attempts of this run.
+   *
+   * @generated from field: uint32 failed = 8;
+   */
+  failed: number;
+
+  /**
+   * The time since the item was added.
+   *
+   * @generated from field: double created_ms_ago = 9;
+   */
+  createdMsAgo: number;
 };
 
 /**

@@ -210,7 +210,7 @@ describe("backups", () => {
     expect(rig.term.queueId).not.toBe(77);
     expect(rig.queue.tickets()).toEqual([kept]);
     rig.release();
-    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, state: undefined }]);
+    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, item: undefined }]);
   });
 });
 
@@ -223,7 +223,7 @@ describe("an add", () => {
     expect([first, second]).toMatchObject([{ created: true }, { ticket, created: false }]);
     const { say, leases } = work(rig, 1);
     say({ case: "complete", value: { lease: leases[0], result: Uint8Array.of(9) } });
-    const ended = { ticket, state: "done", outcome: { result: Uint8Array.of(9) } };
+    const ended = { ticket, item: { state: "done", outcome: { result: Uint8Array.of(9) } } };
     expect(rig.all("addedItemEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
   });
 
