@@ -59,6 +59,8 @@ export interface PodReport {
   readonly isCurrent: boolean;
   /** The sidecar has begun to stop, which the authority may not know otherwise. */
   readonly isStopping?: boolean;
+  /** The replica is on a disk that outlives the pod. A Demand has `diskCount` such pods or none. */
+  readonly hasDisk?: boolean;
 }
 
 /** A term to store, and why. The last two causes mean a loss, and need an event. */
@@ -69,6 +71,8 @@ export interface TermDecision {
 
 /** How long the authority waits for the reports of all pods before it decides with fewer. */
 export const reportsWaitMs = 5_000;
+
+const diskCount = 2;
 
 /** Numbers begin again at 1 if a Demand is made anew, so the queue's id counts first. */
 export function isLaterTerm(one: TermId, other: TermId | undefined): boolean {
@@ -140,23 +144,47 @@ export function reviewTerm(review: DemandReview): TermDecision | undefined {
   if (review.current === undefined && known !== undefined) {
     // There is no timeout here: a silent pod may be the primary of a later term.
     if (!isComplete) return undefined;
-    if (needsReview({ current: known, pods }))
-      return reviewTerm({ ...review, current: known, waitedMs: Infinity });
+    if (needsReview({ current: known, pods })) {
+      const informed = pods.map((it) => ({ ...it, report: it.report && asOf(known, it.report) }));
+      return reviewTerm({ ...review, current: known, pods: informed, waitedMs: Infinity });
+    }
     return { term: following(known, known.primary, known.backup), cause: "recovered" };
   }
   const { current } = review;
   if (!isComplete && review.waitedMs < reportsWaitMs) return undefined;
-  const [best] = heard.filter(({ canKeep }) => canKeep).sort(byFitness);
-  if (best === undefined) return undefined;
+  return nameFittest(heard.filter(({ canKeep }) => canKeep).sort(byFitness), current, queueId);
+}
+
+/** @param candidates the fittest first. */
+function nameFittest(
+  candidates: DemandReview["pods"],
+  current: Term | undefined,
+  queueId: number,
+): TermDecision | undefined {
+  const [best] = candidates;
+  if (best?.report === undefined) return undefined;
+  const { isCurrent, hasDisk, replica } = best.report;
   const primary = { nodeId: best.nodeId, incarnation: best.incarnation };
-  if (current === undefined) {
-    const term = { number: 1, queueId, primary, primarySince: 1, backup: undefined };
-    return { term, cause: "first" };
+  if (current !== undefined && isCurrent) {
+    return { term: following(current, primary, undefined), cause: "proposedBackup" };
   }
-  const term = following(current, primary, undefined);
-  if (best.report?.isCurrent === true) return { term, cause: "proposedBackup" };
-  const cause = best.report?.replica === undefined ? "empty" : "oldReplica";
-  return { term: { ...term, queueId: Math.max(queueId, term.queueId + 1) }, cause };
+  // There is no timeout here: the disk that is not back yet may have the newest replica.
+  if (hasDisk === true && candidates.length < diskCount) return undefined;
+  // A disk may remember a term that the store has lost, and versions must go on growing.
+  const number = Math.max(current?.number ?? 0, replica?.primarySince ?? 0) + 1;
+  const term = { number, queueId, primary, primarySince: number, backup: undefined };
+  if (current === undefined) return { term, cause: "first" };
+  const cause = replica === undefined ? "empty" : "oldReplica";
+  return { term: { ...term, queueId: Math.max(queueId, current.queueId + 1) }, cause };
+}
+
+/**
+ * A report, taken as one about the latest term that any pod knows. Without a stored term nobody
+ * tells that one to a new pod. A disk may have missed later terms that only the dead knew.
+ */
+function asOf(term: Term, report: PodReport): PodReport {
+  const isCurrent = report.isCurrent && !report.hasDisk && !isLaterTerm(term, report.term);
+  return { ...report, term, isCurrent };
 }
 
 function following(current: Term, primary: Member, backup: Member | undefined): Term {

@@ -127,3 +127,34 @@ describe("without a stored term", () => {
     expect(review(pods, gone)).toMatchObject({ cause: "proposedBackup", term: { number: 8 } });
   });
 });
+
+describe("with disks", () => {
+  const disk = (nodeId: string, report: Partial<PodReport>) =>
+    pod(nodeId, {}, { hasDisk: true, ...report });
+  const old = disk("c", { replica: { primarySince: 2, tick: 9 } });
+  const newer = { replica: { primarySince: 5, tick: 1 } };
+
+  test("one that is current continues the same queue, without the other", () => {
+    const pods = [...pairEnded, disk("d", { ...newer, isCurrent: true })];
+    expect(review(pods)).toMatchObject({ cause: "proposedBackup", term: { queueId: 100 } });
+  });
+
+  test("one that is not current waits for the other, however long that takes", () => {
+    expect(review([...pairEnded, old], { waitedMs: Infinity })).toBeUndefined();
+    const decision = review([...pairEnded, old, disk("d", {})]);
+    expect(decision).toMatchObject({ cause: "oldReplica", term: { primary: c, queueId: 200 } });
+  });
+
+  test("without a stored term, the newest continues above the terms that it knew", () => {
+    const pods = [disk("d", { ...newer, term: undefined }), disk("e", { term: undefined })];
+    expect(review(pods.slice(1), { current: undefined, waitedMs: Infinity })).toBeUndefined();
+    const first = { primary: member("d"), number: 6, primarySince: 6, queueId: 200 };
+    expect(review(pods, { current: undefined })?.term).toMatchObject(first);
+  });
+
+  test("new pods are named although only a producer knows the last term", () => {
+    const fresh = [disk("d", { ...newer, term: undefined }), disk("e", { term: undefined })];
+    const pods = [...pairEnded, pod("producer", { canKeep: false }), ...fresh];
+    expect(review(pods, { current: undefined })?.term.primary).toEqual(member("d"));
+  });
+});
