@@ -48,6 +48,15 @@ spec:
                 - rule: "!has(self.maxProviders) || self.desiredProviders <= self.maxProviders"
                   message: is above maxProviders. Lower desiredProviders or raise maxProviders.
                   fieldPath: .desiredProviders
+                - rule: "!has(self.maxRunning) || self.queue.durability == 'Replicated'"
+                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  fieldPath: .maxRunning
+                - rule: "!has(self.rateLimit) || self.queue.durability == 'Replicated'"
+                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  fieldPath: .rateLimit
+                - rule: "!has(self.schedules) || size(self.schedules) == 0 || self.queue.durability == 'Replicated'"
+                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  fieldPath: .schedules
               type: object
               required:
                 - contract
@@ -204,7 +213,7 @@ spec:
                   default: 1
                   format: int32
                 maxProviders:
-                  description: Most providers that each queue accepts.
+                  description: "Most providers that each queue accepts. With `durability: Replicated` the default is 1000."
                   type: integer
                   minimum: 1
                   maximum: 1000
@@ -309,6 +318,9 @@ spec:
                     - rule: has(self.dedicated) == has(oldSelf.dedicated)
                       message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
                       fieldPath: .dedicated
+                    - rule: (self.durability == 'Replicated') == (oldSelf.durability == 'Replicated')
+                      message: cannot be changed to or from Replicated. Create a Demand with another name, and delete this one when its work is done.
+                      fieldPath: .durability
                   default:
                     maxItems: 10000
                     maxBytes: 256Mi
@@ -321,6 +333,12 @@ spec:
                       minimum: 1
                       maximum: 1000000
                       default: 10000
+                      format: int32
+                    maxItemsPerKey:
+                      description: "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000
                       format: int32
                     maxBytes:
                       type: string
@@ -547,6 +565,9 @@ spec:
                     maxItems: 10000
                     maxBytes: 64Mi
                     maxAge: 1h
+                    keys:
+                      maxItems: 100000
+                      maxAge: 24h
                   properties:
                     maxItems:
                       description: Most outcomes that are kept. Beyond it, the oldest are deleted.
@@ -575,34 +596,130 @@ spec:
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))"
                           message: is out of range. Write a duration from 1s to 720h.
                       default: 1h
-                rateLimit:
+                    keys:
+                      type: object
+                      description: Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.
+                      default:
+                        maxItems: 100000
+                        maxAge: 24h
+                      properties:
+                        maxItems:
+                          description: Most such keys that are kept. Beyond it, the oldest are deleted.
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                          default: 100000
+                          format: int32
+                        maxAge:
+                          type: string
+                          maxLength: 32
+                          description: How long after its add a key is kept. From 1s to 720h.
+                          x-kubernetes-validations:
+                            - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
+                              message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
+                            - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))"
+                              message: is out of range. Write a duration from 1s to 720h.
+                          default: 24h
+                maxRunning:
                   type: object
-                  required:
-                    - perSecond
-                  description: "How fast items are given to providers. This version does not support it yet: leave it out."
+                  description: "How many items may run at once. It needs `durability: Replicated`."
                   properties:
-                    perSecond:
-                      type: number
-                      minimum: 0.001
-                      maximum: 1000000
-                      description: Items given to providers per second, on average.
-                      x-kubernetes-validations:
-                        - rule: self >= 0.001
-                          message: is out of range. Write a number from 0.001 to 1000000.
-                    burst:
-                      description: Items that may be given out at once after a pause.
+                    demand:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      default: 1
+                      description: Most items of the whole Demand that run at once.
                       format: int32
-                    per:
-                      description: Whether the limit counts for the whole Demand or for each fairness key.
-                      type: string
-                      enum:
-                        - Demand
-                        - FairnessKey
-                      default: Demand
+                    perKey:
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000
+                      description: Most items of one fairness key that run at once. Items without one share a key.
+                      format: int32
+                rateLimit:
+                  type: object
+                  description: "How fast items are given to providers. Every attempt counts. It needs `durability: Replicated`."
+                  properties:
+                    demand:
+                      type: object
+                      required:
+                        - perSecond
+                      description: The rate of the whole Demand.
+                      properties:
+                        perSecond:
+                          type: number
+                          minimum: 0.001
+                          maximum: 1000000
+                          description: Items given to providers per second, on average.
+                          x-kubernetes-validations:
+                            - rule: self >= 0.001
+                              message: is out of range. Write a number from 0.001 to 1000000.
+                        burst:
+                          type: integer
+                          minimum: 1
+                          maximum: 1000000
+                          description: Items that may be given out at once after a pause.
+                          default: 1
+                          format: int32
+                    perKey:
+                      type: object
+                      required:
+                        - perSecond
+                      description: The rate of each fairness key. Items without one share a key.
+                      properties:
+                        perSecond:
+                          type: number
+                          minimum: 0.001
+                          maximum: 1000000
+                          description: Items given to providers per second, on average.
+                          x-kubernetes-validations:
+                            - rule: self >= 0.001
+                              message: is out of range. Write a number from 0.001 to 1000000.
+                        burst:
+                          type: integer
+                          minimum: 1
+                          maximum: 1000000
+                          description: Items that may be given out at once after a pause.
+                          default: 1
+                          format: int32
+                schedules:
+                  maxItems: 32
+                  type: array
+                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. They need `durability: Replicated`."
+                  x-kubernetes-validations:
+                    - rule: self.all(a, self.exists_one(b, b.name == a.name))
+                      message: has a name twice. Give each its own name.
+                  items:
+                    type: object
+                    required:
+                      - name
+                      - cron
+                    description: One schedule.
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                        description: Its name in status and metrics.
+                        x-kubernetes-validations:
+                          - rule: self.matches(r'^[a-z0-9][-a-z0-9]*$')
+                            message: is malformed. Write a name of a to z, 0 to 9 and hyphens, such as nightly.
+                      cron:
+                        type: string
+                        minLength: 1
+                        maxLength: 128
+                        description: Five fields (minute, hour, day of month, month, day of week) such as `30 2 * * *`, or a name such as `@daily`.
+                      timeZone:
+                        type: string
+                        minLength: 1
+                        maxLength: 64
+                        description: The time zone of `cron`, such as `Europe/Berlin`.
+                        default: UTC
+                      request:
+                        type: string
+                        minLength: 1
+                        maxLength: 2048
+                        description: "The request of each item, as a string of JSON that fits the contract: `'{\"days\": 7}'`."
+                        default: "{}"
                 paused:
                   description: If true, providers get no items. Items can still be added.
                   type: boolean

@@ -47,8 +47,8 @@ export const conditionReasons = {
   AsExpected: "Nothing is missing.",
   SpecInvalid:
     "The stored spec breaks a rule that is newer than the resource. Correct the fields that the message names.",
-  NotCarriedOut:
-    "The spec has a field that this version does not support yet. Remove it, or upgrade Spillway.",
+  ScheduleInvalid:
+    "A schedule of a Demand has a wrong cron expression or time zone, or a request that does not fit the contract. Correct the field that the message names.",
   ContractUnresolved:
     "The messages of the contract were not found where the spec says. Create the ConfigMap with `spillway contract`, and compare the names.",
   NoPods:

@@ -2,6 +2,12 @@
 import { z } from "zod";
 import { contractField } from "./contract.ts";
 import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
+import {
+  maxRunningField,
+  needsReplicated,
+  rateLimitField,
+  schedulesField,
+} from "./demand-limits.ts";
 import { demandStatus } from "./demand-status.ts";
 import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
@@ -75,10 +81,23 @@ const retry = z
   })
   .meta({ description: "What happens after a failed attempt." });
 
+const staysReplicated = celRule(
+  "(self.durability == 'Replicated') == (oldSelf.durability == 'Replicated')",
+  {
+    problem: "cannot be changed to or from Replicated",
+    remedy: "Create a Demand with another name, and delete this one when its work is done.",
+  },
+  "durability",
+);
+
 const queue = z
   .strictObject({
     maxItems: z.int().min(1).max(1_000_000).default(10_000).meta({
       description: "Most items that the queue may have at once: ready, delayed and leased.",
+    }),
+    maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({
+      description:
+        "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
     }),
     maxBytes: quantityField("Most bytes that these items may take.", {
       min: "1Ki",
@@ -101,7 +120,7 @@ const queue = z
   .refine(dedicatedRules.isMet, dedicatedRules.refusal)
   .meta({
     description: "Limits of the queue, and what it survives.",
-    "x-kubernetes-validations": dedicatedRules.cel,
+    "x-kubernetes-validations": [...dedicatedRules.cel, staysReplicated],
   });
 
 const deadLetter = z
@@ -116,6 +135,24 @@ const deadLetter = z
   })
   .meta({ description: "How many dead items are kept, and for how long." });
 
+const keys = z
+  .strictObject({
+    maxItems: z
+      .int()
+      .min(0)
+      .max(1_000_000)
+      .default(100_000)
+      .meta({ description: "Most such keys that are kept. Beyond it, the oldest are deleted." }),
+    maxAge: durationField("How long after its add a key is kept.", {
+      min: "1s",
+      max: "720h",
+    }).default("24h"),
+  })
+  .meta({
+    description:
+      "Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.",
+  });
+
 const retention = z
   .strictObject({
     maxItems: z
@@ -129,42 +166,9 @@ const retention = z
       max: "16Gi",
     }).default("64Mi"),
     maxAge: durationField("How long an outcome is kept.", { min: "1s", max: "720h" }).default("1h"),
+    keys: keys.prefault({}),
   })
   .meta({ description: "How many outcomes are kept, and for how long." });
-
-/** One item in 1,000 s. */
-const minRate = 0.001;
-
-const rateLimit = z
-  .strictObject({
-    perSecond: z
-      .number()
-      .min(minRate)
-      .max(1_000_000)
-      .meta({
-        description: "Items given to providers per second, on average.",
-        // For an integer value, the API server truncates the minimum too, so 0 would pass.
-        "x-kubernetes-validations": [
-          celRule(`self >= ${minRate}`, {
-            problem: "is out of range",
-            remedy: `Write a number from ${minRate} to 1000000.`,
-          }),
-        ],
-      }),
-    burst: z
-      .int()
-      .min(1)
-      .max(1_000_000)
-      .default(1)
-      .meta({ description: "Items that may be given out at once after a pause." }),
-    per: z.enum(["Demand", "FairnessKey"]).default("Demand").meta({
-      description: "Whether the limit counts for the whole Demand or for each fairness key.",
-    }),
-  })
-  .meta({
-    description:
-      "How fast items are given to providers. This version does not support it yet: leave it out.",
-  });
 
 const providers = notAbove(
   { low: "desiredProviders", high: "maxProviders", otherwise: 10 },
@@ -181,29 +185,39 @@ export const demandSpec = z
       .max(1_000)
       .default(1)
       .meta({ description: "Number of providers that each queue should have." }),
-    maxProviders: z
-      .int()
-      .min(1)
-      .max(1_000)
-      .optional()
-      .meta({ description: "Most providers that each queue accepts." }),
+    maxProviders: z.int().min(1).max(1_000).optional().meta({
+      description:
+        "Most providers that each queue accepts. With `durability: Replicated` the default is 1000.",
+    }),
     lease: lease.prefault({}),
     retry: retry.prefault({}),
     queue: queue.prefault({}),
     deadLetter: deadLetter.prefault({}),
     retention: retention.prefault({}),
-    rateLimit: rateLimit.optional(),
+    maxRunning: maxRunningField.optional(),
+    rateLimit: rateLimitField.optional(),
+    schedules: schedulesField.optional(),
     paused: z
       .boolean()
       .default(false)
       .meta({ description: "If true, providers get no items. Items can still be added." }),
   })
   .superRefine(providers.refine)
-  .transform(providers.fill)
+  .superRefine(needsReplicated.refine)
+  // One queue serves the providers that would otherwise spread over those of all pods.
+  .transform((it) =>
+    providers.fill(
+      it.queue.durability === "Replicated" ? { ...it, maxProviders: it.maxProviders ?? 1_000 } : it,
+    ),
+  )
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queues.",
     [exampleKeyword]: "it, with a `contract` and a `selector`",
     ...providers.meta,
+    "x-kubernetes-validations": [
+      ...providers.meta["x-kubernetes-validations"],
+      ...needsReplicated.rules,
+    ],
   });
 
 export const demandResource = resource({

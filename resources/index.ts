@@ -15,8 +15,6 @@ export type { Capability } from "./capability.ts";
 export type { Contract, ProtobufContract } from "./contract.ts";
 export { maxDescriptorSetBytes } from "./contract.ts";
 export type { CapabilityStatus } from "./capability-status.ts";
-export { unsupportedFields } from "./unsupported-fields.ts";
-export type { UnsupportedField } from "./unsupported-fields.ts";
 export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
 export { dedicatedPodCount } from "./dedicated-queue.ts";

@@ -6,6 +6,7 @@ import type { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
 import { pathFormat } from "./capability.ts";
 import { base64Format, dataKeyFormat, messageNameFormat, objectNameFormat } from "./contract.ts";
+import { scheduleNameFormat } from "./demand-limits.ts";
 import { durationFormat } from "./duration.ts";
 import { nearestName } from "./nearest-name.ts";
 import { quantityFormat } from "./quantity.ts";
@@ -226,8 +227,7 @@ function typeMessage(expected: string, part: SchemaDocument | undefined, value: 
   if (expected === "object" || expected === "record") {
     return { problem: "is not an object", remedy: "Write its fields below it, as `name: value`." };
   }
-  const isUnquoted =
-    expected === "string" && (typeof value === "number" || typeof value === "boolean");
+  const isUnquoted = expected === "string" && value !== null && !Array.isArray(value);
   return {
     problem: `is not ${bound}`,
     remedy: isUnquoted ? "Put it in quotes." : `Write ${bound}.`,
@@ -248,6 +248,7 @@ const formats: readonly StringFormat[] = [
   annotationKeyFormat,
   pathFormat,
   hashSeedFormat,
+  scheduleNameFormat,
 ];
 
 /** The description of each format by its pattern, which is all that an issue carries. */

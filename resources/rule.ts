@@ -57,3 +57,16 @@ export function tooMany(maxEntries: number, noun: string): RuleMessage {
     remedy: `Keep ${maxEntries} ${noun} or fewer.`,
   };
 }
+
+export const sameNames: RuleMessage = {
+  problem: "has a name twice",
+  remedy: "Give each its own name.",
+};
+
+/** The rule for a list whose members must have different names. */
+export const uniqueNames = celRule("self.all(a, self.exists_one(b, b.name == a.name))", sameNames);
+
+/** The same rule for zod. */
+export function hasUniqueNames(all: readonly { readonly name: string }[]): boolean {
+  return new Set(all.map(({ name }) => name)).size === all.length;
+}

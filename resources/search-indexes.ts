@@ -1,6 +1,6 @@
 /** `spec.indexes` of a SessionTier. Each is what one FT.CREATE would make. */
 import { z } from "zod";
-import { celRule, refusedWith } from "./rule.ts";
+import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "./rule.ts";
 import { formattedField, type StringFormat } from "./string-format.ts";
 
 const nameFormat: StringFormat = {
@@ -34,15 +34,10 @@ const separatorFormat: StringFormat = {
 };
 
 const noDimensions = { problem: "is a Vector without dimensions", remedy: "Add dimensions." };
-const sameNames = { problem: "has a name twice", remedy: "Give each its own name." };
 const mixedPaths = {
   problem: "has both JSON paths and hash fields",
   remedy: "Make one index for strings that hold JSON, and another for hashes.",
 };
-
-const uniqueNames = celRule("self.all(a, self.exists_one(b, b.name == a.name))", sameNames);
-const hasUniqueNames = (all: readonly { readonly name: string }[]): boolean =>
-  new Set(all.map(({ name }) => name)).size === all.length;
 
 const field = z
   .strictObject({

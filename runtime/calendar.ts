@@ -13,9 +13,6 @@ export interface CronRule {
   readonly timeZone: string;
 }
 
-/** Both fit into one text field of a schedule's record. */
-const maxLengths = { cron: 128, timeZone: 64 } as const;
-
 /** @returns the first time after this one, or Infinity if there is none or the rule is invalid. */
 export function nextCronEpochMs(rule: CronRule, afterEpochMs: number): number {
   try {
@@ -25,32 +22,30 @@ export function nextCronEpochMs(rule: CronRule, afterEpochMs: number): number {
   }
 }
 
-/**
- * @param field the path of the rule, such as `spec.schedules[0]`.
- * @returns why the rule is refused and what to do, or undefined if it is valid.
- */
-export function validateCronRule(
-  field: string,
-  rule: CronRule,
-  nowEpochMs: number,
-): string | undefined {
-  for (const name of ["cron", "timeZone"] as const) {
-    const { length } = rule[name];
-    if (length > 0 && length <= maxLengths[name]) continue;
-    return `${field}.${name} has ${length} characters. It must have 1 to ${maxLengths[name]}.`;
-  }
+/** Why a rule is refused. `problem` is a clause that follows the field's name. */
+export interface CronRefusal {
+  readonly field: keyof CronRule;
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+/** @returns undefined if the rule is valid. */
+export function validateCronRule(rule: CronRule, nowEpochMs: number): CronRefusal | undefined {
   if (nextCronEpochMs({ ...rule, cron: "@daily" }, nowEpochMs) === Infinity) {
-    return (
-      `${field}.timeZone is ${JSON.stringify(rule.timeZone)}, which is not a time zone. Use an ` +
-      "IANA name, such as Europe/Berlin or UTC."
-    );
+    return {
+      field: "timeZone",
+      problem: `is ${JSON.stringify(rule.timeZone)}, which is not a time zone`,
+      remedy: "Use an IANA name, such as Europe/Berlin or UTC.",
+    };
   }
   const problem = cronProblem(rule, nowEpochMs);
   if (problem === undefined) return undefined;
-  return (
-    `${field}.cron is ${JSON.stringify(rule.cron)}: ${problem}. Use five fields: minute, hour, ` +
-    'day of month, month and day of week, such as "30 2 * * *".'
-  );
+  return {
+    field: "cron",
+    problem: `is ${JSON.stringify(rule.cron)}: ${problem}`,
+    remedy:
+      'Use five fields: minute, hour, day of month, month and day of week, such as "30 2 * * *".',
+  };
 }
 
 function cronProblem(rule: CronRule, nowEpochMs: number): string | undefined {

@@ -20,6 +20,9 @@ import {
   nearestName,
   type ProtobufContract,
 } from "../../resources/index.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
+import { resolveContract } from "../../sidecar/contract/contract.ts";
+import { encodeSchedules } from "../../sidecar/contract/encode-schedules.ts";
 import type { Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import type { Located } from "./manifests.ts";
@@ -78,12 +81,27 @@ export async function resolveContracts(
     const resource = withProtobuf(it);
     return { ...it, descriptorSet: resource && setOf(resource, sets) };
   };
+  const demands = resources.demands.map(resolve);
+  problems.push(...demands.flatMap(scheduleProblems));
   return {
-    demands: resources.demands.map(resolve),
+    demands,
     capabilities: resources.capabilities.map(resolve),
     configMaps: configMapsOf(all, sets),
     problems,
   };
+}
+
+function scheduleProblems({ resource, document, descriptorSet }: Resolved<Demand>): Problem[] {
+  const { contract, schedules } = resource.spec;
+  if (schedules === undefined) return [];
+  const content = descriptorSet?.content ?? new Uint8Array();
+  const resolved = resolveContract(contractNames(contract), content);
+  // The other checks report a contract that cannot be used.
+  if (!resolved.ok) return [];
+  const encoded = encodeSchedules(schedules, resolved.contract.request, Date.now());
+  if (encoded.ok) return [];
+  const { field, problem, remedy } = encoded;
+  return [fieldProblem(document, ["spec", "schedules", ...field], { problem, remedy })];
 }
 
 function withProtobuf(it: Located<Demand | Capability>): Resource | undefined {

@@ -135,6 +135,25 @@ export function checkAgainstApps(
   return unselectedWarnings(manifests, apps);
 }
 
+/**
+ * Refuses a change of `durability` to or from `Replicated`, as the API server does.
+ * @throws {LocalError} `MANIFEST_INVALID`.
+ */
+export function checkDurabilities({ demands }: LoadedManifests, before: LoadedManifests): void {
+  const isReplicated = ({ spec }: Demand) => spec.queue.durability === "Replicated";
+  const changed = demands.filter(({ resource }) =>
+    before.demands.some(
+      ({ resource: old }) =>
+        old.metadata.name === resource.metadata.name &&
+        isReplicated(old) !== isReplicated(resource),
+    ),
+  );
+  const problem = "cannot be changed to or from Replicated";
+  const remedy = "Give the Demand another name, or restart spillway up when its work is done.";
+  const path = ["spec", "queue", "durability"];
+  throwIfAny(changed.map(({ document }) => fieldProblem(document, path, { problem, remedy })));
+}
+
 function throwIfAny(problems: readonly Problem[]): void {
   if (problems.length > 0) throw new LocalError("MANIFEST_INVALID", problems);
 }

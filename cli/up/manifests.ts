@@ -8,7 +8,6 @@ import {
   definedKinds,
   type Demand,
   nearestName,
-  unsupportedFields,
   schemas,
   type SessionTier,
 } from "../../resources/index.ts";
@@ -118,14 +117,7 @@ function collect<T extends Resource>(
     problems.push(...checked.refusals.map((refusal) => problemOf(document, refusal)));
     return;
   }
-  const unsupported = unsupportedFields(checked.value).map(({ path, value }) =>
-    fieldProblem(document, path, {
-      problem: `is not supported by this version of Spillway yet (it is ${value})`,
-      remedy: "Remove it.",
-    }),
-  );
-  problems.push(...unsupported);
-  if (unsupported.length === 0) list.push({ resource: checked.value, document });
+  list.push({ resource: checked.value, document });
 }
 
 function reportDuplicates(list: readonly Located<Resource>[], problems: Problem[]): void {

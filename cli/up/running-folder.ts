@@ -3,6 +3,7 @@ import { nameFolder } from "./folder-name.ts";
 import { FolderWatch, type FolderChange } from "./folder-watch.ts";
 import {
   checkAgainstApps,
+  checkDurabilities,
   hasRelief,
   loadApps,
   type LoadedFolder,
@@ -234,6 +235,7 @@ export class RunningFolder {
         this.#reportNotApplied("resources", "info", `${text} The old version still runs.`);
         return;
       }
+      checkDurabilities(manifests, this.#manifests);
       this.#warnings = checkAgainstApps(manifests, this.#loaded.apps);
       for (const warning of manifests.contractWarnings) {
         if (!this.#manifests.contractWarnings.includes(warning))

@@ -105,10 +105,7 @@ export class CapabilityLoop {
     const read = readCached(object);
     const { metadata, cachedStatus } = object;
     const contract = read.ok
-      ? await resolveContract(this.#components, object, {
-          contract: read.resource.spec.contract,
-          signal,
-        })
+      ? await resolveContract(this.#components, object, { spec: read.resource.spec, signal })
       : undefined;
     const previous = statuses.desired(metadata) ?? read.resource.status;
     const pods = read.ok ? cluster.poolsOf(object) : [];

@@ -10,11 +10,15 @@ import type { DescriptorSetBytes } from "../control/index.ts";
 import { labels } from "../manifests/index.ts";
 import { type ApiClient, ApiError, type ApiObject, resourceType } from "../kubernetes/index.ts";
 import {
+  type Demand,
   maxDescriptorSetBytes,
   nearestName,
   type ProtobufContract,
 } from "../../resources/index.ts";
 import { readDescriptorSet } from "../../sidecar/contract/contract-descriptors.ts";
+import { resolveContract } from "../../sidecar/contract/contract.ts";
+import { encodeSchedules } from "../../sidecar/contract/encode-schedules.ts";
+import { contractNames } from "../../runtime/pure/contract-names.ts";
 import { capabilities, demands } from "./cached-resource.ts";
 import type { ContractMap } from "./cluster-objects.ts";
 import type { DecodingTime } from "./quota/decoding-time.ts";
@@ -49,7 +53,7 @@ export type ResolvedContract = {
   readonly recheckAfterMs: number;
 } & (
   | { readonly ok: true; readonly descriptorSet: DescriptorSetBytes }
-  | { readonly ok: false; readonly problem: string }
+  | { readonly ok: false; readonly problem: string; readonly reason?: "ScheduleInvalid" }
 );
 
 /** The poll interval for a ConfigMap that is not watched. */
@@ -136,6 +140,8 @@ export class ContractResolver {
   readonly #validations = new LRUCache<string, Validation>({ maxSize: maxCacheBytes });
   /** By hash. */
   readonly #sets = new LRUCache<string, DecodedSet>({ maxSize: maxRecentSetBytes });
+  /** By cached spec, with the hash of the set that the requests were checked against. */
+  readonly #schedules = new WeakMap<object, { hash: string; problem: string | undefined }>();
   readonly #decodingTime: DecodingTime;
   /** Recently fetched ConfigMaps. Hundreds of resources may refer to one that has changed. */
   readonly #recent = new LRUCache<string, CachedConfigMap>({ max: maxRecentMaps });
@@ -194,6 +200,31 @@ export class ContractResolver {
     return typeof set === "string"
       ? { ok: false, problem: set, recheckAfterMs }
       : { ok: true, descriptorSet: set.descriptorSet, recheckAfterMs };
+  }
+
+  /**
+   * Validates the schedules of a Demand whose contract is resolved.
+   * @param demand.identity the same object for as long as the spec is the same.
+   * @returns the field that is refused and what to do, or undefined if all are valid.
+   * @throws {LaterError} if the namespace has used up its time.
+   */
+  validateSchedules(
+    namespace: string,
+    demand: Pick<Demand["spec"], "contract" | "schedules"> & { readonly identity: object },
+    { hash, content }: DescriptorSetBytes,
+  ): string | undefined {
+    const { contract, schedules = [], identity } = demand;
+    if (schedules.length === 0) return undefined;
+    const known = this.#schedules.get(identity);
+    if (known?.hash === hash) return known.problem;
+    const problem = this.#decodingTime.spend(namespace, content, () => {
+      const resolved = resolveContract(contractNames(contract), content);
+      if (!resolved.ok) return resolved.failure.message;
+      const encoded = encodeSchedules(schedules, resolved.contract.request, Date.now());
+      return encoded.ok ? undefined : encoded.message;
+    });
+    this.#schedules.set(identity, { hash, problem });
+    return problem;
   }
 
   async #lookUp(namespace: string, configMapRef: MapKey, signal: AbortSignal): Promise<Lookup> {

@@ -3,12 +3,7 @@ import type { Action, ContractState, Outcome, WritableStatus } from "../reconcil
 import { type DescriptorSetBytes, noDescriptors } from "../control/index.ts";
 import type { EventRecorder, ReconcileResult } from "../kubernetes/index.ts";
 import { annotations, reconcilePaused } from "../manifests/index.ts";
-import {
-  apiVersion,
-  type Contract,
-  type ReadStored,
-  type StoredMetadata,
-} from "../../resources/index.ts";
+import { apiVersion, type ReadStored, type StoredMetadata } from "../../resources/index.ts";
 import type { AnyResource, CachedMetadata, CachedSpec } from "./cached-resource.ts";
 import type { ContractResolver, ResolvedContract } from "./contract-resolver.ts";
 import type { KindAssignments } from "./kind-assignments.ts";
@@ -47,7 +42,7 @@ export function isReconcilePaused(metadata: StoredMetadata): boolean {
 /** A contract as `operator/reconcile` sees it. `resolved` is undefined for an invalid spec. */
 export function contractStateOf(resolved: ResolvedContract | undefined): ContractState {
   if (resolved === undefined) return { ok: false, problem: "The spec cannot be read." };
-  if (!resolved.ok) return { ok: false, problem: resolved.problem };
+  if (!resolved.ok) return { ok: false, problem: resolved.problem, reason: resolved.reason };
   return { ok: true };
 }
 
@@ -65,24 +60,32 @@ interface ServedObject<Resource extends AnyResource> {
 }
 
 /**
- * Resolves the contract of a resource. A resource without one counts as resolved.
+ * Resolves the contract of a resource, and checks its schedules against it. A resource without a
+ * contract counts as resolved.
  * @throws {ApiError} if a request fails. Its pods still get the rest of their assignments.
  */
 export async function resolveContract<Resource extends AnyResource>(
   components: ServingComponents<Resource> &
     Pick<LoopComponents<Resource, WritableStatus>, "contracts">,
   object: ServedObject<Resource>,
-  { contract, signal }: { readonly contract: Contract | undefined; readonly signal: AbortSignal },
+  { spec, signal }: { readonly spec: AnyResource["spec"]; readonly signal: AbortSignal },
 ): Promise<ResolvedContract> {
-  if (contract === undefined || "json" in contract) {
-    return { ok: true, descriptorSet: noDescriptors, recheckAfterMs: Number.POSITIVE_INFINITY };
-  }
-  const { kind, metadata } = object;
+  const plain = { ok: true, descriptorSet: noDescriptors, recheckAfterMs: Infinity } as const;
+  if (!("contract" in spec)) return plain;
+  const { contracts, assignments } = components;
+  const { kind, metadata, cachedSpec: identity = spec } = object;
   const { namespace, name } = metadata;
   try {
-    const { served } = components.assignments;
-    const owner = { kind, namespace, name };
-    return await components.contracts.resolve(owner, contract, { served, signal });
+    const { served } = assignments;
+    const resolved =
+      "json" in spec.contract
+        ? plain
+        : await contracts.resolve({ kind, namespace, name }, spec.contract, { served, signal });
+    if (!resolved.ok) return resolved;
+    const { descriptorSet, recheckAfterMs } = resolved;
+    const problem = contracts.validateSchedules(namespace, { ...spec, identity }, descriptorSet);
+    if (problem === undefined) return resolved;
+    return { ok: false, problem, reason: "ScheduleInvalid", recheckAfterMs };
   } catch (error) {
     updateAssignments(components, object, undefined);
     throw error;

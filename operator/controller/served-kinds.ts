@@ -31,7 +31,6 @@ export function servedDemands(
   return {
     find: (key) => cluster.demands.get(key),
     podsOf: (object) => cluster.queuesOf(object),
-    contractIn: ({ contract }) => contract,
     decide: (read, observed, nowMs) => {
       const supply = read.ok ? { supply: cluster.supplyOf(routeOf(read.resource)) } : {};
       const { metadata } = read.resource;

@@ -4,7 +4,7 @@
  */
 import type { Observed, Outcome, SelectedPod, WritableStatus } from "../reconcile/index.ts";
 import type { ReconcileResult, ReconcileContext } from "../kubernetes/index.ts";
-import type { Contract, DefinedKind, ReadStored, Stored } from "../../resources/index.ts";
+import type { DefinedKind, ReadStored, Stored } from "../../resources/index.ts";
 import { type AnyResource, type CachedResource, readCached } from "./cached-resource.ts";
 import {
   requeue,
@@ -28,8 +28,6 @@ export interface ServedKind<
   readonly find: (key: string) => CachedResource<Kind, Resource, Status> | undefined;
   /** The pods that it selects, with their sidecars' reports about it. */
   readonly podsOf: (object: CachedResource<Kind, Resource, Status>) => SelectedPod<Part>[];
-  /** Absent if the kind has no contract. */
-  readonly contractIn?: (spec: Resource["spec"]) => Contract;
   readonly decide: (
     read: ReadStored<Stored<Resource, Status> & { readonly kind: Kind }>,
     observed: Observed<Part>,
@@ -65,21 +63,18 @@ export class ServedLoop<
     object: CachedResource<Kind, Resource, Status>,
     signal: AbortSignal,
   ): Promise<ReconcileResult> {
-    const { podsOf, contractIn, decide } = this.#kind;
+    const { podsOf, decide } = this.#kind;
     const { cluster, statuses, recorder, leaderSinceMs } = this.#components;
     const read = readCached(object);
     const { kind, metadata, cachedStatus } = object;
     const contract = read.ok
-      ? await resolveContract(this.#components, object, {
-          contract: contractIn?.(read.resource.spec),
-          signal,
-        })
+      ? await resolveContract(this.#components, object, { spec: read.resource.spec, signal })
       : undefined;
     const outcome = decide(
       withStatus(read, statuses.desired(metadata) ?? read.resource.status),
       {
         pods: read.ok ? podsOf(object) : [],
-        contract: contractIn === undefined ? undefined : contractStateOf(contract),
+        contract: kind === "SessionTier" ? undefined : contractStateOf(contract),
         leaderSinceMs: leaderSinceMs(),
         reconcilePaused: isReconcilePaused(metadata),
       },

@@ -1,7 +1,6 @@
 /** The condition `Accepted`: whether a resource has a valid spec and a resolved contract. */
 import {
   type Condition,
-  unsupportedFields,
   type ReadStored,
   type StoredCapability,
   type StoredDemand,
@@ -35,15 +34,9 @@ export function acceptance(
     );
     return refused("SpecInvalid", formatList(fields));
   }
-  const unsupported = unsupportedFields(read.resource);
-  if (unsupported.length > 0) {
-    const fields = unsupported.map(({ path, value }) => `${path.join(".")} (${value})`);
-    return refused(
-      "NotCarriedOut",
-      `This version does not support ${formatList(fields)} yet. Remove it, or upgrade Spillway.`,
-    );
+  if (contract?.ok === false) {
+    return refused(contract.reason ?? "ContractUnresolved", contract.problem);
   }
-  if (contract?.ok === false) return refused("ContractUnresolved", contract.problem);
   const { spec } = read.resource;
   const message =
     "contract" in spec && "schema" in spec.contract

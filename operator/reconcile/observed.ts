@@ -165,6 +165,8 @@ export type ContractState =
       readonly ok: false;
       /** A sentence that says what was not found and what to do. */
       readonly problem: string;
+      /** @default ContractUnresolved */
+      readonly reason?: "ScheduleInvalid" | undefined;
     };
 
 /** The observed state that all kinds have in common. */

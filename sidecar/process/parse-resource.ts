@@ -39,8 +39,8 @@ interface Refused {
 const resourceName = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 const messageName = /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/;
 
-/** In characters. The largest spec that a manifest can produce has a few thousand. */
-const maxSpecLength = 64 * 1024;
+/** In characters. The largest spec of a manifest has about 140,000: 32 schedules. */
+const maxSpecLength = 256 * 1024;
 
 /** Parses a resource. It does not inspect the contract's descriptors. */
 export function parseResource(message: Resource): ParsedResource | Refused {

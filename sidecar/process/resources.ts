@@ -257,6 +257,7 @@ function checkContract(valid: ValidResource): { readonly refused: ApplyResult } 
     return undefined;
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
+    if (error.code === "CONFIG_INVALID") return refused(error.message);
     const message = error.message.slice(0, maxMessageLength);
     return { refused: { applied: Applied.CONTRACT_UNRESOLVED, message } };
   }

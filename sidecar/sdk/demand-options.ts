@@ -16,7 +16,8 @@ export type Optional<T> = {
  * Options of a Demand. With a sidecar, the manifest sets everything except the contract and
  * `name`, so that you can change it without a new program.
  */
-export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & Optional<DemandSettings>;
+export type DemandOptions<Req, Res> = ContractOptions<Req, Res> &
+  Optional<Omit<DemandSettings, "maxRunning" | "rateLimit" | "schedules">>;
 
 /** Extracts and completes the settings. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveDemandSettings<Req, Res>({
@@ -26,7 +27,13 @@ export function resolveDemandSettings<Req, Res>({
   name: _name,
   ...given
 }: DemandOptions<Req, Res>): DemandSettings {
-  return resolveSettings(demandSettings, given);
+  const manifestOnly = ["maxRunning", "rateLimit", "schedules"].find((name) => name in given);
+  if (manifestOnly === undefined) return resolveSettings(demandSettings, given);
+  throw new SdkError(
+    "INVALID_OPTION",
+    `${manifestOnly} is not an option of a program. Write it in the Demand's manifest, with ` +
+      "queue.durability: Replicated.",
+  );
 }
 
 /** Validates settings and applies their defaults. @throws {SdkError} `INVALID_OPTION`. */

@@ -8,6 +8,8 @@ import {
   demandOptions,
   type DemandOptions,
 } from "./engine/index.ts";
+import { NodeError } from "../../runtime/node-error.ts";
+import { encodeSchedules } from "../contract/encode-schedules.ts";
 import { ContractCache, type NodeContract } from "./contracts.ts";
 import type { WorkResources } from "./work-resource.ts";
 
@@ -31,16 +33,18 @@ export interface PreparedWork {
 
 /**
  * Resolves every contract of a configuration.
- * @throws {NodeError} `CONTRACT_UNRESOLVED`, naming the resource.
+ * @throws {NodeError} `CONTRACT_UNRESOLVED`, or `CONFIG_INVALID` for a schedule. Both name the
+ *   resource.
  */
 export function prepareWork(resources: WorkResources, contracts: ContractCache): PreparedWork {
   const contractOf = contracts.resolveAll(resources);
   return {
-    demands: resources.demands.map(({ name, contract, settings }) => ({
-      name,
-      contract: contractOf(contract),
-      options: demandOptions(settings),
-    })),
+    demands: resources.demands.map(({ name, contract: source, settings }) => {
+      const contract = contractOf(source);
+      const encoded = encodeSchedules(settings.schedules, contract.resolved.request, Date.now());
+      if (!encoded.ok) throw new NodeError("CONFIG_INVALID", `${name}: ${encoded.message}`);
+      return { name, contract, options: demandOptions(settings, encoded.schedules) };
+    }),
     capabilities: resources.capabilities.map(({ name, contract, settings }) => ({
       name,
       contract: contractOf(contract),

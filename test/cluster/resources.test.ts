@@ -140,6 +140,25 @@ describe("manifests", () => {
     await cluster.admin.api.merge(`${demandsPath}/${name}`, source);
   });
 
+  test("cannot be changed to or from Replicated", async () => {
+    const { api } = cluster.admin;
+    const queue = (durability: string) => ({ spec: { queue: { durability } } });
+    const replicated = demand("stays-replicated");
+    replicated.spec.queue = { durability: "Replicated" };
+    for (const manifest of [replicated, demand("stays-own")])
+      await api.create(demandsPath, manifest);
+    for (const [name, change] of [
+      ["stays-own", queue("Replicated")],
+      ["stays-replicated", queue("Disk")],
+      ["stays-replicated", { spec: { queue: null } }],
+    ] as const) {
+      await expect(api.merge(`${demandsPath}/${name}`, change)).rejects.toThrow(
+        /spec\.queue\.durability: .*cannot be changed to or from Replicated/,
+      );
+    }
+    await api.merge(`${demandsPath}/stays-own`, queue("Disk"));
+  });
+
   test("keep the kind of their contract, and the name of a JSON contract", async () => {
     const { api } = cluster.admin;
     const typed = demand("stays-typed");

@@ -150,7 +150,10 @@ export const firstObjects: readonly object[] = [
       schema: { configMapRef: { name: "nowhere", key: "nowhere.binpb" } },
     },
   }),
-  demand("too-new", { rateLimit: { perSecond: 5 } }),
+  demand("unscheduled", {
+    queue: { durability: "Replicated" },
+    schedules: [{ name: "nightly", cron: "61 2 * * *" }],
+  }),
   demand("unselected", { selector: podsOf("nobody") }),
   programPod("bare", {
     run: ["many-workers.ts"],

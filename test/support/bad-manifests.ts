@@ -23,11 +23,16 @@ export function badManifest(kind: DefinedKind, { change }: BadManifest): Json {
   return manifestOf[kind]((it) => void change(it));
 }
 
+const replicated = { durability: "Replicated" };
+const nightly = { name: "nightly", cron: "30 2 * * *" };
+const needsReplicated =
+  "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated.";
+
 const demands: readonly BadManifest[] = [
   {
     name: "an unknown field that looks like a known one",
     change: (it) => (it.spec.maxProvider = 3),
-    up: "spec.maxProvider is not a known field (allowed: contract, selector, desiredProviders, maxProviders, lease, retry, queue, deadLetter, retention, rateLimit, paused). Write maxProviders.",
+    up: "spec.maxProvider is not a known field (allowed: contract, selector, desiredProviders, maxProviders, lease, retry, queue, deadLetter, retention, maxRunning, rateLimit, schedules, paused). Write maxProviders.",
     server: 'strict decoding error: unknown field "spec.maxProvider"',
   },
   {
@@ -329,10 +334,35 @@ const demands: readonly BadManifest[] = [
   },
   {
     name: "a rate limit of 0",
-    change: (it) => (it.spec.rateLimit = { perSecond: 0 }),
-    up: "spec.rateLimit.perSecond is out of range (it is 0). Write a number from 0.001 to 1000000.",
+    change: (it) =>
+      Object.assign(it.spec, { queue: replicated, rateLimit: { demand: { perSecond: 0 } } }),
+    up: "spec.rateLimit.demand.perSecond is out of range (it is 0). Write a number from 0.001 to 1000000.",
     server:
-      "spec.rateLimit.perSecond: Invalid value: 0: is out of range. Write a number from 0.001 to 1000000.",
+      "spec.rateLimit.demand.perSecond: Invalid value: 0: is out of range. Write a number from 0.001 to 1000000.",
+  },
+  ...Object.entries({
+    maxRunning: { demand: 5 },
+    rateLimit: { perKey: { perSecond: 5 } },
+    schedules: [nightly],
+  }).map(([field, value]) => ({
+    name: `\`${field}\` without \`Replicated\``,
+    change: (it: Json) => (it.spec[field] = value),
+    up: `spec.${field} ${needsReplicated}`,
+    server: `spec.${field}: Invalid value: ${needsReplicated}`,
+  })),
+  {
+    name: "two schedules with one name",
+    change: (it) => Object.assign(it.spec, { queue: replicated, schedules: [nightly, nightly] }),
+    up: "spec.schedules has a name twice. Give each its own name.",
+    server: "spec.schedules: Invalid value: has a name twice. Give each its own name.",
+  },
+  {
+    name: "a scheduled request that is not in quotes",
+    change: (it) =>
+      Object.assign(it.spec, { queue: replicated, schedules: [{ ...nightly, request: {} }] }),
+    up: "spec.schedules[0].request is not a string. Put it in quotes.",
+    server:
+      'spec.schedules[0].request: Invalid value: "object": spec.schedules[0].request in body must be of type string: "object"',
   },
   {
     name: "a list instead of an object",

@@ -204,6 +204,8 @@ const operatorModules: readonly Module[] = [
       "operator/control",
       // What the operator says of a contract holds for sidecars: one reader for both.
       "sidecar/contract/contract-descriptors.ts",
+      "sidecar/contract/contract.ts",
+      "sidecar/contract/encode-schedules.ts",
     ],
     [...messages, "lru-cache"],
   ),
@@ -256,6 +258,9 @@ export const modules: readonly Module[] = [
       "operator/injection",
       "sidecar/sessions",
       "sidecar/process",
+      // To refuse the schedules that a sidecar would refuse.
+      "sidecar/contract/contract.ts",
+      "sidecar/contract/encode-schedules.ts",
       // To find queues on disks that no sidecar reads.
       "sidecar/store/write-ahead-log.ts",
       // What `spillway/relief` exports.

@@ -5,7 +5,7 @@ import type { Settings } from "../field.ts";
 export interface DemandSettings {
   /** Number of providers that each queue should have. 1 to 1,000. @default 1 */
   readonly desiredProviders: number;
-  /** Most providers that each queue accepts. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
+  /** Most providers that each queue accepts. With `durability: Replicated` the default is 1000. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
   readonly maxProviders: number;
   /** Time limits of one attempt. */
   readonly lease: {
@@ -34,6 +34,8 @@ export interface DemandSettings {
   readonly queue: {
     /** Most items that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 10,000 */
     readonly maxItems: number;
+    /** Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
+    readonly maxItemsPerKey?: number;
     /** Most bytes that these items may take. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
     readonly maxBytes: number;
     /** What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room. @default "refuse" */
@@ -63,7 +65,49 @@ export interface DemandSettings {
     readonly maxBytes: number;
     /** How long an outcome is kept. ms, 1,000 to 2,592,000,000. @default 3,600,000 */
     readonly maxAgeMs: number;
+    /** Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket. */
+    readonly keys: {
+      /** Most such keys that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 100,000 */
+      readonly maxItems: number;
+      /** How long after its add a key is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
+      readonly maxAgeMs: number;
+    };
   };
+  /** How many items may run at once. It needs `durability: Replicated`. */
+  readonly maxRunning?: {
+    /** Most items of the whole Demand that run at once. 1 to 1,000,000. */
+    readonly demand?: number;
+    /** Most items of one fairness key that run at once. Items without one share a key. 1 to 1,000,000. */
+    readonly perKey?: number;
+  };
+  /** How fast items are given to providers. Every attempt counts. It needs `durability: Replicated`. */
+  readonly rateLimit?: {
+    /** The rate of the whole Demand. */
+    readonly demand?: {
+      /** Items given to providers per second, on average. 0.001 to 1,000,000. */
+      readonly perSecond: number;
+      /** Items that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
+      readonly burst: number;
+    };
+    /** The rate of each fairness key. Items without one share a key. */
+    readonly perKey?: {
+      /** Items given to providers per second, on average. 0.001 to 1,000,000. */
+      readonly perSecond: number;
+      /** Items that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
+      readonly burst: number;
+    };
+  };
+  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. They need `durability: Replicated`. */
+  readonly schedules: readonly {
+    /** Its name in status and metrics. */
+    readonly name: string;
+    /** Five fields (minute, hour, day of month, month, day of week) such as `30 2 * * *`, or a name such as `@daily`. */
+    readonly cron: string;
+    /** The time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
+    readonly timeZone: string;
+    /** The request of each item, as a string of JSON that fits the contract: `'{"days": 7}'`. @default "{}" */
+    readonly request: string;
+  }[];
   /** If true, providers get no items. Items can still be added. @default false */
   readonly paused: boolean;
 }
@@ -125,6 +169,7 @@ export const demandSettings: Settings<DemandSettings> = {
       is: "group",
       fields: [
         { name: "maxItems", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 10000 },
+        { name: "maxItemsPerKey", is: "number", isWhole: true, min: 1, max: 1000000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 268435456 },
         { name: "overflow", is: "choice", of: ["refuse", "wait"], otherwise: "refuse" },
         { name: "deadline", is: "duration", min: 1000, max: 604800000 },
@@ -157,7 +202,91 @@ export const demandSettings: Settings<DemandSettings> = {
         { name: "maxItems", is: "number", isWhole: true, min: 0, max: 1000000, otherwise: 10000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 67108864 },
         { name: "maxAge", is: "duration", min: 1000, max: 2592000000, otherwise: 3600000 },
+        {
+          name: "keys",
+          is: "group",
+          fields: [
+            {
+              name: "maxItems",
+              is: "number",
+              isWhole: true,
+              min: 0,
+              max: 1000000,
+              otherwise: 100000,
+            },
+            { name: "maxAge", is: "duration", min: 1000, max: 2592000000, otherwise: 86400000 },
+          ],
+        },
       ],
+    },
+    {
+      name: "maxRunning",
+      is: "group",
+      fields: [
+        { name: "demand", is: "number", isWhole: true, min: 1, max: 1000000 },
+        { name: "perKey", is: "number", isWhole: true, min: 1, max: 1000000 },
+      ],
+      isOptional: true,
+    },
+    {
+      name: "rateLimit",
+      is: "group",
+      fields: [
+        {
+          name: "demand",
+          is: "group",
+          fields: [
+            {
+              name: "perSecond",
+              is: "number",
+              isWhole: false,
+              min: 0.001,
+              max: 1000000,
+              isRequired: true,
+            },
+            { name: "burst", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 1 },
+          ],
+          isOptional: true,
+        },
+        {
+          name: "perKey",
+          is: "group",
+          fields: [
+            {
+              name: "perSecond",
+              is: "number",
+              isWhole: false,
+              min: 0.001,
+              max: 1000000,
+              isRequired: true,
+            },
+            { name: "burst", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 1 },
+          ],
+          isOptional: true,
+        },
+      ],
+      isOptional: true,
+    },
+    {
+      name: "schedules",
+      is: "list",
+      of: {
+        name: "schedules",
+        is: "group",
+        fields: [
+          {
+            name: "name",
+            is: "text",
+            pattern: "^[a-z0-9][-a-z0-9]*$",
+            maxLength: 63,
+            isRequired: true,
+          },
+          { name: "cron", is: "text", pattern: "", maxLength: 128, isRequired: true },
+          { name: "timeZone", is: "text", pattern: "", maxLength: 64, otherwise: "UTC" },
+          { name: "request", is: "text", pattern: "", maxLength: 2048, otherwise: "{}" },
+        ],
+      },
+      maxLength: 32,
     },
     { name: "paused", is: "flag", otherwise: false },
   ],

@@ -1,16 +1,10 @@
 import type { DemandSettings } from "../../../resources/settings/index.ts";
-import type { Rate } from "../../../runtime/pure/token-bucket.ts";
 import { largestPayloadBytes } from "./limits.ts";
 
 /** The settings of a Demand, plus limits that users cannot configure. */
-export interface DemandOptions extends DemandSettings {
-  readonly queue: DemandSettings["queue"] & typeof waitingLimits & KeyCapacity;
+export interface DemandOptions extends Omit<DemandSettings, "schedules"> {
+  readonly queue: DemandSettings["queue"] & typeof waitingLimits;
   readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
-  readonly retention: DemandSettings["retention"] & KeyRetention;
-  /** The most live leases. Whole numbers from 1. */
-  readonly maxRunning?: Scoped<number>;
-  /** The most grants, including those of retries. `burst` is a whole number. */
-  readonly rateLimit?: Scoped<Rate>;
   /** At most 32, with different names. */
   readonly schedules?: readonly Schedule[];
 }
@@ -25,26 +19,6 @@ export interface Schedule {
   readonly timeZone: string;
   /** The encoded request of each item. */
   readonly request: Uint8Array;
-}
-
-interface Scoped<T> {
-  /** The limit of the whole queue. */
-  readonly demand?: T;
-  /** The limit of each fairness key. Items without one share a key. */
-  readonly perKey?: T;
-}
-
-interface KeyCapacity {
-  /** The most open items of one fairness key. If absent, one key may fill the queue. */
-  readonly maxItemsPerKey?: number;
-}
-
-interface KeyRetention {
-  /**
-   * How many idempotency keys outlive their outcomes, and for how long after their add. If absent,
-   * keys go with their outcomes.
-   */
-  readonly keys?: { readonly maxItems: number; readonly maxAgeMs: number };
 }
 
 const mebibyte = 1_048_576;
@@ -66,9 +40,13 @@ const waitingLimits: {
 const deadLetterLimits: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
 
 /** Adds the fixed limits and the defaults to a Demand's settings. */
-export function demandOptions(settings: DemandSettings): DemandOptions {
+export function demandOptions(
+  settings: DemandSettings,
+  schedules: readonly Schedule[] = [],
+): DemandOptions {
   return {
     ...settings,
+    schedules,
     queue: { ...settings.queue, ...waitingLimits },
     deadLetter: {
       ...settings.deadLetter,

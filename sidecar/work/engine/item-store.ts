@@ -52,8 +52,6 @@ export class ItemStore {
   /** Whether the whole process is short of memory. */
   isShortOfMemory = false;
   readonly #tickets: Tickets;
-  /** Whether `retention.keys` was set at the beginning of this tick. */
-  #retainsKeys = false;
   readonly #items = new SequenceMap<KnownItem>();
   readonly #keys = new ChurnMap<string, KnownItem>();
   readonly #timers = new IndexedHeap<Item>({
@@ -375,7 +373,6 @@ export class ItemStore {
 
   /** Evicts whatever exceeds the retention limits. */
   trim(options: DemandOptions, nowMs: number): void {
-    this.#retainsKeys = options.retention.keys !== undefined;
     for (const item of this.#outcomes.trim(options.retention, nowMs)) this.#remove(item);
     for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
     this.receipts.expire(nowMs);
@@ -517,7 +514,6 @@ export class ItemStore {
   #releaseKey(known: KnownItem): void {
     const { idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
     this.#keys.delete(key);
-    if (!this.#retainsKeys) return;
     this.retainedKeys.add({ key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
   }
 

@@ -87,7 +87,7 @@ export class OutcomeLog {
    * Evicts the entries that exceed the limits.
    * @returns their items, oldest first.
    */
-  trim(limits: DemandSettings["retention"], nowMs: number): readonly KnownItem[] {
+  trim(limits: Omit<DemandSettings["retention"], "keys">, nowMs: number): readonly KnownItem[] {
     let out: KnownItem[] | undefined;
     for (;;) {
       const entry = this.#head();
@@ -110,7 +110,7 @@ export class OutcomeLog {
   }
 
   /** When `trim` is next needed: at once, when the oldest entry gets too old, or never. */
-  nextDeadlineMs(limits: DemandSettings["retention"]): number {
+  nextDeadlineMs(limits: Omit<DemandSettings["retention"], "keys">): number {
     const entry = this.#head();
     if (entry === undefined) return Infinity;
     return this.#exceeds(limits) ? entry.atMs : entry.atMs + limits.maxAgeMs;
@@ -127,7 +127,7 @@ export class OutcomeLog {
     return out;
   }
 
-  #exceeds(limits: DemandSettings["retention"]): boolean {
+  #exceeds(limits: Omit<DemandSettings["retention"], "keys">): boolean {
     return this.#live > limits.maxItems || this.#bytes > limits.maxBytes;
   }
 

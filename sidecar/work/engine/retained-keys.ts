@@ -77,7 +77,7 @@ export class RetainedKeys {
 
   /** Evicts the keys that exceed the limits. */
   trim({ retention }: DemandOptions, nowMs: number): void {
-    const { maxItems, maxAgeMs } = retention.keys ?? retention;
+    const { maxItems, maxAgeMs } = retention.keys;
     for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
       if (this.#byAge.size <= maxItems && oldest.addedAtMs + maxAgeMs > nowMs) return;
       this.#byAge.remove(oldest);
@@ -89,6 +89,6 @@ export class RetainedKeys {
   nextDeadlineMs({ retention }: DemandOptions): number {
     const oldest = this.#byAge.peek();
     if (oldest === undefined) return Infinity;
-    return oldest.addedAtMs + (retention.keys ?? retention).maxAgeMs + sweepDelayMs;
+    return oldest.addedAtMs + retention.keys.maxAgeMs + sweepDelayMs;
   }
 }

@@ -80,9 +80,9 @@ function demand(spec: object = {}): object {
 }
 
 /** What the API server says of `limited` where the definition has no such field. */
-const unknownField = ".spec.rateLimit: field not declared in schema";
+const unknownField = ".spec.retention.keys: field not declared in schema";
 
-const limited = { rateLimit: { perSecond: 5 } };
+const limited = { retention: { keys: { maxItems: 5 } } };
 
 async function applied(manifest: object) {
   const how = ["apply", "--server-side", "--validate=strict", "-n", "shop", "-f", "-"];
@@ -156,7 +156,7 @@ describe("an upgrade from an earlier chart", () => {
     expect(await settings()).toMatchObject({ trustBundle: "PEM", shmSize: "32Mi" });
     expect((await applied(demand(limited))).stderr).toContain(unknownField);
     const hidden = await cluster.admin.api.get(`${demandPath}/thumbnails`);
-    expect(hidden["spec"]).not.toHaveProperty("rateLimit");
+    expect(hidden["spec"]).not.toHaveProperty("retention.keys");
     const policies =
       "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies/inject.spillway.dev";
     expect(await cluster.admin.api.find(policies)).toBeUndefined();

@@ -203,10 +203,13 @@ const resources: readonly Situation[] = [
     made: "pods",
   },
   {
-    name: "too-new",
-    what: "The spec has a field that this version does not support yet.",
-    says: { condition: "Accepted=False NotCarriedOut", status: ["CONDITION", "(NotCarriedOut)"] },
-    next: "Remove the field that the message names, or upgrade.",
+    name: "unscheduled",
+    what: "A schedule has a wrong cron expression or time zone, or a request that does not fit the contract.",
+    says: {
+      condition: "Accepted=False ScheduleInvalid",
+      status: ["CONDITION", "(ScheduleInvalid)"],
+    },
+    next: "Correct the field that the message names.",
     made: "pods",
   },
   {

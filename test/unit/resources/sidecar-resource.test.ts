@@ -31,8 +31,18 @@ describe("a resource as a sidecar is told it", () => {
     expect(told).toMatchObject({ uid: "", generation: 0n, descriptorSet: "" });
   });
 
+  test.each([
+    [undefined, 1_000],
+    [5, 5],
+  ])("with Replicated, maxProviders of %s is %d", (maxProviders, expected) => {
+    const queue = { durability: "Replicated" };
+    const demand = demandManifest((it) => Object.assign(it.spec, { queue, maxProviders }));
+    const spec = specOf(sidecarResource(checked(schemas.Demand, demand), origin));
+    expect(spec).toMatchObject({ maxProviders: expected });
+  });
+
   test("has all of its spec that sidecars work by, defaults stated, and nothing else", () => {
-    const demand = demandManifest((it) => (it.spec.rateLimit = { perSecond: 5 }));
+    const demand = demandManifest();
     expect(specOf(sidecarResource(checked(schemas.Demand, demand), origin))).toEqual({
       contract: { request: "images.v1.ThumbnailRequest", response: "images.v1.Thumbnail" },
       desiredProviders: 1,
@@ -41,7 +51,12 @@ describe("a resource as a sidecar is told it", () => {
       retry: { maxAttempts: 35, backoff: { initial: "200ms", max: "10m", factor: 2 } },
       queue: { maxItems: 10_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Memory" },
       deadLetter: { maxAge: "24h" },
-      retention: { maxItems: 10_000, maxBytes: "64Mi", maxAge: "1h" },
+      retention: {
+        maxItems: 10_000,
+        maxBytes: "64Mi",
+        maxAge: "1h",
+        keys: { maxItems: 100_000, maxAge: "24h" },
+      },
       paused: false,
     });
   });

@@ -59,19 +59,18 @@ test("around changes of the clock, the next time is the same from any moment bef
 });
 
 test.each([
-  ["61 * * * *", "UTC", /^spec.schedules\[2\].cron is "61 \* \* \* \*": .*minute: 61\. Use five/],
-  ["* * * * * *", "UTC", /\.cron is .*6 parts/],
-  ["0 0 30 2 *", "UTC", /\.cron is .*never comes/],
-  ["2030-01-01T00:00:00", "UTC", /\.cron is .*colon/],
-  ["1,".repeat(99), "UTC", /\.cron has 198 characters. It must have 1 to 128/],
-  ["@daily", "Mars/Base", /^spec.schedules\[2\].timeZone is "Mars\/Base".*IANA/],
-  ["@daily", "", /\.timeZone has 0 characters/],
+  ["61 * * * *", "UTC", /^cron is "61 \* \* \* \*": .*minute: 61\. Use five/],
+  ["* * * * * *", "UTC", /^cron is .*6 parts/],
+  ["0 0 30 2 *", "UTC", /^cron is .*never comes/],
+  ["2030-01-01T00:00:00", "UTC", /^cron is .*colon/],
+  ["@daily", "Mars/Base", /^timeZone is "Mars\/Base".*IANA/],
 ])("%s in %s is refused with the field's name", (cron, timeZone, message) => {
-  expect(validateCronRule("spec.schedules[2]", { cron, timeZone }, nowEpochMs)).toMatch(message);
+  const { field, problem, remedy } = validateCronRule({ cron, timeZone }, nowEpochMs) ?? {};
+  expect(`${field} ${problem}. ${remedy}`).toMatch(message);
 });
 
 test("a valid rule is accepted, and an invalid one has no times", () => {
   const rule = { cron: "0 9 * * MON-FRI", timeZone: "Asia/Tokyo" };
-  expect(validateCronRule("it", rule, nowEpochMs)).toBeUndefined();
+  expect(validateCronRule(rule, nowEpochMs)).toBeUndefined();
   expect(nextCronEpochMs({ ...rule, cron: "soon" }, nowEpochMs)).toBe(Infinity);
 });

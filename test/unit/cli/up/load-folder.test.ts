@@ -43,6 +43,12 @@ test("a descriptor set holds what the contract needs and nothing else", async ()
   ]);
 });
 
+function scheduled(schedule: object) {
+  const schedules = [{ name: "nightly", cron: "@daily", ...schedule }];
+  const queue = { durability: "Replicated" };
+  return { demand: demandManifest((it) => Object.assign(it.spec, { queue, schedules })) };
+}
+
 describe("a descriptor set with an Any", () => {
   const head = 'syntax = "proto2"; package images.v1;';
   async function messagesWith(events: string): Promise<string[]> {
@@ -231,10 +237,16 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       /^FOLDER\/demand\.yaml:5:1: spec\.selector is missing\./,
     ],
     [
-      "a field that this version does not carry out",
-      { demand: demandManifest((it) => (it.spec.rateLimit = { perSecond: 5 })) },
+      "a cron expression with a wrong minute",
+      scheduled({ cron: "61 2 * * *" }),
       "MANIFEST_INVALID",
-      /^FOLDER\/demand\.yaml:17:5: spec\.rateLimit is not supported /,
+      /^FOLDER\/demand\.yaml:\d+:\d+: spec\.schedules\[0\]\.cron is "61 2 \* \* \*": .*Use five fields/,
+    ],
+    [
+      "a scheduled request that does not fit the contract",
+      scheduled({ request: '{"colour": 1}' }),
+      "MANIFEST_INVALID",
+      /: spec\.schedules\[0\]\.request is no valid images\.v1\.ThumbnailRequest: .*colour/,
     ],
     [
       "text that is no YAML",

@@ -361,3 +361,19 @@ test("who changes dear contracts again and again gets a tenth of the operator's 
   nowMs += 60_000;
   expect(await change("shop", 501)).toBe("ok");
 });
+
+test("a schedule is checked against the contract, and again when its descriptors change", () => {
+  const { resolver } = rig();
+  const schedule = { name: "nightly", cron: "@daily", timeZone: "UTC", request: "{}" };
+  const problemOf = (change: object, content = set, identity = {}) =>
+    resolver.validateSchedules(
+      "shop",
+      { contract: contract(), schedules: [schedule, { ...schedule, ...change }], identity },
+      { hash: String(content.length), content },
+    );
+  expect(problemOf({ timeZone: "Mars" })).toMatch(/^spec\.schedules\[1\]\.timeZone is "Mars"/);
+  expect(problemOf({ request: '{"size": 1}' })).toMatch(/^spec\.schedules\[1\]\.request .*size/);
+  const identity = {};
+  expect(problemOf({}, set, identity)).toBeUndefined();
+  expect(problemOf({}, new Uint8Array(), identity)).toBeDefined();
+});

@@ -144,11 +144,9 @@ describe("the conditions of a Demand", () => {
       expected: { Accepted: "False/SpecInvalid", Ready: "False/SpecInvalid" },
     },
     {
-      when: "the spec asks for what this version does not do",
-      change: (it) => {
-        it.spec.rateLimit = { perSecond: 5 };
-      },
-      expected: { Accepted: "False/NotCarriedOut" },
+      when: "a schedule is wrong",
+      contract: { ok: false, problem: "spec.schedules[0].cron is …", reason: "ScheduleInvalid" },
+      expected: { Accepted: "False/ScheduleInvalid" },
     },
   ];
   test.each(table)("when $when", ({ pods = [], change, contract, expected }) => {

@@ -22,7 +22,13 @@ const demandDefaults = {
   retry: { maxAttempts: 35, backoff: { initialMs: 200, maxMs: 600_000, factor: 2 } },
   queue: { maxItems: 10_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
   deadLetter: { maxAgeMs: 86_400_000 },
-  retention: { maxItems: 10_000, maxBytes: 67_108_864, maxAgeMs: 3_600_000 },
+  retention: {
+    maxItems: 10_000,
+    maxBytes: 67_108_864,
+    maxAgeMs: 3_600_000,
+    keys: { maxItems: 100_000, maxAgeMs: 86_400_000 },
+  },
+  schedules: [],
   paused: false,
 };
 
@@ -215,7 +221,6 @@ test("of a spec, what belongs to the settings is kept as it is written", () => {
   const spec = {
     selector: { matchLabels: { app: "web" } },
     queue: { maxBytes: "1Mi", durability: "Memory" },
-    rateLimit: { perSecond: 5 },
     paused: true,
   };
   expect(pickSettings(demandSettings, spec)).toEqual({

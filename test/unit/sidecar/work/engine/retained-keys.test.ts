@@ -56,8 +56,8 @@ test("beyond maxItems the oldest keys go", () => {
   ]);
 });
 
-test("without the option, a key goes with its outcome", () => {
-  const rig = new DemandRig({ retention: { maxItems: 0 } });
+test("with keys.maxItems of 0, a key goes with its outcome", () => {
+  const rig = new DemandRig({ retention: { maxItems: 0, keys: { maxItems: 0 } } });
   expect(ticketOf(rig, "k")).not.toBe(ticketOf(rig, "k"));
 });
 
