@@ -334,10 +334,11 @@ export class ItemStore {
     return this.#dead.lastDead();
   }
 
-  /** Removes a dead item. */
+  /** Removes a dead item and its idempotency key, so that the work can be added again. */
   discard(item: Item): void {
     expectState(item, item.state === "dead");
     this.#dead.remove(item);
+    if (this.#ownsKey(item)) this.#keys.delete(item.idempotencyKey ?? "");
     this.#remove(item);
   }
 

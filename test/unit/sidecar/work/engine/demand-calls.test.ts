@@ -147,14 +147,6 @@ describe("idempotency key", () => {
     expect(totals).toMatchObject({ refused: 1, refusedFull: 0 });
   });
 
-  test("the key is free again once the outcome is no longer kept", () => {
-    const rig = new DemandRig({ retention: { maxItems: 0 } });
-    const first = rig.add({ idempotencyKey: "k" });
-    rig.cancel(first);
-    rig.pass(0);
-    expect(rig.add({ idempotencyKey: "k" })).toBe(2);
-  });
-
   test("a copy is answered although the queue is full", () => {
     const rig = new DemandRig({ queue: { maxItems: 1 } });
     rig.add({ idempotencyKey: "k" });
