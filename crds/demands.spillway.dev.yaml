@@ -741,11 +741,82 @@ spec:
                   maximum: 1000000000000
                   format: int64
                 queues:
-                  description: "Number of queues: selected pods whose sidecar uses this generation of the spec."
+                  description: "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated it is 1 while there is a primary."
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
+                term:
+                  type: object
+                  required:
+                    - number
+                    - primary
+                    - primarySince
+                    - queueId
+                  description: "With durability Replicated: which pods keep the queue. The pods obey it, so never edit it."
+                  properties:
+                    number:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: Rises with each change of the primary or the backup.
+                      format: int64
+                    primary:
+                      type: object
+                      required:
+                        - pod
+                        - uid
+                        - incarnation
+                      description: The pod that has the queue.
+                      properties:
+                        pod:
+                          type: string
+                          maxLength: 253
+                          description: The name of the pod.
+                        uid:
+                          type: string
+                          maxLength: 63
+                          description: The uid of the pod.
+                        incarnation:
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740991
+                          description: Which start of its sidecar.
+                          format: int64
+                    backup:
+                      type: object
+                      required:
+                        - pod
+                        - uid
+                        - incarnation
+                      description: The pod that has its replica. Absent while the primary is alone.
+                      properties:
+                        pod:
+                          type: string
+                          maxLength: 253
+                          description: The name of the pod.
+                        uid:
+                          type: string
+                          maxLength: 63
+                          description: The uid of the pod.
+                        incarnation:
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740991
+                          description: Which start of its sidecar.
+                          format: int64
+                    primarySince:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: The number of the term in which this pod became the primary.
+                      format: int64
+                    queueId:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: Changes only when the queue was lost.
+                      format: int64
                 items:
                   type: object
                   description: Number of items in each state, in all queues. Updated every 30 s at most.
@@ -837,7 +908,9 @@ spec:
                           - SidecarRestarted
                           - PodEnded
                           - PodUnreachable
-                        description: What happened. PodUnreachable is withdrawn if the queue comes back.
+                          - PairEnded
+                          - OldReplica
+                        description: What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.
                       items:
                         type: integer
                         minimum: 0
@@ -942,7 +1015,17 @@ spec:
         - name: Queues
           type: integer
           jsonPath: .status.queues
-          description: Number of queues, one for each pod.
+          description: "Number of queues: one for each pod, or one in all."
+          priority: 1
+        - name: Primary
+          type: string
+          jsonPath: .status.term.primary.pod
+          description: The pod that has the replicated queue.
+          priority: 1
+        - name: Backup
+          type: string
+          jsonPath: .status.term.backup.pod
+          description: The pod that has its replica.
           priority: 1
         - name: Deficit
           type: integer

@@ -26,9 +26,15 @@ export const conditionReasons = {
   NotShared:
     "Each pod keeps its own sessions. A user who signs in at one pod is unknown to the others, and a revocation counts in one pod only. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
   CopiesMissing:
-    "For a SessionTier: some relief pods do not run, are still copying, or are cut off from the others. Look at the pods that the message names, and at the events of their StatefulSet. For a Demand with durability Copy: a queue is in one pod only. It needs a second pod that keeps running and has free memory.",
+    "Some relief pods of a SessionTier do not run, are still copying, or are cut off from the others. Look at the pods that the message names, and at the events of their StatefulSet.",
   NoPrimary:
-    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md.",
+    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended or does not report, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
+  NoEligiblePod:
+    "No pod may keep the queue of a Demand with durability Replicated, so adds fail with `QUEUE_AWAY`. Pods of Jobs never keep it. Start other pods, or use `queue.dedicated`.",
+  PrimaryAlone:
+    "A replicated queue has no backup, and would be lost with its primary. It needs a second pod that is not part of a Job, keeps running, and has free memory.",
+  BackupNotConfirming:
+    "The backup of a replicated queue does not confirm changes. The primary waits for it, and replaces it after a few seconds. If it stays like this, look at the network between the pods in `status.term`.",
   ReliefPodsStuck:
     "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:

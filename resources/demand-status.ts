@@ -5,6 +5,7 @@ import {
   conditionsField,
   countField,
   generationField,
+  sumField,
   timeField,
   type WithConditions,
 } from "./status.ts";
@@ -23,13 +24,45 @@ const items = z
     description: "Number of items in each state, in all queues. Updated every 30 s at most.",
   });
 
+const whole = (description: string) => sumField(description).unwrap().meta({ description });
+
+const member = (description: string) =>
+  z
+    .strictObject({
+      pod: z.string().max(253).meta({ description: "The name of the pod." }),
+      uid: z.string().max(63).meta({ description: "The uid of the pod." }),
+      incarnation: whole("Which start of its sidecar."),
+    })
+    .meta({ description });
+
+const term = z
+  .strictObject({
+    number: whole("Rises with each change of the primary or the backup."),
+    primary: member("The pod that has the queue."),
+    backup: member("The pod that has its replica. Absent while the primary is alone.").optional(),
+    primarySince: whole("The number of the term in which this pod became the primary."),
+    queueId: whole("Changes only when the queue was lost."),
+  })
+  .meta({
+    description:
+      "With durability Replicated: which pods keep the queue. The pods obey it, so never edit it.",
+  });
+
+export type StoredTerm = z.output<typeof term>;
+
+/** Reads `status.term` alone, so that no problem in the rest of a status can hide it. */
+export function readStoredTerm(value: unknown): StoredTerm | undefined {
+  return term.safeParse(value).data;
+}
+
 export const demandStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
     selectedPods: countField("Pods that the selector matches."),
     queues: countField(
-      "Number of queues: selected pods whose sidecar uses this generation of the spec.",
+      "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated it is 1 while there is a primary.",
     ),
+    term: term.optional(),
     items: items.optional(),
     oldestReadySince: timeField(
       "Since when the oldest ready item waits. Absent if no item is ready.",

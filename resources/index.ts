@@ -19,7 +19,7 @@ export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
 export { dedicatedPodCount } from "./dedicated-queue.ts";
 export type { Demand } from "./demand.ts";
-export type { DemandStatus } from "./demand-status.ts";
+export { type DemandStatus, readStoredTerm, type StoredTerm } from "./demand-status.ts";
 export { check, schemas } from "./check.ts";
 export type { Checked } from "./check.ts";
 export { customResourceDefinition, definedKinds, resourcePlurals } from "./crd.ts";

@@ -15,9 +15,12 @@ const itemLoss = z
   .strictObject({
     pod: z.string().max(253).meta({ description: "The pod that had the queue." }),
     start: startId.meta({ description: "The uid of the pod, and which start of its sidecar." }),
-    cause: z.enum(["SidecarRestarted", "PodEnded", "PodUnreachable"]).meta({
-      description: "What happened. PodUnreachable is withdrawn if the queue comes back.",
-    }),
+    cause: z
+      .enum(["SidecarRestarted", "PodEnded", "PodUnreachable", "PairEnded", "OldReplica"])
+      .meta({
+        description:
+          "What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.",
+      }),
     items: count("Unfinished items in the queue, as its sidecar last reported."),
     time: timeField("When it happened."),
   })
@@ -78,6 +81,13 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
     PodUnreachable:
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
       `responded since ${time}. The items are lost unless it comes back with its queue.`,
+    PairEnded:
+      `The Demand ${demand} lost ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
+      "left. Add the items again. Run three pods on different nodes, or use queue.dedicated.",
+    OldReplica:
+      `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +
+      "and no backup was left. The queue continues from an older replica, so the latest items are " +
+      "missing, and finished ones may run again.",
   };
   return messages[cause];
 }

@@ -5,7 +5,9 @@ import type {
   Peer,
   PeerAddress,
   Report,
+  TermNotice,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { PodStatus } from "../../runtime/pure/term-authority.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { ConfigPart } from "./config-part.ts";
 import { DeltaTracker } from "./delta-tracker.ts";
@@ -70,6 +72,10 @@ export class Attachment {
   report: Report | undefined;
   reportedAtMs = 0;
   acknowledgement: Acknowledgement | undefined;
+  /** By the uid of the Demand. Not yet filtered either. */
+  queues: ReadonlyMap<string, PodStatus> | undefined;
+  /** Created on first use, because most pods have no replicated queue. */
+  sentNotices: WeakSet<TermNotice> | undefined;
 
   constructor({ stream, identity, hello, nowMs, expiresInMs, idleTimeoutMs }: AttachmentOptions) {
     this.stream = stream;

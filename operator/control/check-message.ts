@@ -16,6 +16,8 @@ import {
   type Hello,
   ItemCountsSchema,
   type PeerAddress,
+  type QueueStatus,
+  type QueueStatuses,
   type QuiesceConfirmation,
   type Report,
   ReportSchema,
@@ -98,13 +100,8 @@ export function checkReport(report: Report): Problem {
       ...capabilities.flatMap((it) => it.joinedNodes),
     ]) ??
     tooLong("multicast.message", report.multicast?.message ?? "", maxMessageLength) ??
-    tooMany("lost_nodes", report.lostNodes, controlLimits.maxLostNodes) ??
-    tooMany("missing_nodes", report.missingNodes, controlLimits.maxLostNodes) ??
-    nodesProblem([
-      ...report.lostNodes,
-      ...report.missingNodes,
-      ...demands.flatMap(({ copy }) => (copy === undefined ? [] : copy.nodeId)),
-    ]) ??
+    tooMany("missing_nodes", report.missingNodes, controlLimits.maxMissingNodes) ??
+    nodesProblem(report.missingNodes) ??
     addressProblem("peer_address", report.peerAddress)
   );
 }
@@ -157,6 +154,40 @@ export function checkQuiesceConfirmation({ capabilities }: QuiesceConfirmation):
   return (
     tooMany("capabilities", capabilities, controlLimits.maxResourcesPerKind) ??
     firstProblem(capabilities, ({ uid }) => tooLong("capabilities.uid", uid, 63))
+  );
+}
+
+export function checkQueueStatuses({ queues }: QueueStatuses): Problem {
+  return (
+    tooMany("queues", queues, controlLimits.maxResourcesPerKind) ??
+    firstProblem(queues, queueStatusProblem)
+  );
+}
+
+/** What a sidecar names here may be written into the Demand's status. */
+function queueStatusProblem({ demandUid, term, replica, request }: QueueStatus): Problem {
+  const members = [term?.primary, term?.backup, request?.primary, request?.backup];
+  const numbers = [
+    ...[term?.number, term?.queueId, term?.primarySince].map((it) => [it, 1]),
+    ...[replica?.primarySince, replica?.tick].map((it) => [it, 0]),
+    ...members.map((it) => [it?.incarnation, 0]),
+  ];
+  if ([term, request].some((it) => it !== undefined && it.primary === undefined)) {
+    return "queues holds a term or a request without a primary";
+  }
+  return (
+    tooLong("queues.demand_uid", demandUid, 63) ??
+    firstProblem(numbers, ([it = 1, min = 0]) =>
+      // The operator counts on from these numbers, so they must leave room.
+      Number.isInteger(it) && it >= min && it <= maxExact / 2
+        ? undefined
+        : `queues holds the number ${it}, which is not a whole number in ${min} … 2^52`,
+    ) ??
+    firstProblem(members, (it) =>
+      it === undefined || nodePattern.test(it.nodeId)
+        ? undefined
+        : "queues holds a primary or backup that is not a node id",
+    )
   );
 }
 

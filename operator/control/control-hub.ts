@@ -37,6 +37,10 @@
  * capabilities. The sidecar confirms which of them are idle. An order has a sequence number and a
  * TTL. A confirmation counts only for the current order and on the current stream.
  *
+ * Terms. A sidecar sends its part in its replicated queues whenever that changes. The controller
+ * decides and stores each term (`operator/controller/term-loop.ts`). The hub then sends it to the
+ * pods of the Demand, and marks the primary in the peers of all providers.
+ *
  * Leadership. Only the leader accepts streams. A follower refuses with NOT_LEADER and the leader's
  * address, if it knows it. An operator that shuts down ends its streams with STOPPING.
  *
@@ -62,7 +66,10 @@ import {
   EndedNodesSchema,
   type Refusal,
   RefusalCode,
+  type TermNotice,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { isSameMember } from "../../runtime/pure/queue-term.ts";
+import { noticeToMessage } from "../../runtime/pure/term-messages.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { checkHello } from "./check-message.ts";
 import { controlLimits } from "./control-limits.ts";
@@ -107,6 +114,8 @@ export class ControlHub {
   readonly #requests: RequestHandler;
   readonly #quiesceOrders: QuiesceTracker;
   readonly #directory = new PeerDirectory();
+  /** The terms of replicated queues, by the uid of the Demand. */
+  readonly #notices = new Map<string, TermNotice>();
   /** Cached trust, for the namespaces that have pods. */
   readonly #trust = new Map<string, NamespaceTrust>();
   #role: Role = { type: "following", leaderAddress: undefined };
@@ -180,6 +189,7 @@ export class ControlHub {
     return nextResponse(attachment, {
       record: this.#pods.get(podUid),
       peers: this.#directory.peersOf(podUid),
+      notices: this.#notices,
       isSettled: this.#settledAtMs === Infinity,
       nowMs,
     });
@@ -232,6 +242,8 @@ export class ControlHub {
         return this.#quiesceOrders.order(this.#pods.get(input.podUid), input, nowMs);
       case "nodesEnded":
         return this.#nodesEnded(input, nowMs);
+      case "term":
+        return this.#termChanged(input, nowMs);
       case "trustChanged":
         return this.#trustChanged();
       case "signerChanged":
@@ -331,14 +343,25 @@ export class ControlHub {
     this.#registry.end(this.#registry.ofPod(podUid), podDeleted(), nowMs);
   }
 
-  #nodesEnded({ podUid, nodeIds, terminated }: Input<"nodesEnded">, nowMs: number): void {
+  #nodesEnded({ podUid, terminated }: Input<"nodesEnded">, nowMs: number): void {
     const attachment = this.#registry.ofPod(podUid);
     if (attachment === undefined) return;
-    const value = create(EndedNodesSchema, {
-      nodeIds: [...nodeIds],
-      terminatedNodeIds: [...terminated],
-    });
+    const value = create(EndedNodesSchema, { terminatedNodeIds: [...terminated] });
     this.#registry.respond(attachment, { case: "endedNodes", value }, nowMs);
+  }
+
+  #termChanged({ demandUid, notice, podUids }: Input<"term">, nowMs: number): void {
+    const before = this.#notices.get(demandUid)?.term;
+    if (notice === undefined) this.#notices.delete(demandUid);
+    else this.#notices.set(demandUid, noticeToMessage(demandUid, notice));
+    for (const nodeId of [before?.primary?.nodeId, notice?.term.primary.nodeId]) {
+      const record = this.#pods.get(nodeId ?? "");
+      if (record !== undefined) this.#updateDirectory(record, nowMs);
+    }
+    for (const podUid of podUids) {
+      const attachment = this.#registry.ofPod(podUid);
+      if (attachment !== undefined) this.#registry.wake(attachment);
+    }
   }
 
   #trustChanged(): void {
@@ -401,7 +424,12 @@ export class ControlHub {
     const tiers = assignment.tiers.flatMap(({ route, ...tier }) =>
       route === undefined || tier.uid !== assignment.servedTierUid ? [] : [{ ...tier, route }],
     );
-    const serves = [...demands, ...tiers];
+    const queues = demands.map((demand) => {
+      const term = this.#notices.get(demand.uid)?.term;
+      const self = { nodeId: pod.uid, incarnation: Number(endpoint?.incarnation) };
+      return term && isSameMember(term.primary, self) ? { ...demand, primaryOf: term } : demand;
+    });
+    const serves = [...queues, ...tiers];
     const isServing = endpoint !== undefined && serves.length > 0;
     const server = isServing ? { nodeId: pod.uid, ...endpoint, serves } : undefined;
     this.#directory.setServer(pod.uid, server);

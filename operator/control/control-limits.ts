@@ -24,8 +24,8 @@ export const controlLimits = {
   bytesPerSecond: 2 * 1_048_576,
   /** Demands per pod. The same limit applies to Capabilities and to SessionTiers. */
   maxResourcesPerKind: 256,
-  /** Lost nodes that a sidecar may ask about. */
-  maxLostNodes: 64,
+  /** Missing nodes that a sidecar may ask about. */
+  maxMissingNodes: 64,
   /** Taken-over queues that a sidecar may report for each Demand. */
   maxTakenOver: 16,
   /** Peers that are sent to one sidecar. */

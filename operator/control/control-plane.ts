@@ -1,4 +1,5 @@
 import type { Clock } from "../../runtime/pure/ports.ts";
+import type { TermNotice } from "../../runtime/pure/term-authority.ts";
 import type { Logger, Metrics, Timers, WallClock } from "../../runtime/index.ts";
 import { splitCertificates } from "../../runtime/pem.ts";
 import type { CertificateAuthority, RotationResult } from "./certificate-authority.ts";
@@ -166,13 +167,17 @@ export class ControlPlane {
     this.#driver.handle({ type: "quiesce", podUid, capabilityUids, ttlMs });
   }
 
-  /** Tells a sidecar which of the nodes that it reported as lost have certainly ended. */
-  notifyNodesEnded(
-    podUid: string,
-    nodeIds: readonly string[],
-    terminated: readonly string[],
-  ): void {
-    this.#driver.handle({ type: "nodesEnded", podUid, nodeIds, terminated });
+  /** Tells a sidecar which of the nodes that it reported as missing have terminated. */
+  notifyNodesEnded(podUid: string, terminated: readonly string[]): void {
+    this.#driver.handle({ type: "nodesEnded", podUid, terminated });
+  }
+
+  /**
+   * Publishes the term of a Demand's replicated queue. It must be stored already.
+   * @param notice undefined when the Demand was deleted.
+   */
+  setTerm(demandUid: string, notice: TermNotice | undefined, podUids: readonly string[]): void {
+    this.#driver.handle({ type: "term", demandUid, notice, podUids });
   }
 
   /** The state of a pod's sidecar, or undefined if the pod is not assigned. */

@@ -66,6 +66,7 @@ export interface DesiredDemand extends DesiredWork {
   readonly kind: "Demand";
   readonly desiredProviders: number;
   readonly maxProviders: number;
+  readonly isReplicated: boolean;
 }
 
 export interface DesiredCapability extends DesiredWork {
@@ -89,6 +90,7 @@ export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand
     descriptorSet: resource.descriptorSet,
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
+    isReplicated: resource.spec.queue.durability === "Replicated",
     part: partOf("Demand", resource),
   };
 }
@@ -139,6 +141,7 @@ export function retainedDemand(resource: UnresolvedResource<Demand>): DesiredDem
     descriptorSet: undefined,
     desiredProviders,
     maxProviders,
+    isReplicated: resource.spec.queue.durability === "Replicated",
     // These values are sent to peers, so the digest must change when they do.
     part: retainedPart(resource.uid, `${names.route} ${desiredProviders} ${maxProviders}`),
   };

@@ -5,6 +5,7 @@ import type {
   Hello,
   Refusal,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { TermNotice } from "../../runtime/pure/term-authority.ts";
 import type { LeafSubject } from "./certificate-authority.ts";
 import type { PodAssignment } from "./pod-assignment.ts";
 import type { PodIdentity } from "./pod-identity.ts";
@@ -49,12 +50,14 @@ export type HubInput =
       readonly capabilityUids: readonly string[];
       readonly ttlMs: number;
     }
-  /** Nodes that the pod's sidecar asked about have ended. */
+  /** Nodes that the pod's sidecar asked about have terminated. */
+  | { readonly type: "nodesEnded"; readonly podUid: string; readonly terminated: readonly string[] }
+  /** The stored term of a replicated queue. `notice` is undefined if the Demand was deleted. */
   | {
-      readonly type: "nodesEnded";
-      readonly podUid: string;
-      readonly nodeIds: readonly string[];
-      readonly terminated: readonly string[];
+      readonly type: "term";
+      readonly demandUid: string;
+      readonly notice: TermNotice | undefined;
+      readonly podUids: readonly string[];
     }
   /** The trust bundle has changed, so `trustOf` returns new values. */
   | { readonly type: "trustChanged" }

@@ -6,6 +6,7 @@ import {
   type Peer,
   PeersDeltaSchema,
   QuiesceSchema,
+  type TermNotice,
   TrustBundleSchema,
   WelcomeSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -25,6 +26,8 @@ export interface ResponseSources {
   /** Undefined while the pod is not assigned. Only queued responses are sent then. */
   readonly record: PodRecord | undefined;
   readonly peers: SnapshotHistory<Peer> | undefined;
+  /** By the uid of the Demand. */
+  readonly notices: ReadonlyMap<string, TermNotice>;
   /** Whether the operator has been the leader for long enough to know all peers. */
   readonly isSettled: boolean;
   readonly nowMs: number;
@@ -51,8 +54,8 @@ export function welcome(
 
 /**
  * Returns the next message and counts it as sent, or undefined if there is none. The order is:
- * queued responses, descriptor sets, the configuration delta that names them, peers, and the
- * quiesce order.
+ * queued responses, descriptor sets, the configuration delta that names them, peers, terms, and
+ * the quiesce order.
  */
 export function nextResponse(
   attachment: Attachment,
@@ -66,6 +69,7 @@ export function nextResponse(
     nextDescriptorSet(attachment, record) ??
     nextConfigDelta(attachment, record) ??
     nextPeersDelta(attachment, sources) ??
+    nextNotice(attachment, record, sources) ??
     nextQuiesce(attachment, record, sources.nowMs)
   );
 }
@@ -92,6 +96,8 @@ function nextConfigDelta(attachment: Attachment, record: PodRecord): ResponseKin
   const delta = attachment.config.next(record.config);
   if (delta === undefined) return undefined;
   dropUnnamedSets(attachment, record);
+  // The sidecar may open a queue with this delta for which it has dropped the notice.
+  attachment.sentNotices = undefined;
   return { case: "configDelta", value: configDelta(delta) };
 }
 
@@ -134,6 +140,20 @@ function nextPeersDelta(
     ...(base === undefined ? {} : { base }),
   });
   return { case: "peersDelta", value };
+}
+
+function nextNotice(
+  attachment: Attachment,
+  { assignment }: PodRecord,
+  { notices }: ResponseSources,
+): ResponseKind | undefined {
+  for (const { uid } of assignment.demands) {
+    const value = notices.get(uid);
+    if (value === undefined || attachment.sentNotices?.has(value) === true) continue;
+    (attachment.sentNotices ??= new WeakSet()).add(value);
+    return { case: "termNotice", value };
+  }
+  return undefined;
 }
 
 function nextQuiesce(

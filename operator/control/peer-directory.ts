@@ -10,6 +10,7 @@ import {
   type PeerAddress,
   PeerSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { Term } from "../../runtime/pure/queue-term.ts";
 import { RecentMap } from "../../runtime/pure/recent-map.ts";
 import { controlLimits } from "./control-limits.ts";
 import type { DesiredDemand, DesiredTier } from "./desired-resource.ts";
@@ -20,8 +21,14 @@ interface PodInNamespace {
   readonly namespace: string;
 }
 
+/** A Demand at one of its pods. */
+interface ServedDemand extends DesiredDemand {
+  /** Present at the primary of a replicated queue. */
+  readonly primaryOf?: Pick<Term, "queueId" | "primarySince">;
+}
+
 /** Something that other nodes connect to: a queue, or the sessions of a tier. */
-export type Served = DesiredDemand | (DesiredTier & { readonly route: bigint });
+export type Served = ServedDemand | (DesiredTier & { readonly route: bigint });
 
 /** A node that can be dialled and serves at least one route. */
 export interface ServingNode {
@@ -254,19 +261,24 @@ function partOf(server: ServingNode, routes: ReadonlySet<bigint>): Part<Peer> {
 
 function newPart(
   { nodeId, address, incarnation, kubeNode }: ServingNode,
-  demands: readonly DesiredDemand[],
+  demands: readonly ServedDemand[],
 ): Part<Peer> {
   const peer = create(PeerSchema, {
     nodeId,
     address,
     incarnation,
     kubeNode,
-    demands: demands.map(({ route, name, desiredProviders, maxProviders }) => ({
-      routeHash: route,
-      name,
-      desiredProviders,
-      maxProviders,
-    })),
+    demands: demands.map(
+      ({ route, name, desiredProviders, maxProviders, isReplicated, primaryOf }) => ({
+        routeHash: route,
+        name,
+        desiredProviders,
+        maxProviders,
+        isReplicated,
+        queueId: primaryOf?.queueId ?? 0,
+        primarySince: primaryOf?.primarySince ?? 0,
+      }),
+    ),
   });
   return { key: nodeId, digest: digestOf(toBinary(PeerSchema, peer)), value: peer };
 }
@@ -278,6 +290,15 @@ function sameServer(a: ServingNode, b: ServingNode): boolean {
     a.address.port === b.address.port &&
     a.address.addresses.join(" ") === b.address.addresses.join(" ") &&
     a.serves.length === b.serves.length &&
-    a.serves.every(({ part }, index) => part.digest === b.serves[index]?.part.digest)
+    a.serves.every((it, index) => isSameServed(it, b.serves[index]))
+  );
+}
+
+function isSameServed(a: Served, b: Served | undefined): boolean {
+  const [left, right] = [a, b].map((it) => (it?.kind === "Demand" ? it.primaryOf : undefined));
+  return (
+    a.part.digest === b?.part.digest &&
+    left?.queueId === right?.queueId &&
+    left?.primarySince === right?.primarySince
   );
 }

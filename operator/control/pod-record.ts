@@ -118,12 +118,20 @@ export class PodRecord {
    * discarded. Quiesce confirmations are always discarded: each stream gets the order again and
    * must confirm it again.
    */
-  attached({ sidecarVersion, incarnation }: Attachment, nowMs: number): void {
+  attached({ sidecarVersion, incarnation, identity }: Attachment, nowMs: number): void {
     const isNew = this.#reportedEndpoint?.incarnation !== incarnation;
-    const cleared = isNew ? { report: undefined, acknowledged: undefined } : {};
+    const cleared = isNew ? { report: undefined, acknowledged: undefined, queues: undefined } : {};
     if (isNew) this.#newIncarnation(incarnation, nowMs);
     const quiesced = new Map<string, never>();
-    this.#update({ attached: true, sinceMs: nowMs, sidecarVersion, quiesced, ...cleared });
+    const { kubeNode } = identity;
+    this.#update({
+      attached: true,
+      sinceMs: nowMs,
+      sidecarVersion,
+      kubeNode,
+      quiesced,
+      ...cleared,
+    });
   }
 
   /** Saves the last report of the previous incarnation, which shows how many items were lost. */
@@ -166,6 +174,13 @@ export class PodRecord {
       );
       this.#update({ acknowledged: accepted });
       refused.push(...refusedUids);
+    }
+    if (attachment.queues !== undefined) {
+      const { resources } = this.#assignment;
+      const queues = [...attachment.queues].filter(
+        ([uid]) => resources.get(uid)?.kind === "Demand",
+      );
+      this.#update({ queues: new Map(queues) });
     }
     return refused;
   }

@@ -1,14 +1,17 @@
 import {
   type Acknowledgement,
   type AttachRequest,
+  type QueueStatuses,
   type QuiesceConfirmation,
   RefusalCode,
   type Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { statusFromMessage } from "../../runtime/pure/term-messages.ts";
 import type { CertificateIssuer } from "./certificate-issuer.ts";
 import {
   clampNumbers,
   checkAcknowledgement,
+  checkQueueStatuses,
   checkQuiesceConfirmation,
   checkReport,
 } from "./check-message.ts";
@@ -67,6 +70,8 @@ export class RequestHandler {
         return this.#reported(attachment, kind.value, nowMs);
       case "quiesceConfirmation":
         return this.#confirmed(attachment, kind.value, nowMs);
+      case "queueStatuses":
+        return this.#queuesChanged(attachment, kind.value, nowMs);
       default:
         // An unknown message from a newer sidecar, which cannot rely on us to handle it.
         return undefined;
@@ -133,6 +138,19 @@ export class RequestHandler {
     if (outOfRange === undefined) return;
     const value = outOfBounds(outOfRange);
     this.#components.registry.respond(attachment, { case: "refusal", value }, nowMs);
+  }
+
+  #queuesChanged(attachment: Attachment, statuses: QueueStatuses, nowMs: number): void {
+    const { onRecordUpdated, recordOf } = this.#components;
+    const problem = checkQueueStatuses(statuses);
+    if (problem !== undefined)
+      return this.#endAsInvalid(attachment, "queue_statuses", { problem, nowMs });
+    attachment.queues = new Map(statuses.queues.map((it) => [it.demandUid, statusFromMessage(it)]));
+    const record = recordOf(attachment.identity.podUid);
+    if (record === undefined) return;
+    // The next report is refused for a Demand that does not select the pod.
+    record.updateFrom(attachment, nowMs);
+    onRecordUpdated(record, nowMs);
   }
 
   #confirmed(attachment: Attachment, confirmation: QuiesceConfirmation, nowMs: number): void {

@@ -28,7 +28,7 @@ interface Reported {
 
 /** Drops the fields that the operator does not use, because it stores one report per sidecar. */
 export function usedReport(report: Report): Report {
-  const { multicast, peerAddress, draining, tiers, lostNodes, missingNodes } = report;
+  const { multicast, peerAddress, draining, tiers, missingNodes } = report;
   const interned = new Map<string, string>();
   // The queues of one node share providers, so each id is interned.
   const shared = (nodeIds: readonly string[]): string[] =>
@@ -38,13 +38,14 @@ export function usedReport(report: Report): Report {
       return first;
     });
   const demands = report.demands.map(
-    ({ resource, counts, blockedItems, oldestReady, connectedProviders, copy, ...more }) =>
+    ({ resource, counts, blockedItems, oldestReady, connectedProviders, ...more }) =>
       create(DemandReportSchema, {
         resource,
         counts,
         blockedItems,
         oldestReady,
-        copy,
+        primaryTerm: more.primaryTerm,
+        isRedundant: more.isRedundant,
         unsavedItems: more.unsavedItems,
         isOnDisk: more.isOnDisk,
         takenOver: more.takenOver,
@@ -68,7 +69,6 @@ export function usedReport(report: Report): Report {
     draining,
     multicast,
     peerAddress,
-    lostNodes,
     missingNodes,
   });
 }

@@ -4,6 +4,7 @@ import type {
   QuiescedCapability,
   Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { PodStatus } from "../../runtime/pure/term-authority.ts";
 
 /** The incarnation of a sidecar before its last restart. */
 export interface PreviousStart {
@@ -37,4 +38,8 @@ export interface SidecarState {
   readonly acknowledged: ReadonlyMap<string, AcknowledgedResource> | undefined;
   /** The sidecar's confirmations of the current quiesce order, by capability uid. */
   readonly quiesced: ReadonlyMap<string, QuiescedCapability>;
+  /** Its Kubernetes node, as its token names it. Absent if no sidecar has attached. */
+  readonly kubeNode?: string;
+  /** Its part in replicated queues, by the uid of the Demand. Each message has new values. */
+  readonly queues?: ReadonlyMap<string, PodStatus> | undefined;
 }

@@ -22,6 +22,7 @@ import {
   type DemandStatus,
   type FieldRefusal,
   type ReadStored,
+  readStoredTerm,
   type ReliefPodOptions,
   type Selector,
   type SessionTier,
@@ -32,6 +33,7 @@ import {
   type StoredKind,
   storedKinds,
   type StoredMetadata,
+  type StoredTerm,
 } from "../../resources/index.ts";
 import { targetOf, type TargetRef } from "./scale-client.ts";
 import { Serialized, StringPool } from "./serialized.ts";
@@ -57,7 +59,10 @@ export interface CachedResource<
   readonly cachedStatus?: Serialized<Status> | undefined;
 }
 
-export type CachedDemand = CachedResource<"Demand", Demand, DemandStatus>;
+export interface CachedDemand extends CachedResource<"Demand", Demand, DemandStatus> {
+  /** `status.term`. It is never in `cachedStatus`, so no ordinary status write can contain it. */
+  readonly term?: StoredTerm;
+}
 
 export type CachedCapability = CachedResource<"Capability", Capability, CapabilityStatus>;
 
@@ -110,6 +115,8 @@ export interface SpecSummary {
   readonly maxProviders?: number;
   /** For a Demand, the limit of items in one queue. */
   readonly maxItems?: number;
+  /** Only for a Demand with durability Replicated. */
+  readonly isReplicated?: boolean;
   /** Only for a SessionTier whose pods share their sessions. */
   readonly relief?: ReliefSummary;
 }
@@ -205,13 +212,27 @@ function createTransform<Kind extends string, Resource extends { readonly spec: 
   };
 }
 
-export const transformDemand = createTransform(
+export function transformDemand(
+  object: Incoming<CachedDemand>,
+  known?: CachedDemand,
+): CachedDemand {
+  const { status } = object;
+  if (typeof status !== "object" || status === null || !("term" in status)) {
+    return transformWithoutTerm(object, known);
+  }
+  const { term: stored, ...rest } = status;
+  const term = readStoredTerm(stored);
+  return { ...transformWithoutTerm({ ...object, status: rest }, known), ...(term && { term }) };
+}
+
+const transformWithoutTerm = createTransform(
   storedKinds.Demand,
   (resource) => ({
     ...contractSummary(resource),
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
+    ...(resource.spec.queue.durability === "Replicated" && { isReplicated: true }),
   }),
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );

@@ -29,7 +29,7 @@ import {
 import { Caches, type CachesComponents } from "./caches.ts";
 import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
 import { caFingerprints } from "./injected-trust.ts";
-import { RemovedPods } from "./removed-pods.ts";
+import { type RemovedPod, RemovedPods } from "./removed-pods.ts";
 import { doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import { byUid, type PodState, reportedOf } from "./reported.ts";
@@ -48,6 +48,8 @@ export interface ClusterCacheComponents extends CachesComponents {
   /** Returns the current CA certificates as PEM, or "" while there are none. */
   readonly bundlePem: () => string;
 }
+
+type MaybeRemoved = PodState & { readonly removedAtMs?: number };
 
 /** The fields of a SessionTier that determine the names of its relief pods. */
 type TierRef = Pick<CachedMetadata, "namespace" | "name" | "uid">;
@@ -121,9 +123,7 @@ export class ClusterCache extends Caches {
   }
 
   /** A recently removed pod. */
-  removedPod(
-    uid: string,
-  ): { readonly cached: CachedPod; readonly removedAtMs: number } | undefined {
+  removedPod(uid: string): RemovedPod | undefined {
     return this.#removed.get(uid);
   }
 
@@ -153,7 +153,8 @@ export class ClusterCache extends Caches {
     const demands = byUid(this.demandsOf(route));
     const { namespace = "" } = splitKey(route);
     for (const it of this.#podStatesIn(namespace)) yield this.#queuesOfPod(it, demands);
-    for (const { removedAtMs, ...it } of this.#removed.in(namespace)) {
+    for (const it of this.#removed.in(namespace)) {
+      const { removedAtMs } = it;
       yield this.#queuesOfPod(it, demands).map((queue) => ({ ...queue, removedAtMs }));
     }
   }
@@ -361,9 +362,10 @@ export class ClusterCache extends Caches {
     return { cached, state: this.#components.sidecars.stateOf(cached.metadata.uid ?? "") };
   }
 
-  #queuesOfPod(of: PodState, demands: ReadonlyMap<string, CachedDemand>): QueuePod[] {
+  #queuesOfPod(of: MaybeRemoved, demands: ReadonlyMap<string, CachedDemand>): QueuePod[] {
     const { cached, state } = of;
-    const known = new Set(reportedOf(demands, state?.report?.demands, cached));
+    const reported = reportedOf(demands, state?.report?.demands, cached);
+    const known = new Set(reported.filter((it) => reportsQueue(it, of)));
     const queues = [...known].map((it) => {
       const { maxItems = 0, maxProviders = 0 } = it.cachedSpec?.summary ?? {};
       return { ...this.#queuePod(it, of), maxItems, maxProviders };
@@ -372,8 +374,8 @@ export class ClusterCache extends Caches {
     if (pending || terminated) return queues;
     // One unreported queue is enough to make the pod's work unknown.
     for (const demand of demands.values()) {
-      if (known.has(demand) || !doesSelect(demand, cached)) continue;
-      return [...queues, { ...this.#queuePod(demand, of), maxItems: 0, maxProviders: 0 }];
+      if (known.has(demand) || !hasQueue(demand, cached) || !doesSelect(demand, cached)) continue;
+      return [...queues, { pod: observedPod(cached), maxItems: 0, maxProviders: 0 }];
     }
     return queues;
   }
@@ -424,6 +426,19 @@ function selectingIn<Cached extends CachedAny & ApiObject>(
     .filter((it) => doesSelect(it, pod));
 }
 
+/** Of a replicated queue only the primary counts, so its items and limits count once. */
+function hasQueue({ cachedSpec, term }: CachedDemand, pod: CachedPod): boolean {
+  return cachedSpec?.summary?.isReplicated !== true || term?.primary.uid === pod.metadata.uid;
+}
+
+/** The work of a replicated queue is unknown from the removal of its primary to the takeover. */
+function reportsQueue(demand: CachedDemand, { cached, state, removedAtMs }: MaybeRemoved): boolean {
+  if (demand.cachedSpec?.summary?.isReplicated !== true) return true;
+  const report = state?.report?.demands.find((it) => it.resource?.uid === demand.metadata.uid);
+  const isPrimary = Number(report?.primaryTerm ?? 0) >= (demand.term?.primarySince ?? Infinity);
+  return isPrimary && removedAtMs === undefined && hasQueue(demand, cached);
+}
+
 function older(one: CachedCapability, other: CachedCapability): CachedCapability {
   return isOlder(other, one) ? other : one;
 }
@@ -434,7 +449,7 @@ function older(one: CachedCapability, other: CachedCapability): CachedCapability
  * @param originMs converts a time of the monotonic clock to Unix time when added to it.
  */
 function queueIncarnationsOf(
-  { cached, state, removedAtMs }: PodState & { readonly removedAtMs?: number },
+  { cached, state, removedAtMs }: MaybeRemoved,
   demandUid: string,
   originMs: number,
 ): QueueIncarnation[] {
@@ -447,11 +462,10 @@ function queueIncarnationsOf(
   ): QueueIncarnation[] => {
     const report = demands.find(({ resource }) => resource?.uid === demandUid);
     if (report === undefined) return [];
-    const { isOnDisk, takenOver, copy } = report;
+    const { isOnDisk, takenOver } = report;
     const start = `${podUid}/${incarnation}`;
     const unsavedItems = Number(report.unsavedItems);
-    const replicaAt = copy?.isWhole === true ? copy.nodeId : undefined;
-    return [{ start, podUid, podName, unsavedItems, isOnDisk, replicaAt, takenOver, ...since }];
+    return [{ start, podUid, podName, unsavedItems, isOnDisk, takenOver, ...since }];
   };
   const currentState = (): Pick<QueueIncarnation, "state" | "sinceMs"> => {
     const sinceMs = state.sinceMs + originMs;

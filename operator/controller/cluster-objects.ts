@@ -12,6 +12,8 @@ export interface CachedPod extends ApiObject {
   readonly trust?: InjectedTrust;
   /** Its labels were dropped, so it is unknown which resources select it. */
   readonly hasTooManyLabels?: true;
+  /** A Job owns it, so it is about to end. */
+  readonly isOfJob?: true;
   /** Retained only for relief pods. */
   readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
     readonly nodeName?: string;
@@ -66,10 +68,12 @@ export function slimPod(pod: CachedPod): CachedPod {
     annotations,
   };
   const trust = injectedTrust(pod);
+  const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
   const cached = {
     metadata: slim,
     ...(trust === undefined ? {} : { trust }),
     ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
+    ...(isOfJob ? { isOfJob } : {}),
     ...(nodeName !== undefined && reliefTierOf(pod) !== undefined ? { spec: { nodeName } } : {}),
   };
   if (status === undefined) return cached;

@@ -1,9 +1,10 @@
+import type { TermNotice } from "../../runtime/pure/term-authority.ts";
 import type { ControlPlane, PodAssignment } from "../control/index.ts";
 import type { Sidecars, SidecarState } from "./ports.ts";
 
 export type SidecarPlane = Pick<
   ControlPlane,
-  "assign" | "release" | "quiesce" | "notifyNodesEnded" | "sidecar"
+  "assign" | "release" | "quiesce" | "notifyNodesEnded" | "setTerm" | "sidecar"
 >;
 
 /** Forwards calls to the control plane, which opens only after the loops have been created. */
@@ -33,8 +34,12 @@ export class ControlPlaneSidecars implements Sidecars {
     this.#plane?.quiesce(podUid, capabilityUids, ttlMs);
   }
 
-  notifyDown(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void {
-    this.#plane?.notifyNodesEnded(podUid, nodeIds, terminated);
+  notifyTerminated(podUid: string, nodeIds: readonly string[]): void {
+    this.#plane?.notifyNodesEnded(podUid, nodeIds);
+  }
+
+  setTerm(demandUid: string, notice: TermNotice | undefined, podUids: readonly string[]): void {
+    this.#plane?.setTerm(demandUid, notice, podUids);
   }
 
   stateOf(podUid: string): SidecarState | undefined {

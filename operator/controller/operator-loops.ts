@@ -20,6 +20,8 @@
  *    `StatusSchedule` paces the writes. The next reconcile starts from that desired status, even if
  *    it is not stored yet.
  *
+ * The terms of replicated queues take a path of their own, without the pacing (`term-loop.ts`).
+ *
  * The loops are level-triggered: a key says only that something may have changed, and a reconcile
  * reads the current state. A key is never reconciled twice at the same time.
  *
@@ -55,6 +57,7 @@ import type {
   StoredMetadata,
 } from "../../resources/index.ts";
 import type { Metrics } from "../../runtime/index.ts";
+import type { PodStatus } from "../../runtime/pure/term-authority.ts";
 import { Assignments } from "./assignments.ts";
 import { CapabilityLoop } from "./capability-loop.ts";
 import {
@@ -68,7 +71,6 @@ import {
 } from "./cached-resource.ts";
 import { type CachedPod, contractMaps, type ContractMap } from "./cluster-objects.ts";
 import { ContractResolver, type ContractSources, readInlineSet } from "./contract-resolver.ts";
-import { DownPods } from "./down-pods.ts";
 import { type ControlledObject, KindController } from "./kind-controller.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
 import { LossGauges } from "./loss-gauges.ts";
@@ -84,6 +86,8 @@ import { TierWorkloads } from "./tier-workloads.ts";
 import { servedDemands } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
 import { StatusWriter } from "./status-writer.ts";
+import { TermLoop } from "./term-loop.ts";
+import { TerminatedPods } from "./terminated-pods.ts";
 import { TierLoop } from "./tier-loop.ts";
 import { ClusterCache } from "./cluster-cache.ts";
 
@@ -147,6 +151,8 @@ export class OperatorLoops {
   readonly #capabilities: KindController<CachedCapability, CapabilityStatus>;
   readonly #tiers: KindController<CachedTier, SessionTierStatus>;
   readonly #pods: PodQueue;
+  readonly #termLoop: TermLoop;
+  readonly #terms: Controller;
   readonly #errorLog: ErrorLog;
   readonly #lossGauges: LossGauges;
   #leaderSinceMs = Number.POSITIVE_INFINITY;
@@ -163,6 +169,18 @@ export class OperatorLoops {
     this.#cluster = cluster;
     this.#assignments = new Assignments({ cluster, quota, sidecars });
     const shared = this.#shared();
+    this.#termLoop = new TermLoop({
+      ...components,
+      ...shared,
+      onChange: (demand) => {
+        this.#demands.enqueue([demand], reportBatchMs);
+        this.#enqueueScalers([demand]);
+      },
+    });
+    this.#terms = this.#controller(
+      "term",
+      quota.unlessFull(cluster.demands, (key, context) => this.#termLoop.reconcile(key, context)),
+    );
     this.#demands = this.#demandController(shared);
     this.#capabilities = this.#capabilityController(shared);
     this.#tiers = this.#tierController(shared);
@@ -206,6 +224,7 @@ export class OperatorLoops {
       recorder,
       objectIn: (namespace) => this.#cluster.objectIn(namespace),
     });
+    this.#enqueueTerms(this.#cluster.demands.list());
     for (const part of this.#controllers()) part.start();
   }
 
@@ -218,7 +237,7 @@ export class OperatorLoops {
   }
 
   #controllers() {
-    return [this.#demands, this.#capabilities, this.#tiers, this.#pods] as const;
+    return [this.#terms, this.#demands, this.#capabilities, this.#tiers, this.#pods] as const;
   }
 
   #shared(): Shared {
@@ -243,12 +262,13 @@ export class OperatorLoops {
       cache: cluster.demands,
       assignments,
       createLoop: (statuses) => {
-        const kind = servedDemands(cluster, this.#lossGauges);
+        const kind = servedDemands(cluster, this.#lossGauges, this.#termLoop);
         const loop = new ServedLoop(kind, { ...shared, assignments, statuses });
         return {
           reconcile: (key, context) => loop.reconcile(key, context),
           forget: (metadata) => {
             this.#lossGauges.forget(metadata);
+            this.#termLoop.forget(metadata.uid);
           },
         };
       },
@@ -349,13 +369,15 @@ export class OperatorLoops {
   }
 
   #listen(): void {
-    const { sidecars } = this.#components;
     for (const kind of [this.#demands, this.#capabilities, this.#tiers]) kind.listen();
     this.#cluster.pods.onChange((change) => {
       if (change.type === "removed") this.#podRemoved(change.object);
       else if (podDiffers(change.previous, change.object)) {
         this.#podChanged(change.object, change.previous);
       }
+    });
+    this.#cluster.demands.onChange(({ type, object }) => {
+      if (type !== "removed") this.#enqueueTerms([object]);
     });
     this.#cluster.capabilities.onChange((change) => {
       const before = change.type === "removed" ? change.object : change.previous;
@@ -376,19 +398,34 @@ export class OperatorLoops {
     this.#components.settings.onChange(() => {
       this.#tiers.enqueue(this.#cluster.tiers.list().filter(isShared));
     });
-    const downPods = new DownPods({
+    this.#listenToSidecars();
+  }
+
+  #listenToSidecars(): void {
+    const { sidecars } = this.#components;
+    const terminatedPods = new TerminatedPods({
       quota: this.#cluster.quota,
       cluster: this.#cluster,
       sidecars,
-      recorder: this.#components.recorder,
-      clock: this.#components.dependencies.clock,
       leaderSinceMs: () => this.#leaderSinceMs,
     });
     sidecars.onChange((podUid) => {
-      downPods.respond(podUid);
+      terminatedPods.respond(podUid);
       const pod = this.#cluster.podOf(podUid);
-      if (pod !== undefined) this.#enqueueSelecting([pod], reportBatchMs);
+      if (pod === undefined) return;
+      this.#enqueueSelecting([pod], reportBatchMs);
+      // The queue stands still while a pod waits for a term, so a request is not batched.
+      const statuses = sidecars.stateOf(podUid)?.queues ?? new Map<string, PodStatus>();
+      if (![...statuses.values()].some(({ request }) => request !== undefined)) return;
+      const { demands: selecting } = this.#cluster.selecting(pod);
+      this.#enqueueTerms(selecting.filter((it) => statuses.get(it.metadata.uid)?.request));
     });
+  }
+
+  #enqueueTerms(all: readonly CachedDemand[], delayMs = 0): void {
+    if (!this.#isActing) return;
+    const replicated = all.filter(({ cachedSpec }) => cachedSpec?.summary?.isReplicated === true);
+    for (const demand of new Set(replicated)) this.#terms.enqueueAfter(keyOf(demand), delayMs);
   }
 
   #podChanged(pod: CachedPod, previous: CachedPod | undefined): void {
@@ -435,6 +472,7 @@ export class OperatorLoops {
     if (!this.#isActing) return;
     const selecting = versions.map((pod) => this.#cluster.selecting(pod));
     const selectingDemands = selecting.flatMap((it) => it.demands);
+    this.#enqueueTerms(selectingDemands, delayMs);
     this.#demands.enqueue(selectingDemands, delayMs);
     this.#enqueueScalers(selectingDemands);
     this.#capabilities.enqueue(

@@ -4,6 +4,7 @@ import type {
   QuiescedCapability,
   Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { PodStatus, TermNotice } from "../../runtime/pure/term-authority.ts";
 import type { PodAssignment, PreviousStart } from "../control/index.ts";
 
 /** What this leader knows about a pod's sidecar. Times are on the monotonic clock. */
@@ -24,6 +25,10 @@ export interface SidecarState {
   readonly acknowledged: ReadonlyMap<string, AcknowledgedResource> | undefined;
   /** Its confirmations of the current QUIESCE order, by Capability uid. */
   readonly quiesced: ReadonlyMap<string, QuiescedCapability>;
+  /** Its Kubernetes node, as its token names it. Absent if no sidecar has attached. */
+  readonly kubeNode?: string;
+  /** Its part in replicated queues, by the uid of the Demand. Each message has new values. */
+  readonly queues?: ReadonlyMap<string, PodStatus> | undefined;
 }
 
 /** The sidecars of the cluster, as the loops see them. */
@@ -38,11 +43,13 @@ export interface Sidecars {
    * @param ttlMs they all resume after this time, unless the order is renewed.
    */
   quiesce(podUid: string, capabilityUids: readonly string[], ttlMs: number): void;
+  /** Tells a sidecar which of its report's `missingNodes` have terminated or were deleted. */
+  notifyTerminated(podUid: string, nodeIds: readonly string[]): void;
   /**
-   * Responds to a sidecar that has asked about lost nodes: these are certainly down.
-   * @param terminated those of the report's `missingNodes` that have terminated or were deleted.
+   * Tells the pods of a Demand its stored term, and their providers its primary.
+   * @param notice undefined when the Demand was deleted.
    */
-  notifyDown(podUid: string, nodeIds: readonly string[], terminated: readonly string[]): void;
+  setTerm(demandUid: string, notice: TermNotice | undefined, podUids: readonly string[]): void;
   /** Undefined for a pod that was never assigned. */
   stateOf(podUid: string): SidecarState | undefined;
   /** Calls back synchronously each time the state of a pod's sidecar changes. */

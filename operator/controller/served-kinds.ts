@@ -22,11 +22,13 @@ import type { CachedTier } from "./cached-resource.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
+import type { TermLoop } from "./term-loop.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
 
 export function servedDemands(
   cluster: ClusterCache,
   gauges: LossGauges,
+  terms: Pick<TermLoop, "observedOf">,
 ): ServedKind<"Demand", Demand, DemandStatus, QueueReport> {
   return {
     find: (key) => cluster.demands.get(key),
@@ -36,7 +38,12 @@ export function servedDemands(
       const { metadata } = read.resource;
       const cached = cluster.demands.get(keyOfStored({ metadata }));
       const removed = cached === undefined ? [] : cluster.removedQueuesOf(cached);
-      const outcome = reconcileDemand(read, { ...observed, ...supply, removed }, nowMs);
+      const replication = cached && terms.observedOf(cached);
+      const outcome = reconcileDemand(
+        read,
+        { ...observed, ...supply, removed, replication },
+        nowMs,
+      );
       const lost = (outcome.status.losses ?? []).reduce((sum, { items }) => sum + items, 0);
       gauges.set("items", metadata, lost);
       return outcome;

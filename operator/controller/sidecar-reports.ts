@@ -43,9 +43,7 @@ export function queueReport(
   desiredProviders: number,
 ): SidecarReport<QueueReport> {
   const report = state.report?.demands.find(({ resource }) => resource?.uid === context.uid);
-  // The queue is not redundant while a lost pod's items still wait to be taken over.
-  const isSettled = state.report?.lostNodes.length === 0;
-  const part = report && queueOf(report, desiredProviders, isSettled);
+  const part = report && queueOf(report, desiredProviders);
   return { ...commonFields(state, context), ...(part === undefined ? {} : { part }) };
 }
 
@@ -82,8 +80,8 @@ export function frontReport(
   };
 }
 
-function queueOf(report: DemandReport, desiredProviders: number, isSettled: boolean): QueueReport {
-  const { counts, oldestReady, connectedProviders, copy } = report;
+function queueOf(report: DemandReport, desiredProviders: number): QueueReport {
+  const { counts, oldestReady, connectedProviders, primaryTerm, isRedundant } = report;
   return {
     items: {
       ready: Number(counts?.ready ?? 0),
@@ -96,7 +94,7 @@ function queueOf(report: DemandReport, desiredProviders: number, isSettled: bool
     },
     blockedItems: Number(report.blockedItems),
     providers: connectedProviders,
-    hasBackup: copy?.isWhole === true && isSettled,
+    ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
     deficit: Math.max(0, desiredProviders - connectedProviders.length),
     ...(oldestReady === undefined ? {} : { oldestReadyMs: durationMs(oldestReady) }),
   };

@@ -66,6 +66,7 @@ export const namespaceFull = { reason: "NamespaceFull", gapMs: 60_000 } as const
 /** Field managers for server-side apply: one for each controller and for each kind of status. */
 export const fieldManagers = {
   demandStatus: "spillway-demand-status",
+  demandTerm: "spillway-demand-term",
   capabilityStatus: "spillway-capability-status",
   sessionTierStatus: "spillway-session-tier-status",
   scaleIn: "spillway-scale-in",

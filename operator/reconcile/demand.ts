@@ -4,24 +4,29 @@ import { acceptance } from "./accepted.ts";
 import { degradedBy, notReadyBy } from "./application-conditions.ts";
 import { type ConditionValue, stableTime } from "./conditions.ts";
 import { withItemLosses } from "./losses.ts";
-import type { ItemCounts, Observed, QueueIncarnation, QueueReport, Supply } from "./observed.ts";
+import type {
+  ItemCounts,
+  Observed,
+  ObservedTerm,
+  QueueIncarnation,
+  QueueReport,
+  SelectedPod,
+  Supply,
+} from "./observed.ts";
+import { type ReplicatedQueue, replicatedQueueOf } from "./replicated-demand.ts";
 import { createReconciler } from "./served.ts";
-import {
-  asExpected,
-  formatPodNames,
-  notApplied,
-  rollingOut,
-  sidecarsMissing,
-} from "./sidecar-conditions.ts";
+import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-conditions.ts";
 import type { Survey } from "./survey.ts";
 
-type Counts = Omit<DemandStatus, "conditions" | "observedGeneration">;
+type Counts = Omit<DemandStatus, "conditions" | "observedGeneration" | "term">;
 
 export interface ObservedDemand extends Observed<QueueReport> {
   /** Absent if its route has no Capability. */
   readonly supply?: Supply;
   /** Queues of recently removed pods. @default none */
   readonly removed?: readonly QueueIncarnation[];
+  /** Present with durability Replicated. */
+  readonly replication?: ObservedTerm | undefined;
 }
 
 export const reconcileDemand = createReconciler<
@@ -34,30 +39,53 @@ export const reconcileDemand = createReconciler<
 >({
   accept: acceptance,
   countsOf,
-  computeConditions: (
-    surveyed,
-    { counts, refusal, read, observed: { supply = noSupply }, nowMs },
-  ) => {
-    const { paused = false, selector = {}, queue } = read.ok ? read.resource.spec : {};
-    return {
-      ...computeConditions(surveyed, { counts, refusal, paused, selector, supply, nowMs }),
-      ...(queue?.durability === "Copy" && { Redundant: redundancy(surveyed) }),
-    };
+  computeConditions: (surveyed, { counts, refusal, read, observed, nowMs }) => {
+    const { paused = false, selector = {} } = read.ok ? read.resource.spec : {};
+    const { supply = noSupply } = observed;
+    const replicated = replicatedOf(observed, nowMs);
+    const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
+    return { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
-  withLosses: (outcome, { pods, removed = [] }, before) =>
-    withItemLosses(outcome, [...removed, ...pods.flatMap(({ starts = [] }) => starts)], before),
+  withLosses: (outcome, { pods, removed = [], replication }, before) => {
+    if (replication) return withItemLosses(outcome, [], { ...before, loss: replication.loss });
+    const queues = [...removed, ...pods.flatMap(({ starts = [] }) => starts)];
+    return withItemLosses(outcome, queues, before);
+  },
 });
+
+function replicatedOf({ replication, pods }: ObservedDemand, nowMs: number) {
+  return replication && replicatedQueueOf(replication, pods, nowMs);
+}
+
+/** The pods whose reports describe a queue. */
+function queuePods(
+  { fresh }: Survey<QueueReport>,
+  replicated: ReplicatedQueue | undefined,
+): readonly SelectedPod<QueueReport>[] {
+  if (replicated === undefined) return fresh;
+  return replicated.primary === undefined ? [] : [replicated.primary];
+}
 
 /**
  * Sums the reports of fresh sidecars. The numbers of a stale one are no longer known, and an
  * unknown count is omitted rather than shown as zero.
  */
 function countsOf(
-  { active, fresh, applied }: Survey<QueueReport>,
-  { previous, nowMs }: { readonly previous: DemandStatus | undefined; readonly nowMs: number },
+  surveyed: Survey<QueueReport>,
+  {
+    previous,
+    observed,
+    nowMs,
+  }: {
+    readonly previous: DemandStatus | undefined;
+    readonly observed: ObservedDemand;
+    readonly nowMs: number;
+  },
 ): Counts {
-  const queues = fresh.flatMap(({ report }) =>
+  const { active, applied } = surveyed;
+  const replicated = replicatedOf(observed, nowMs);
+  const queues = queuePods(surveyed, replicated).flatMap(({ report }) =>
     report?.part === undefined ? [] : [{ receivedAtMs: report.receivedAtMs, part: report.part }],
   );
   const parts = queues.map(({ part }) => part);
@@ -69,7 +97,7 @@ function countsOf(
   );
   return {
     selectedPods: active.length,
-    queues: applied.length,
+    queues: replicated === undefined ? applied.length : Number(replicated.outage === undefined),
     ...(unknown ? {} : knownCounts(parts)),
     ...(Number.isFinite(oldest)
       ? { oldestReadySince: stableTime(previous?.oldestReadySince, oldest) }
@@ -110,13 +138,16 @@ interface ConditionInput {
   readonly paused: boolean;
   readonly selector: Selector;
   readonly supply: Supply;
+  readonly replicated: ReplicatedQueue | undefined;
   readonly nowMs: number;
 }
 
 function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput) {
-  const { counts, refusal, paused, supply, nowMs } = input;
+  const { counts, refusal, paused, supply, replicated, nowMs } = input;
   const unapplied = notApplied(surveyed, input.selector);
-  const connected = new Set(surveyed.fresh.flatMap(({ report }) => report?.part?.providers ?? []));
+  const connected = new Set(
+    queuePods(surveyed, replicated).flatMap(({ report }) => report?.part?.providers ?? []),
+  );
   const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
   const idle = new Set(stalled.map(({ pod }) => pod.uid));
   const unserved = idle.size < connected.size ? undefined : notReadyBy(stalled);
@@ -124,8 +155,11 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
   const belowDesired =
     (counts.providerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
   const rolling = rollingOut(surveyed);
+  // A new primary reports within a moment. Until then its providers are unknown, not missing.
+  const isChanging = replicated !== undefined && replicated.primary === undefined;
+  const working = isChanging ? ("unchanged" as const) : (unserved ?? served);
   return {
-    Ready: refusal ?? unapplied ?? (paused ? queuePaused : (unserved ?? served)),
+    Ready: refusal ?? unapplied ?? replicated?.outage ?? (paused ? queuePaused : working),
     Progressing: rolling,
     Degraded:
       sidecarsMissing(surveyed) ??
@@ -133,23 +167,6 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
       (belowDesired ? tooFewProviders : asExpected),
   };
 }
-
-/** The condition `Redundant`: whether each queue has a replica on another pod. */
-function redundancy({ active, fresh }: Survey<QueueReport>): ConditionValue {
-  const without = fresh.filter(({ report }) => report?.part?.hasBackup !== true);
-  if (without.length === 0 && fresh.length === active.length) return replicated;
-  const why =
-    active.length < 2
-      ? "No other pod of the Demand runs. Start a second one."
-      : `No other pod has a copy of the queue of ${formatPodNames(without)}.`;
-  return { status: "False", reason: "CopiesMissing", message: why };
-}
-
-const replicated: ConditionValue = {
-  status: "True",
-  reason: "AsExpected",
-  message: "Another pod has a copy of each queue.",
-};
 
 function withoutProviders({ items }: Counts, { scaledBy }: Supply): ConditionValue {
   if (scaledBy === undefined) return noProviders;

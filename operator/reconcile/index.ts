@@ -11,6 +11,7 @@ export {
   reconcileCapability,
 } from "./capability.ts";
 export { reconcileDemand } from "./demand.ts";
+export { lossOfTerm, termEvents } from "./replicated-demand.ts";
 export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
 export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
 export { type ObservedRelays, reconcileTier } from "./session-tier.ts";
@@ -24,6 +25,7 @@ export type {
   MulticastReport,
   Observed,
   ObservedPod,
+  ObservedTerm,
   PoolReport,
   QueueIncarnation,
   QueueReport,

@@ -15,8 +15,9 @@
  *   This record is withdrawn if the queue comes back.
  *
  * A pod that is deleted by force may hand its queue over after its last report. So the operator
- * waits a little, and believes a sidecar that says it has taken the queue over. A queue with a
- * complete replica on a pod that still runs is not lost either.
+ * waits a little, and believes a sidecar that says it has taken the queue over.
+ *
+ * A replicated queue is lost only with its primary and backup, which its authority decides.
  *
  * A new leader knows nothing about sidecars that never reported to it, and records no loss for
  * them.
@@ -58,12 +59,18 @@ const reconnectWaitMs = 30_000;
 export function withItemLosses(
   outcome: Outcome<DemandStatus>,
   queues: readonly QueueIncarnation[],
-  { name, previous, nowMs }: LossContext<DemandStatus>,
+  {
+    name,
+    previous,
+    nowMs,
+    loss: decided,
+  }: LossContext<DemandStatus> & { readonly loss?: ItemLoss | undefined },
 ): Outcome<DemandStatus> {
   const known = new Map(previous?.losses?.map((loss) => [loss.start, loss]));
   const found = new Map(known);
+  if (decided !== undefined && !known.has(decided.start)) found.set(decided.start, decided);
   const survivors = survivorsOf(queues);
-  const waiting = queues.filter((queue) => isAtRisk(queue, survivors));
+  const waiting = queues.filter(isAtRisk);
   for (const queue of waiting) {
     const loss = lossOf(queue, known.get(queue.start), nowMs);
     if (loss !== undefined) found.set(queue.start, loss);
@@ -113,11 +120,9 @@ function survivorsOf(queues: readonly QueueIncarnation[]): Survivors {
 }
 
 /** Whether a queue had items that nothing is known to have saved. */
-function isAtRisk(queue: QueueIncarnation, { connected }: Survivors): boolean {
-  const { state, unsavedItems, isOnDisk, replicaAt } = queue;
+function isAtRisk({ state, unsavedItems, isOnDisk }: QueueIncarnation): boolean {
   if (state === "connected" || unsavedItems === 0) return false;
-  if (state === "SidecarRestarted" && isOnDisk) return false;
-  return replicaAt === undefined || !connected.has(replicaAt);
+  return state !== "SidecarRestarted" || !isOnDisk;
 }
 
 function lossOf(queue: QueueIncarnation, known: ItemLoss | undefined, nowMs: number) {

@@ -5,7 +5,7 @@
  * Every `nowMs` and `…AtMs` here is Unix time on the operator's own clock, so any two can be
  * compared. That clock never goes back: it is the start time plus a monotonic clock.
  */
-import type { DemandStatus, ItemLoss } from "../../resources/index.ts";
+import type { DemandStatus, ItemLoss, StoredTerm } from "../../resources/index.ts";
 
 /** A pod that a selector matches. */
 export interface ObservedPod {
@@ -29,7 +29,7 @@ export type ItemCounts = Readonly<Required<NonNullable<DemandStatus["items"]>>>;
 /** A sidecar's report about its queue of one Demand. */
 export interface QueueReport {
   readonly items: ItemCounts;
-  /** Ready items that cannot be leased now: the queue is paused, or their ordering key is busy. */
+  /** Ready items that cannot be leased now: a pause, an ordering key or a limit blocks them. */
   readonly blockedItems: number;
   /** How long the oldest ready item has been ready. Absent if no item is ready. */
   readonly oldestReadyMs?: number;
@@ -37,8 +37,19 @@ export interface QueueReport {
   readonly providers: readonly string[];
   /** How many providers are missing to reach `desiredProviders`. */
   readonly deficit: number;
-  /** Another pod has a replica of the queue. */
-  readonly hasBackup: boolean;
+  /** Present at the primary of a replicated queue. */
+  readonly primary?: { readonly term: number; readonly isRedundant: boolean };
+}
+
+/** What the authority of a replicated queue knows. */
+export interface ObservedTerm {
+  readonly term: StoredTerm | undefined;
+  /** The members of the term that have certainly ended. */
+  readonly ended: readonly ("primary" | "backup")[];
+  /** The number of living pods that may keep the queue. */
+  readonly eligiblePods: number;
+  /** The last loss of unfinished items that this leader has seen. */
+  readonly loss: ItemLoss | undefined;
 }
 
 /** A sidecar's report about one Capability. */
@@ -132,14 +143,12 @@ export interface QueueIncarnation {
   readonly podUid: string;
   readonly podName: string;
   /** Without a connection it is `disconnected` while the pod is ready, else `PodUnreachable`. */
-  readonly state: "connected" | "disconnected" | ItemLoss["cause"];
+  readonly state: "connected" | "disconnected" | "SidecarRestarted" | "PodEnded" | "PodUnreachable";
   /** When it disconnected or terminated. */
   readonly sinceMs: number;
   /** Unfinished items that would be lost with the pod. */
   readonly unsavedItems: number;
   readonly isOnDisk: boolean;
-  /** The uid of the pod that has a complete replica, if any has. */
-  readonly replicaAt: string | undefined;
   /** The incarnations whose queues it took over. */
   readonly takenOver: readonly string[];
 }

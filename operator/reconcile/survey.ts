@@ -87,6 +87,9 @@ export function survey<Part>(
   };
 }
 
-function isFresh({ connected, receivedAtMs }: SidecarReport<unknown>, nowMs: number): boolean {
+export function isFresh(
+  { connected, receivedAtMs }: SidecarReport<unknown>,
+  nowMs: number,
+): boolean {
   return connected || nowMs < receivedAtMs + staleAfterMs;
 }

@@ -6,10 +6,13 @@ import type { NodeId } from "./ports.ts";
 import {
   type DemandPod,
   grantTerm,
+  hasEnded,
+  isLaterTerm,
   isSameMember,
   type Member,
   needsReview,
   type PodReport,
+  reportsWaitMs,
   reviewTerm,
   type Term,
   type TermDecision,
@@ -26,7 +29,7 @@ export interface PodStatus {
 /** From the authority to every pod of the Demand. */
 export interface TermNotice {
   readonly term: Term;
-  /** Includes the receiver, and the members of the term that have ended. */
+  /** At most 64: the members of the term, also if they have ended, and the fittest others. */
   readonly pods: readonly DemandPod[];
 }
 
@@ -56,15 +59,24 @@ export interface AuthorityLink {
   watch(demand: string, listener: (notice: TermNotice) => void): () => void;
 }
 
+/** Every pod gets every notice, so its size must not grow with the Demand. */
+const maxNoticePods = 64;
+
 /**
- * After each input, and regularly while `isReviewing`, call `decide`. Store its term with a
+ * After each input, and at `nextDeadlineMs`, call `decide`. Store its term with a
  * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods.
  */
 export class TermAuthority {
   #term: Term | undefined;
   #pods: readonly DemandPod[] = [];
   readonly #statuses = new Map<NodeId, PodStatus & { readonly from: Member }>();
+  readonly #patientUntilMs: number;
   #reviewSinceMs: number | undefined;
+
+  /** @param patientUntilMs until then a review waits for every pod, which may still reconnect. */
+  constructor(patientUntilMs = -Infinity) {
+    this.#patientUntilMs = patientUntilMs;
+  }
 
   get term(): Term | undefined {
     return this.#term;
@@ -72,11 +84,17 @@ export class TermAuthority {
 
   /** Whether no pod is left that could ask for a term, so that time alone may bring a decision. */
   get isReviewing(): boolean {
-    return needsReview({ current: this.#term, pods: this.#allPods() });
+    return needsReview({ current: this.#current, pods: this.#allPods() });
+  }
+
+  /** When a review stops waiting for silent pods. It may be in the past. */
+  nextDeadlineMs(): number {
+    return Math.max((this.#reviewSinceMs ?? Infinity) + reportsWaitMs, this.#patientUntilMs);
   }
 
   /** Gives the term that is in the store now. */
   stored(term: Term | undefined): void {
+    if (term !== undefined && isLaterTerm(term, this.#term)) this.#reviewSinceMs = undefined;
     this.#term = term;
   }
 
@@ -96,19 +114,39 @@ export class TermAuthority {
 
   /** @returns the term to store, if any. A request is considered only once. */
   decide(nowMs: number, nowEpochMs: number): TermDecision | undefined {
-    const current = this.#term;
+    const current = this.#current;
     if (!this.isReviewing && current !== undefined) {
       this.#reviewSinceMs = undefined;
       return this.#grant(current);
     }
     this.#reviewSinceMs ??= nowMs;
     const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
-    const waitedMs = nowMs - this.#reviewSinceMs;
+    const waitedMs = nowMs < this.#patientUntilMs ? 0 : nowMs - this.#reviewSinceMs;
     return reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
   }
 
   notice(): TermNotice | undefined {
-    return this.#term && { term: this.#term, pods: this.#allPods() };
+    const term = this.#term;
+    if (term === undefined) return undefined;
+    // A pod that has not reported yet would not respond to a primary that tries to fill it.
+    const pods = this.#allPods().map((pod) => ({
+      ...pod,
+      canKeep: pod.canKeep && this.#reportOf(pod) !== undefined,
+    }));
+    const rankOf = ({ nodeId, canKeep, state }: DemandPod): number =>
+      nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId
+        ? 2
+        : Number(canKeep && state === "running");
+    pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
+    return { term, pods: pods.slice(0, maxNoticePods) };
+  }
+
+  /** A stored term counts as gone if a pod knows a later one, as after a restore of etcd. */
+  get #current(): Term | undefined {
+    for (const { report } of this.#statuses.values()) {
+      if (report.term !== undefined && isLaterTerm(report.term, this.#term)) return undefined;
+    }
+    return this.#term;
   }
 
   #grant(current: Term): TermDecision | undefined {
@@ -116,7 +154,10 @@ export class TermAuthority {
       if (request === undefined) continue;
       this.#statuses.set(from.nodeId, { from, report });
       const term = grantTerm(current, request, from);
-      if (term !== undefined) return { term, cause: "requested" };
+      if (term === undefined) continue;
+      // The primary may not know yet that the backup with which it changes places has ended.
+      const pod = this.#allPods().find(({ nodeId }) => nodeId === term.primary.nodeId);
+      if (!hasEnded(term.primary, pod)) return { term, cause: "requested" };
     }
     return undefined;
   }
@@ -132,7 +173,7 @@ export class TermAuthority {
       const isStopping = pod.state === "running" && this.#reportOf(pod)?.isStopping === true;
       pods.set(pod.nodeId, isStopping ? { ...pod, state: "stopping" } : pod);
     }
-    const reported = this.#term ? [] : [...this.#statuses.values()].map((it) => it.report.term);
+    const reported = this.#current ? [] : [...this.#statuses.values()].map((it) => it.report.term);
     for (const term of [this.#term, ...reported]) {
       for (const member of [term?.primary, term?.backup]) {
         if (member === undefined || pods.has(member.nodeId)) continue;

@@ -21,6 +21,7 @@ import { splitCertificates } from "../../runtime/pem.ts";
 import { ControlError } from "./control-error.ts";
 import { ControlStream } from "./control-stream.ts";
 import type { controlMetrics } from "./metrics.ts";
+import { OperatorLink } from "./operator-link.ts";
 import type { ControlledNode } from "./ports.ts";
 import { StateFolder } from "./state-folder.ts";
 import { StateStore } from "./state-store.ts";
@@ -65,6 +66,9 @@ export class ControlClient {
   readonly #engine: ControlEngine;
   readonly #pump: EnginePump<ControlInput, ControlEffect>;
   readonly #injectedCas: readonly string[];
+  readonly #link = new OperatorLink((demand, status) => {
+    this.#pump.handle({ type: "queueStatus", demand, status });
+  });
   #identity: StoredIdentity | undefined;
   /** The private key of the certificate request in flight. */
   #newKeyPem: string | undefined;
@@ -188,7 +192,10 @@ export class ControlClient {
         });
         break;
       case "nodesEnded":
-        node.nodesEnded(effect.nodeIds, effect.terminated);
+        node.nodesEnded(effect.terminated);
+        break;
+      case "termNotice":
+        this.#link.received(effect.demand, effect.notice);
         break;
       case "kubeNode":
         node.setKubeNode(effect.kubeNode);
@@ -330,7 +337,7 @@ export class ControlClient {
   }
 
   async #configure(config: FullConfig): Promise<void> {
-    const outcome = await this.#components.node.configure(config);
+    const outcome = await this.#components.node.configure(config, this.#link);
     this.#pump.handle({ type: "configured", outcome });
   }
 

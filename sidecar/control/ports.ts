@@ -1,5 +1,6 @@
 /** What the control client needs from the node that it configures. */
 import type { Peer } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { AuthorityLink } from "../../runtime/pure/term-authority.ts";
 import type { ConfigOutcome, ControlIdentity, FullConfig } from "./protocol/index.ts";
 import type { NodeStatus } from "../node/ports.ts";
 
@@ -22,16 +23,13 @@ export interface ControlledNode {
   /**
    * Applies a complete configuration. Each resource succeeds or fails on its own. Calls never
    * overlap, and the first one comes after `useCredentials`.
+   * @param authority for its replicated queues. It is the same in each call.
    */
-  configure(config: FullConfig): Promise<ConfigOutcome>;
+  configure(config: FullConfig, authority: AuthorityLink): Promise<ConfigOutcome>;
   /** Replaces the list of peers from the operator. */
   setPeers(peers: readonly Peer[]): void;
-  /**
-   * Reports nodes that have certainly ended, so that this node takes over the queues of theirs that
-   * it has replicas of.
-   * @param terminated Those of `NodeStatus.missingNodes` that can never run again.
-   */
-  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
+  /** Reports those of `NodeStatus.missingNodes` that can never run again. */
+  nodesEnded(terminated: readonly string[]): void;
   /** Sets the Kubernetes node that the pod runs on, or "" if that is not known. */
   setKubeNode(kubeNode: string): void;
   /** Stops these capabilities from taking new items, and resumes all others. */

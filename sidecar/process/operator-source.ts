@@ -25,6 +25,7 @@ import {
   type RootLogger,
 } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
+import type { AuthorityLink } from "../../runtime/pure/term-authority.ts";
 import {
   ControlClient,
   type ControlCredentials,
@@ -185,10 +186,10 @@ class OperatorSource implements ConfigSource, ControlledNode {
     this.#credentials = options;
   }
 
-  async configure(full: FullConfig): Promise<ConfigOutcome> {
+  async configure(full: FullConfig, authority: AuthorityLink): Promise<ConfigOutcome> {
     const { resources, acknowledged, appliedResources } = this.#resources.update(full);
     const config = create(NodeConfigSchema, this.#staticConfig(full));
-    if (this.#sidecar.node === undefined) await this.#startNode(config, resources, full);
+    if (this.#sidecar.node === undefined) await this.#startNode(config, resources, full, authority);
     else this.#sidecar.configure(config, resources);
     this.#checkAnnouncementKey(full.announcementKey);
     const tiers = this.#sidecar.node?.tiers.states() ?? [];
@@ -201,8 +202,8 @@ class OperatorSource implements ConfigSource, ControlledNode {
     this.#sidecar.node?.configureControlPeers(this.#namedPeers());
   }
 
-  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void {
-    this.#sidecar.node?.nodesEnded(nodeIds, terminated);
+  nodesEnded(terminated: readonly string[]): void {
+    this.#sidecar.node?.nodesEnded([], terminated);
   }
 
   setKubeNode(kubeNode: string): void {
@@ -239,13 +240,19 @@ class OperatorSource implements ConfigSource, ControlledNode {
     };
   }
 
-  async #startNode(config: NodeConfig, resources: NodeResources, full: FullConfig): Promise<void> {
+  async #startNode(
+    config: NodeConfig,
+    resources: NodeResources,
+    full: FullConfig,
+    authority: AuthorityLink,
+  ): Promise<void> {
     const { clusterId, namespace } = full.identity;
     const key = full.announcementKey;
     const agent = this.#options.discoveryAgent;
     const extras: NodeExtras = {
       incarnation: this.#incarnation,
       credentials: this.#credentials,
+      authority,
       controlPeers: this.#namedPeers(),
       // Without a key, anybody could forge announcements.
       ...(key.length > 0 && { announcementKey: { clusterId, namespace, key }, agent }),

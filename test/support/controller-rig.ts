@@ -11,6 +11,7 @@ import {
   type Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { createMetrics } from "../../runtime/index.ts";
+import type { TermNotice } from "../../runtime/pure/term-authority.ts";
 import { eventually } from "./eventually.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
@@ -35,6 +36,8 @@ export class NotedSidecars implements Sidecars {
   readonly quiet = new Map<string, readonly string[]>();
   /** Nodes that a pod's sidecar was told to have ended. */
   readonly ended = new Map<string, readonly string[]>();
+  /** Every notice of a replicated queue, until its Demand is deleted. */
+  readonly notices: TermNotice[] = [];
   readonly states = new Map<string, SidecarState>();
   readonly #handlers: ((podUid: string) => void)[] = [];
 
@@ -48,8 +51,13 @@ export class NotedSidecars implements Sidecars {
     this.quiet.set(podUid, capabilityUids);
   }
 
-  notifyDown(podUid: string, nodeIds: readonly string[]): void {
+  notifyTerminated(podUid: string, nodeIds: readonly string[]): void {
     this.ended.set(podUid, nodeIds);
+  }
+
+  setTerm(_demandUid: string, notice: TermNotice | undefined): void {
+    if (notice !== undefined) this.notices.push(notice);
+    else this.notices.length = 0;
   }
 
   stateOf(podUid: string): SidecarState | undefined {
@@ -61,12 +69,12 @@ export class NotedSidecars implements Sidecars {
   }
 
   /** A pod's sidecar is connected, works by generation 1 of a resource, and says this. */
-  reports(podUid: string, uid: string, report: Report): void {
+  reports(podUid: string, uid: string, report: Report, more: Partial<SidecarState> = {}): void {
     const resource = { uid, generation: 1n };
     const it = create(AcknowledgedResourceSchema, { resource, applied: Applied.IN_FORCE });
     const times = { attached: true, sinceMs: 0, reportedAtMs: 0 };
     const acknowledged = new Map([[uid, it]]);
-    this.states.set(podUid, { ...times, report, acknowledged, quiesced: new Map() });
+    this.states.set(podUid, { ...times, report, acknowledged, quiesced: new Map(), ...more });
     for (const handler of this.#handlers) handler(podUid);
   }
 

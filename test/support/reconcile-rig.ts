@@ -84,7 +84,6 @@ export function queue(change: Partial<QueueReport> = {}): QueueReport {
     blockedItems: 0,
     providers: [],
     deficit: 0,
-    hasBackup: false,
     ...change,
   };
 }

@@ -24,10 +24,12 @@ import {
   CertificateRequestSchema,
   type Refusal,
   RefusalCode,
+  type TermNotice,
   type Welcome,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { assertNever, type Incarnation, type Random } from "../../../runtime/pure/ports.ts";
+import { noticeFromMessage } from "../../../runtime/pure/term-messages.ts";
 import { CertificateRenewal } from "./certificate-renewal.ts";
 import type {
   ControlEffect,
@@ -42,6 +44,7 @@ import type { ConfigCache, StoredConfig } from "./config-cache.ts";
 import { createHello, type RequestKind, attachRequest } from "./messages.ts";
 import type { NodeStatus } from "../../node/ports.ts";
 import { Provisioner, type DeltaOutcome } from "./provisioner.ts";
+import { QueueStatuses } from "./queue-statuses.ts";
 import { Quiescence } from "./quiescence.ts";
 import { Reconnect } from "./reconnect.ts";
 import { Reporting, reportOf, type ResourceOf } from "./reporting.ts";
@@ -79,6 +82,9 @@ export class ControlEngine {
   readonly #reconnect: Reconnect;
   readonly #renewal = new CertificateRenewal(-Infinity);
   readonly #quiescence = new Quiescence();
+  readonly #queueStatuses = new QueueStatuses();
+  /** By uid. They are repeated after each configuration, which may have opened their queues. */
+  readonly #notices = new Map<string, TermNotice>();
   #state: State = { type: "stopped" };
   #status: NodeStatus | undefined;
   #effects: ControlEffect[] = [];
@@ -130,6 +136,7 @@ export class ControlEngine {
           state.reporting.nextDeadlineMs(),
           state.token.nextDeadlineMs(),
           this.#renewal.nextDeadlineMs(),
+          this.#queueStatuses.nextDeadlineMs(),
         );
       default:
         return assertNever(state);
@@ -147,6 +154,9 @@ export class ControlEngine {
       const { token } = state;
       if (token.takeDue(nowMs)) this.#emit({ type: "readToken", resend: token.resend });
       if (state.reporting.takeSample(nowMs)) this.#emit({ type: "sample" });
+      const uidOf = (name: string) => this.#provisioner.appliedVersion("Demand", name)?.uid;
+      const value = this.#queueStatuses.takeDue(nowMs, uidOf);
+      if (value !== undefined) this.#send({ case: "queueStatuses", value });
     }
     const effects = this.#effects;
     this.#effects = [];
@@ -181,6 +191,13 @@ export class ControlEngine {
         this.#acknowledge();
         if (this.#quiescence.isActive) this.#emitQuiesce(nowMs);
         this.#sampleSoon(nowMs);
+        this.#queueStatuses.repeat();
+        for (const notice of this.#notices.values()) this.#noticed(notice);
+        return;
+      case "queueStatus":
+        this.#queueStatuses.set(input.demand, input.status);
+        // The role has changed, which decides whose counts the operator uses.
+        if (input.status?.request === undefined) this.#sampleSoon(nowMs);
         return;
       case "sampled":
         this.#sampled(input.status, nowMs);
@@ -255,17 +272,28 @@ export class ControlEngine {
         this.#emitQuiesce(nowMs);
         return;
       case "endedNodes":
-        this.#emit({
-          type: "nodesEnded",
-          nodeIds: kind.value.nodeIds,
-          terminated: kind.value.terminatedNodeIds,
-        });
+        this.#emit({ type: "nodesEnded", terminated: kind.value.terminatedNodeIds });
+        return;
+      case "termNotice":
+        this.#noticed(kind.value);
         return;
       case "refusal":
         this.#refused(kind.value, nowMs);
         return;
       default:
         assertNever(kind);
+    }
+  }
+
+  #noticed(message: TermNotice): void {
+    const { demandUid } = message;
+    const demand = this.#provisioner.nameOf("Demand", demandUid);
+    const notice = noticeFromMessage(message);
+    if (this.cache.resources().some((it) => it.uid === demandUid))
+      this.#notices.set(demandUid, message);
+    else this.#notices.delete(demandUid);
+    if (demand !== undefined && notice !== undefined) {
+      this.#emit({ type: "termNotice", demand, notice });
     }
   }
 
@@ -288,6 +316,7 @@ export class ControlEngine {
     this.#emit({ type: "kubeNode", kubeNode: welcome.kubeNode });
     this.#log("info", "attached", `connected to the operator as ${namespace}/${nodeId}`);
     this.#acknowledge();
+    this.#queueStatuses.repeat();
   }
 
   #ended(refusal: Refusal | undefined, reason: string, nowMs: number): void {
@@ -390,7 +419,7 @@ export class ControlEngine {
     const report = reporting.report(status, resourceOf, quiesced, nowMs);
     if (report !== undefined) this.#send({ case: "report", value: report });
     const confirmation = this.#quiescence.confirm(status, (uid) =>
-      this.#provisioner.capabilityOf(uid),
+      this.#provisioner.nameOf("Capability", uid),
     );
     if (confirmation !== undefined) {
       this.#send({ case: "quiesceConfirmation", value: confirmation });
@@ -403,7 +432,7 @@ export class ControlEngine {
   }
 
   #quiescedNames(): ReadonlySet<string> {
-    return this.#quiescence.names((uid) => this.#provisioner.capabilityOf(uid));
+    return this.#quiescence.names((uid) => this.#provisioner.nameOf("Capability", uid));
   }
 
   #sampleSoon(nowMs: number): void {

@@ -12,6 +12,7 @@ import type {
   DescriptorSet,
   Resource,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import type { PodStatus, TermNotice } from "../../../runtime/pure/term-authority.ts";
 import type { TierState } from "../../sessions/tier-state.ts";
 import type { NodeStatus } from "../../node/ports.ts";
 
@@ -78,6 +79,12 @@ export type ControlInput =
   | { readonly type: "configured"; readonly outcome: ConfigOutcome }
   /** The result of `sample`. */
   | { readonly type: "sampled"; readonly status: NodeStatus }
+  /** The pod's part in a replicated queue. `status` is undefined once the queue is closed. */
+  | {
+      readonly type: "queueStatus";
+      readonly demand: string;
+      readonly status: PodStatus | undefined;
+    }
   /** The process is stopping. Closes the stream for good. */
   | { readonly type: "stop" };
 
@@ -131,12 +138,10 @@ export type ControlEffect =
   | { readonly type: "configure"; readonly config: FullConfig }
   /** The complete list of peers. Only emitted after the first `configure`. */
   | { readonly type: "peers"; readonly peers: readonly Peer[] }
-  /** These nodes have certainly ended. */
-  | {
-      readonly type: "nodesEnded";
-      readonly nodeIds: readonly string[];
-      readonly terminated: readonly string[];
-    }
+  /** These nodes have certainly terminated. */
+  | { readonly type: "nodesEnded"; readonly terminated: readonly string[] }
+  /** For the applied Demand with this name. It may repeat the last one. */
+  | { readonly type: "termNotice"; readonly demand: string; readonly notice: TermNotice }
   /** The Kubernetes node that each Welcome names, or "" if it is not known. */
   | { readonly type: "kubeNode"; readonly kubeNode: string }
   /** Stop the capabilities with these names from taking new items, and resume all others. */

@@ -4,8 +4,8 @@ export const controlLimits = {
   maxDescriptorSets: 512,
   /** Cached peers. Any more are ignored. */
   maxPeers: 2_048,
-  /** Lost nodes in one report. */
-  maxLostNodes: 64,
+  /** Missing nodes in one report. */
+  maxMissingNodes: 64,
   /** Taken-over queues in one report, for each Demand. */
   maxTakenOver: 16,
   /** How long a stopping sidecar waits for the operator to read its last report. */
@@ -38,4 +38,6 @@ export const controlLimits = {
   pullPauseMs: 10_000,
   /** The minimum interval between samples of the node's status. */
   sampleIntervalMs: 250,
+  /** The minimum interval between two messages about replicated queues. */
+  queueStatusesIntervalMs: 100,
 } as const;

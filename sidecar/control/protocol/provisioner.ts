@@ -146,10 +146,10 @@ export class Provisioner {
       ?.resource;
   }
 
-  /** The name of the applied capability with this uid, if there is one. */
-  capabilityOf(uid: string): string | undefined {
+  /** The name of the applied resource with this uid, if there is one. */
+  nameOf(kind: ResourceKind, uid: string): string | undefined {
     return this.#outcome?.appliedResources.find(
-      ({ kind, resource }) => kind === "Capability" && resource.uid === uid,
+      (each) => each.kind === kind && each.resource.uid === uid,
     )?.name;
   }
 

@@ -134,14 +134,13 @@ export function reportOf(
     openSessions: status.openConnections,
     roundTrip: latencyReport(status.roundTrip),
     draining: status.draining,
-    lostNodes: status.lostNodes?.slice(0, controlLimits.maxLostNodes) ?? [],
-    missingNodes: status.missingNodes?.slice(0, controlLimits.maxLostNodes) ?? [],
+    missingNodes: status.missingNodes?.slice(0, controlLimits.maxMissingNodes) ?? [],
     certificateNotAfterMs: BigInt(Math.round(status.certificateNotAfterMs)),
   });
 }
 
 function demandReport(demand: DemandStatus) {
-  const { counts, oldestReadyMs, backup } = demand;
+  const { counts, oldestReadyMs } = demand;
   return {
     counts: {
       ready: BigInt(counts.ready),
@@ -160,12 +159,14 @@ function demandReport(demand: DemandStatus) {
     isOnDisk: demand.isOnDisk,
     takenOver: demand.takenOver.slice(-controlLimits.maxTakenOver),
     connectedProviders: nodeIdsOf(demand.providers).slice(0, 1_000),
-    copy: backup && {
-      nodeId: backup.nodeId,
-      items: BigInt(backup.items),
-      isWhole: backup.isComplete,
-    },
+    primaryTerm: BigInt(primaryTermOf(demand)),
+    isRedundant: demand.replication?.isRedundant ?? false,
   };
+}
+
+/** @returns 0 unless this pod is the primary of a replicated queue. */
+function primaryTermOf({ replication }: DemandStatus): number {
+  return replication?.role === "primary" ? (replication.term ?? 0) : 0;
 }
 
 /** A node that provides through several Capabilities counts once. */
@@ -224,12 +225,12 @@ function urgentKey(
     return resource === undefined ? "" : `${resource.uid} ${String(resource.generation)}`;
   };
   return JSON.stringify([
-    status.demands.map(({ name, counts, blockedItems, providers, backup, takenOver }) => [
-      objectOf("Demand", name),
-      [backup?.nodeId, backup?.isComplete, takenOver.at(-1)],
-      Object.values(counts).map((count) => count > 0),
-      counts.ready + counts.leased > blockedItems,
-      nodeIdsOf(providers).toSorted(),
+    status.demands.map((it) => [
+      objectOf("Demand", it.name),
+      [primaryTermOf(it), it.replication?.isRedundant, it.takenOver.at(-1)],
+      Object.values(it.counts).map((count) => count > 0),
+      it.counts.ready + it.counts.leased > it.blockedItems,
+      nodeIdsOf(it.providers).toSorted(),
     ]),
     status.capabilities.map(({ name, running, slots, credit, joinedNodes, notDelivering }) => [
       objectOf("Capability", name),
@@ -244,6 +245,5 @@ function urgentKey(
     ]),
     [status.multicast.finding, status.draining, status.certificateNotAfterMs],
     status.peerAddress ?? "",
-    status.lostNodes ?? [],
   ]);
 }

@@ -165,7 +165,7 @@ describe("sidecars of a real operator", () => {
       expect(await other.call({ path })).toMatchObject({ status: 503 });
       return operator.plane.sidecar(other.nodeId)?.report?.missingNodes.includes(gone.nodeId);
     });
-    operator.plane.notifyNodesEnded(other.nodeId, [], [gone.nodeId]);
+    operator.plane.notifyNodesEnded(other.nodeId, [gone.nodeId]);
     await eventually(async () => (await other.call({ path })).text.includes("QUEUE_LOST"));
   });
 

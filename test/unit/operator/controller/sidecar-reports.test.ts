@@ -61,18 +61,18 @@ describe("what a sidecar says", () => {
         blockedItems: 1,
         providers: ["p1"],
         deficit: 2,
-        hasBackup: false,
         oldestReadyMs: 1_500,
       },
     });
   });
 
-  test("of a copy counts once nothing waits of lost pods", () => {
-    const demands = [{ resource: { uid }, copy: { isWhole: true } }];
-    for (const [lostNodes, hasBackup] of [[[], true] as const, [["web-2"], false] as const]) {
-      const report = create(ReportSchema, { demands, lostNodes: [...lostNodes] });
-      expect(queueReport(state({ report }), of, 1).part?.hasBackup).toBe(hasBackup);
-    }
+  test("of a replicated queue names the term only at the primary", () => {
+    const primaryOf = (primaryTerm: bigint) => {
+      const demands = [{ resource: { uid }, primaryTerm, isRedundant: true }];
+      return queueReport(state({ report: create(ReportSchema, { demands }) }), of, 1).part?.primary;
+    };
+    expect(primaryOf(7n)).toEqual({ term: 7, isRedundant: true });
+    expect(primaryOf(0n)).toBeUndefined();
   });
 
   test.each([

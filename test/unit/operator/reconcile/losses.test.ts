@@ -9,7 +9,7 @@ const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfte
 
 function queue(over: Partial<QueueIncarnation>): QueueIncarnation {
   const pod = { start: "a/1", podUid: "a", podName: "web-0", state: "connected" } as const;
-  const items = { unsavedItems: 1_400, isOnDisk: false, replicaAt: undefined, takenOver: [] };
+  const items = { unsavedItems: 1_400, isOnDisk: false, takenOver: [] };
   return { ...pod, ...items, sinceMs: startMs, ...over };
 }
 
@@ -25,7 +25,6 @@ describe("lost items", () => {
     ["a sidecar restarts", { state: "SidecarRestarted" }],
     ["a pod ends", { state: "PodEnded" }],
     ["a pod ends with the volume of its queue", { state: "PodEnded", isOnDisk: true }],
-    ["a pod ends, and the one with its replica too", { state: "PodEnded", replicaAt: "c" }],
   ] as const)("are reported once, with their number, when %s", (_name, over) => {
     const queues = [queue(over), other()];
     expect(decide(queues, 1_000)).toEqual({ ...quiet, requeueAfterMs: 9_000 });
@@ -41,7 +40,6 @@ describe("lost items", () => {
     ["a queue that was handed over or finished", [queue({ state: "PodEnded", unsavedItems: 0 })]],
     ["a queue on a disk after a crash", [queue({ state: "SidecarRestarted", isOnDisk: true })]],
     ["a ready pod that cannot reach the operator", [queue({ state: "disconnected" })]],
-    ["a queue with a replica", [queue({ state: "PodEnded", replicaAt: "b" }), other()]],
     [
       "a hand-over after the last report",
       [queue({ state: "PodEnded" }), other({ takenOver: ["a/1"] })],

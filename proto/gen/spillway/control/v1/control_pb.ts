@@ -29,13 +29,15 @@ import type { DescriptorSet, Resource } from "./node_config_pb.ts";
 import { file_spillway_control_v1_node_config } from "./node_config_pb.ts";
 import type { DemandSummary } from "../../discovery/v1/announcement_pb.ts";
 import { file_spillway_discovery_v1_announcement } from "../../discovery/v1/announcement_pb.ts";
+import type { Member, Term, Version as Version$1 } from "../../queues/v1/replication_pb.ts";
+import { file_spillway_queues_v1_replication } from "../../queues/v1/replication_pb.ts";
 import type { Message, UnknownEnum } from "@bufbuild/protobuf";
 
 /**
  * Describes the file spillway/control/v1/control.proto.
  */
 export const file_spillway_control_v1_control: GenFile = /*@__PURE__*/
-  fileDesc("CiFzcGlsbHdheS9jb250cm9sL3YxL2NvbnRyb2wucHJvdG8SE3NwaWxsd2F5LmNvbnRyb2wudjEigQMKDUF0dGFjaFJlcXVlc3QSKwoFaGVsbG8YASABKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLkhlbGxvSAASOQoMYXV0aGVudGljYXRlGAIgASgLMiEuc3BpbGx3YXkuY29udHJvbC52MS5BdXRoZW50aWNhdGVIABJGChNjZXJ0aWZpY2F0ZV9yZXF1ZXN0GAMgASgLMicuc3BpbGx3YXkuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcXVlc3RIABI/Cg9hY2tub3dsZWRnZW1lbnQYBCABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLkFja25vd2xlZGdlbWVudEgAEi0KBnJlcG9ydBgFIAEoCzIbLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVwb3J0SAASSAoUcXVpZXNjZV9jb25maXJtYXRpb24YBiABKAsyKC5zcGlsbHdheS5jb250cm9sLnYxLlF1aWVzY2VDb25maXJtYXRpb25IAEIGCgRraW5kIpIECg5BdHRhY2hSZXNwb25zZRIvCgd3ZWxjb21lGAEgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5XZWxjb21lSAASPAoOZGVzY3JpcHRvcl9zZXQYAiABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkRlc2NyaXB0b3JTZXRIABI4Cgxjb25maWdfZGVsdGEYAyABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLkNvbmZpZ0RlbHRhSAASNgoLcGVlcnNfZGVsdGEYBCABKAsyHy5zcGlsbHdheS5jb250cm9sLnYxLlBlZXJzRGVsdGFIABI3CgtjZXJ0aWZpY2F0ZRgFIAEoCzIgLnNwaWxsd2F5LmNvbnRyb2wudjEuQ2VydGlmaWNhdGVIABJEChJjZXJ0aWZpY2F0ZV93YW50ZWQYBiABKAsyJi5zcGlsbHdheS5jb250cm9sLnYxLkNlcnRpZmljYXRlV2FudGVkSAASLwoHcXVpZXNjZRgHIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuUXVpZXNjZUgAEi8KB3JlZnVzYWwYCCABKAsyHC5zcGlsbHdheS5jb250cm9sLnYxLlJlZnVzYWxIABI2CgtlbmRlZF9ub2RlcxgJIAEoCzIfLnNwaWxsd2F5LmNvbnRyb2wudjEuRW5kZWROb2Rlc0gAQgYKBGtpbmQi8QEKBUhlbGxvEhcKD3NpZGVjYXJfdmVyc2lvbhgBIAEoCRITCgtpbmNhcm5hdGlvbhgCIAEoBBI0Cg5jb25maWdfdmVyc2lvbhgDIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuVmVyc2lvbhIzCg1wZWVyc192ZXJzaW9uGAQgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEhcKD2Rlc2NyaXB0b3Jfc2V0cxgFIAMoCRI2CgxwZWVyX2FkZHJlc3MYBiABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlBlZXJBZGRyZXNzIh0KDEF1dGhlbnRpY2F0ZRINCgV0b2tlbhgBIAEoCSIlChJDZXJ0aWZpY2F0ZVJlcXVlc3QSDwoHcmVxdWVzdBgBIAEoDCKFAQoPQWNrbm93bGVkZ2VtZW50EjQKDmNvbmZpZ192ZXJzaW9uGAEgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEjwKCXJlc291cmNlcxgCIAMoCzIpLnNwaWxsd2F5LmNvbnRyb2wudjEuQWNrbm93bGVkZ2VkUmVzb3VyY2UijgEKFEFja25vd2xlZGdlZFJlc291cmNlEjYKCHJlc291cmNlGAEgASgLMiQuc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZVZlcnNpb24SLQoHYXBwbGllZBgCIAEoDjIcLnNwaWxsd2F5LmNvbnRyb2wudjEuQXBwbGllZBIPCgdtZXNzYWdlGAMgASgJIsgDCgZSZXBvcnQSMgoHZGVtYW5kcxgBIAMoCzIhLnNwaWxsd2F5LmNvbnRyb2wudjEuRGVtYW5kUmVwb3J0EjsKDGNhcGFiaWxpdGllcxgCIAMoCzIlLnNwaWxsd2F5LmNvbnRyb2wudjEuQ2FwYWJpbGl0eVJlcG9ydBI3CgltdWx0aWNhc3QYAyABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLk11bHRpY2FzdFJlcG9ydBI2CgxwZWVyX2FkZHJlc3MYBCABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlBlZXJBZGRyZXNzEhUKDW9wZW5fc2Vzc2lvbnMYBSABKA0SNgoKcm91bmRfdHJpcBgGIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuTGF0ZW5jeVJlcG9ydBIQCghkcmFpbmluZxgHIAEoCBIgChhjZXJ0aWZpY2F0ZV9ub3RfYWZ0ZXJfbXMYCCABKAQSLgoFdGllcnMYCSADKAsyHy5zcGlsbHdheS5jb250cm9sLnYxLlRpZXJSZXBvcnQSEgoKbG9zdF9ub2RlcxgKIAMoCRIVCg1taXNzaW5nX25vZGVzGAwgAygJIq0BCgpUaWVyUmVwb3J0EjYKCHJlc291cmNlGAEgASgLMiQuc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZVZlcnNpb24SDwoHZW50cmllcxgCIAEoBBIQCghjYXBhY2l0eRgDIAEoBBIMCgRoaXRzGAQgASgEEg4KBm1pc3NlcxgFIAEoBBIRCglldmljdGlvbnMYBiABKAQSEwoLd2hvbGVfZXBvY2gYByABKAQi4AMKDERlbWFuZFJlcG9ydBI2CghyZXNvdXJjZRgBIAEoCzIkLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVzb3VyY2VWZXJzaW9uEi8KBmNvdW50cxgCIAEoCzIfLnNwaWxsd2F5LmNvbnRyb2wudjEuSXRlbUNvdW50cxIvCgxvbGRlc3RfcmVhZHkYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFAoMcXVldWVkX2J5dGVzGAQgASgEEhUKDWZpbGxfcGVybWlsbGUYBSABKA0SGwoTY29ubmVjdGVkX3Byb3ZpZGVycxgGIAMoCRIzCgd3YWl0aW5nGAcgASgLMiIuc3BpbGx3YXkuY29udHJvbC52MS5MYXRlbmN5UmVwb3J0EjMKB3J1bm5pbmcYCCABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkxhdGVuY3lSZXBvcnQSLAoEY29weRgJIAEoCzIeLnNwaWxsd2F5LmNvbnRyb2wudjEuUXVldWVDb3B5EhUKDXVuc2F2ZWRfaXRlbXMYCyABKAQSEgoKaXNfb25fZGlzaxgMIAEoCBISCgp0YWtlbl9vdmVyGA0gAygJEhUKDWJsb2NrZWRfaXRlbXMYCiABKAQiPQoJUXVldWVDb3B5Eg8KB25vZGVfaWQYASABKAkSDQoFaXRlbXMYAiABKAQSEAoIaXNfd2hvbGUYAyABKAgifAoKSXRlbUNvdW50cxINCgVyZWFkeRgBIAEoBBIOCgZsZWFzZWQYAiABKAQSDwoHZGVsYXllZBgDIAEoBBIMCgRkb25lGAQgASgEEgwKBGRlYWQYBSABKAQSEQoJY2FuY2VsbGVkGAYgASgEEg8KB2V4cGlyZWQYByABKAQi4wEKEENhcGFiaWxpdHlSZXBvcnQSNgoIcmVzb3VyY2UYASABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLlJlc291cmNlVmVyc2lvbhIPCgdydW5uaW5nGAIgASgNEg0KBXNsb3RzGAMgASgNEg4KBmNyZWRpdBgEIAEoDRIUCgxqb2luZWRfbm9kZXMYBSADKAkSJwoEaWRsZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghxdWllc2NlZBgHIAEoCBIWCg5ub3RfZGVsaXZlcmluZxgIIAEoCSI+Cg1MYXRlbmN5UmVwb3J0Eg0KBWNvdW50GAEgASgEEg4KBnA1MF91cxgCIAEoBBIOCgZwOTlfdXMYAyABKAQiugEKD011bHRpY2FzdFJlcG9ydBJACgxyZWFjaGFiaWxpdHkYASABKA4yKi5zcGlsbHdheS5jb250cm9sLnYxLk11bHRpY2FzdFJlYWNoYWJpbGl0eRIPCgdtZXNzYWdlGAIgASgJEjYKB2ZpbmRpbmcYAyABKA4yJS5zcGlsbHdheS5jb250cm9sLnYxLk11bHRpY2FzdEZpbmRpbmcSDQoFaGVhcmQYBCABKA0SDQoFa25vd24YBSABKA0iZgoTUXVpZXNjZUNvbmZpcm1hdGlvbhIQCghzZXF1ZW5jZRgBIAEoBBI9CgxjYXBhYmlsaXRpZXMYAiADKAsyJy5zcGlsbHdheS5jb250cm9sLnYxLlF1aWVzY2VkQ2FwYWJpbGl0eSJQChJRdWllc2NlZENhcGFiaWxpdHkSCwoDdWlkGAEgASgJEg4KBmNyZWRpdBgCIAEoDRIPCgdydW5uaW5nGAMgASgNEgwKBGlkbGUYBCABKAgihwIKB1dlbGNvbWUSEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRIQCghwb2RfbmFtZRgEIAEoCRIRCglrdWJlX25vZGUYBSABKAkSMgoPcmVwb3J0X2ludGVydmFsGAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjYKE21pbl9yZXBvcnRfaW50ZXJ2YWwYByABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SMwoQdG9rZW5fZXhwaXJlc19pbhgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiK7AgoLQ29uZmlnRGVsdGESKgoEYmFzZRgBIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuVmVyc2lvbhItCgd2ZXJzaW9uGAIgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEg8KB3JlbW92ZWQYBSADKAkSNgoMdHJ1c3RfYnVuZGxlGAYgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5UcnVzdEJ1bmRsZRIYChBhbm5vdW5jZW1lbnRfa2V5GAcgASgMEgwKBGtlcHQYCCADKAkSMAoJcmVzb3VyY2VzGAogAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZUoECAMQBEoECAQQBUoECAkQClIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyIpCgdWZXJzaW9uEg4KBm51bWJlchgBIAEoBBIOCgZkaWdlc3QYAiABKAwiMgoPUmVzb3VyY2VWZXJzaW9uEgsKA3VpZBgBIAEoCRISCgpnZW5lcmF0aW9uGAIgASgEIhoKC1RydXN0QnVuZGxlEgsKA3BlbRgBIAEoCSKiAQoKUGVlcnNEZWx0YRIqCgRiYXNlGAEgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEi0KB3ZlcnNpb24YAiABKAsyHC5zcGlsbHdheS5jb250cm9sLnYxLlZlcnNpb24SKAoFcGVlcnMYAyADKAsyGS5zcGlsbHdheS5jb250cm9sLnYxLlBlZXISDwoHcmVtb3ZlZBgEIAMoCSKpAQoEUGVlchIPCgdub2RlX2lkGAEgASgJEjEKB2FkZHJlc3MYAiABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlBlZXJBZGRyZXNzEhMKC2luY2FybmF0aW9uGAMgASgEEjUKB2RlbWFuZHMYBCADKAsyJC5zcGlsbHdheS5kaXNjb3ZlcnkudjEuRGVtYW5kU3VtbWFyeRIRCglrdWJlX25vZGUYBSABKAkiLgoLUGVlckFkZHJlc3MSEQoJYWRkcmVzc2VzGAEgAygJEgwKBHBvcnQYAiABKA0ihAEKC0NlcnRpZmljYXRlEhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoCRIsCgl2YWxpZF9mb3IYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLgoLcmVuZXdfYWZ0ZXIYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iEwoRQ2VydGlmaWNhdGVXYW50ZWQiOwoKRW5kZWROb2RlcxIQCghub2RlX2lkcxgBIAMoCRIbChN0ZXJtaW5hdGVkX25vZGVfaWRzGAIgAygJIlwKB1F1aWVzY2USEAoIc2VxdWVuY2UYASABKAQSFwoPY2FwYWJpbGl0eV91aWRzGAIgAygJEiYKA3R0bBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiKfAQoHUmVmdXNhbBIuCgRjb2RlGAEgASgOMiAuc3BpbGx3YXkuY29udHJvbC52MS5SZWZ1c2FsQ29kZRIPCgdtZXNzYWdlGAIgASgJEhYKDmxlYWRlcl9hZGRyZXNzGAMgASgJEi4KC3JldHJ5X2FmdGVyGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEgsKA3VpZBgFIAEoCSqoAQoHQXBwbGllZBIXChNBUFBMSUVEX1VOU1BFQ0lGSUVEEAASFAoQQVBQTElFRF9JTl9GT1JDRRABEh8KG0FQUExJRURfQ09OVFJBQ1RfVU5SRVNPTFZFRBACEhoKFkFQUExJRURfUkVTVEFSVF9ORUVERUQQAxITCg9BUFBMSUVEX1JFRlVTRUQQBBIcChhBUFBMSUVEX1ZPTFVNRV9UT09fU01BTEwQBSrJAgoQTXVsdGljYXN0RmluZGluZxIhCh1NVUxUSUNBU1RfRklORElOR19VTlNQRUNJRklFRBAAEh4KGk1VTFRJQ0FTVF9GSU5ESU5HX0RJU0FCTEVEEAESIgoeTVVMVElDQVNUX0ZJTkRJTkdfTk9fSU5URVJGQUNFEAISIgoeTVVMVElDQVNUX0ZJTkRJTkdfTk9CT0RZX0tOT1dOEAMSHwobTVVMVElDQVNUX0ZJTkRJTkdfTUVBU1VSSU5HEAQSIAocTVVMVElDQVNUX0ZJTkRJTkdfTk9ORV9IRUFSRBAFEiQKIE1VTFRJQ0FTVF9GSU5ESU5HX09OTFlfU0FNRV9OT0RFEAYSIAocTVVMVElDQVNUX0ZJTkRJTkdfU09NRV9IRUFSRBAHEh8KG01VTFRJQ0FTVF9GSU5ESU5HX0FMTF9IRUFSRBAIKvUBChVNdWx0aWNhc3RSZWFjaGFiaWxpdHkSJgoiTVVMVElDQVNUX1JFQUNIQUJJTElUWV9VTlNQRUNJRklFRBAAEh4KGk1VTFRJQ0FTVF9SRUFDSEFCSUxJVFlfT0ZGEAESJAogTVVMVElDQVNUX1JFQUNIQUJJTElUWV9SRUFDSEFCTEUQAhImCiJNVUxUSUNBU1RfUkVBQ0hBQklMSVRZX1VOUkVBQ0hBQkxFEAMSIgoeTVVMVElDQVNUX1JFQUNIQUJJTElUWV9VTktOT1dOEAQSIgoeTVVMVElDQVNUX1JFQUNIQUJJTElUWV9QQVJUSUFMEAUq0AUKC1JlZnVzYWxDb2RlEhwKGFJFRlVTQUxfQ09ERV9VTlNQRUNJRklFRBAAEhsKF1JFRlVTQUxfQ09ERV9OT1RfTEVBREVSEAESHgoaUkVGVVNBTF9DT0RFX1RPS0VOX01JU1NJTkcQAhIeChpSRUZVU0FMX0NPREVfVE9LRU5fUkVGVVNFRBADEh4KGlJFRlVTQUxfQ09ERV9UT0tFTl9FWFBJUkVEEAQSHQoZUkVGVVNBTF9DT0RFX1JFVklFV19MSU1JVBAFEiMKH1JFRlVTQUxfQ09ERV9SRVZJRVdfVU5BVkFJTEFCTEUQBhIcChhSRUZVU0FMX0NPREVfUE9EX1VOS05PV04QBxIcChhSRUZVU0FMX0NPREVfUE9EX0RFTEVURUQQCBIZChVSRUZVU0FMX0NPREVfUkVQTEFDRUQQCRIdChlSRUZVU0FMX0NPREVfU1RSRUFNX0xJTUlUEAoSIAocUkVGVVNBTF9DT0RFX01FU1NBR0VfSU5WQUxJRBALEh4KGlJFRlVTQUxfQ09ERV9SQVRFX0VYQ0VFREVEEAwSFwoTUkVGVVNBTF9DT0RFX1NJTEVOVBANEhkKFVJFRlVTQUxfQ09ERV9TVE9QUElORxAOEh0KGVJFRlVTQUxfQ09ERV9OT1RfU0VMRUNURUQQDxIsCihSRUZVU0FMX0NPREVfQ0VSVElGSUNBVEVfUkVRVUVTVF9JTlZBTElEEBASIgoeUkVGVVNBTF9DT0RFX0NFUlRJRklDQVRFX0xJTUlUEBESKAokUkVGVVNBTF9DT0RFX0NFUlRJRklDQVRFX1VOQVZBSUxBQkxFEBISGQoVUkVGVVNBTF9DT0RFX1RPT19TTE9XEBMSIAocUkVGVVNBTF9DT0RFX09QRVJBVE9SX0ZBSUxFRBAUEh4KGlJFRlVTQUxfQ09ERV9PVVRfT0ZfQk9VTkRTEBUyZwoOQ29udHJvbFNlcnZpY2USVQoGQXR0YWNoEiIuc3BpbGx3YXkuY29udHJvbC52MS5BdHRhY2hSZXF1ZXN0GiMuc3BpbGx3YXkuY29udHJvbC52MS5BdHRhY2hSZXNwb25zZSgBMAFiBnByb3RvMw", [file_google_protobuf_duration, file_spillway_control_v1_node_config, file_spillway_discovery_v1_announcement]);
+  fileDesc("CiFzcGlsbHdheS9jb250cm9sL3YxL2NvbnRyb2wucHJvdG8SE3NwaWxsd2F5LmNvbnRyb2wudjEivwMKDUF0dGFjaFJlcXVlc3QSKwoFaGVsbG8YASABKAsyGi5zcGlsbHdheS5jb250cm9sLnYxLkhlbGxvSAASOQoMYXV0aGVudGljYXRlGAIgASgLMiEuc3BpbGx3YXkuY29udHJvbC52MS5BdXRoZW50aWNhdGVIABJGChNjZXJ0aWZpY2F0ZV9yZXF1ZXN0GAMgASgLMicuc3BpbGx3YXkuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcXVlc3RIABI/Cg9hY2tub3dsZWRnZW1lbnQYBCABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLkFja25vd2xlZGdlbWVudEgAEi0KBnJlcG9ydBgFIAEoCzIbLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVwb3J0SAASSAoUcXVpZXNjZV9jb25maXJtYXRpb24YBiABKAsyKC5zcGlsbHdheS5jb250cm9sLnYxLlF1aWVzY2VDb25maXJtYXRpb25IABI8Cg5xdWV1ZV9zdGF0dXNlcxgHIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuUXVldWVTdGF0dXNlc0gAQgYKBGtpbmQiygQKDkF0dGFjaFJlc3BvbnNlEi8KB3dlbGNvbWUYASABKAsyHC5zcGlsbHdheS5jb250cm9sLnYxLldlbGNvbWVIABI8Cg5kZXNjcmlwdG9yX3NldBgCIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuRGVzY3JpcHRvclNldEgAEjgKDGNvbmZpZ19kZWx0YRgDIAEoCzIgLnNwaWxsd2F5LmNvbnRyb2wudjEuQ29uZmlnRGVsdGFIABI2CgtwZWVyc19kZWx0YRgEIAEoCzIfLnNwaWxsd2F5LmNvbnRyb2wudjEuUGVlcnNEZWx0YUgAEjcKC2NlcnRpZmljYXRlGAUgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5DZXJ0aWZpY2F0ZUgAEkQKEmNlcnRpZmljYXRlX3dhbnRlZBgGIAEoCzImLnNwaWxsd2F5LmNvbnRyb2wudjEuQ2VydGlmaWNhdGVXYW50ZWRIABIvCgdxdWllc2NlGAcgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5RdWllc2NlSAASLwoHcmVmdXNhbBgIIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVmdXNhbEgAEjYKC2VuZGVkX25vZGVzGAkgASgLMh8uc3BpbGx3YXkuY29udHJvbC52MS5FbmRlZE5vZGVzSAASNgoLdGVybV9ub3RpY2UYCiABKAsyHy5zcGlsbHdheS5jb250cm9sLnYxLlRlcm1Ob3RpY2VIAEIGCgRraW5kIvEBCgVIZWxsbxIXCg9zaWRlY2FyX3ZlcnNpb24YASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAQSNAoOY29uZmlnX3ZlcnNpb24YAyABKAsyHC5zcGlsbHdheS5jb250cm9sLnYxLlZlcnNpb24SMwoNcGVlcnNfdmVyc2lvbhgEIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuVmVyc2lvbhIXCg9kZXNjcmlwdG9yX3NldHMYBSADKAkSNgoMcGVlcl9hZGRyZXNzGAYgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5QZWVyQWRkcmVzcyIdCgxBdXRoZW50aWNhdGUSDQoFdG9rZW4YASABKAkiJQoSQ2VydGlmaWNhdGVSZXF1ZXN0Eg8KB3JlcXVlc3QYASABKAwihQEKD0Fja25vd2xlZGdlbWVudBI0Cg5jb25maWdfdmVyc2lvbhgBIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuVmVyc2lvbhI8CglyZXNvdXJjZXMYAiADKAsyKS5zcGlsbHdheS5jb250cm9sLnYxLkFja25vd2xlZGdlZFJlc291cmNlIo4BChRBY2tub3dsZWRnZWRSZXNvdXJjZRI2CghyZXNvdXJjZRgBIAEoCzIkLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVzb3VyY2VWZXJzaW9uEi0KB2FwcGxpZWQYAiABKA4yHC5zcGlsbHdheS5jb250cm9sLnYxLkFwcGxpZWQSDwoHbWVzc2FnZRgDIAEoCSLGAwoGUmVwb3J0EjIKB2RlbWFuZHMYASADKAsyIS5zcGlsbHdheS5jb250cm9sLnYxLkRlbWFuZFJlcG9ydBI7CgxjYXBhYmlsaXRpZXMYAiADKAsyJS5zcGlsbHdheS5jb250cm9sLnYxLkNhcGFiaWxpdHlSZXBvcnQSNwoJbXVsdGljYXN0GAMgASgLMiQuc3BpbGx3YXkuY29udHJvbC52MS5NdWx0aWNhc3RSZXBvcnQSNgoMcGVlcl9hZGRyZXNzGAQgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5QZWVyQWRkcmVzcxIVCg1vcGVuX3Nlc3Npb25zGAUgASgNEjYKCnJvdW5kX3RyaXAYBiABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkxhdGVuY3lSZXBvcnQSEAoIZHJhaW5pbmcYByABKAgSIAoYY2VydGlmaWNhdGVfbm90X2FmdGVyX21zGAggASgEEi4KBXRpZXJzGAkgAygLMh8uc3BpbGx3YXkuY29udHJvbC52MS5UaWVyUmVwb3J0EhUKDW1pc3Npbmdfbm9kZXMYDCADKAlKBAgKEAtSCmxvc3Rfbm9kZXMirQEKClRpZXJSZXBvcnQSNgoIcmVzb3VyY2UYASABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLlJlc291cmNlVmVyc2lvbhIPCgdlbnRyaWVzGAIgASgEEhAKCGNhcGFjaXR5GAMgASgEEgwKBGhpdHMYBCABKAQSDgoGbWlzc2VzGAUgASgEEhEKCWV2aWN0aW9ucxgGIAEoBBITCgt3aG9sZV9lcG9jaBgHIAEoBCLqAwoMRGVtYW5kUmVwb3J0EjYKCHJlc291cmNlGAEgASgLMiQuc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZVZlcnNpb24SLwoGY291bnRzGAIgASgLMh8uc3BpbGx3YXkuY29udHJvbC52MS5JdGVtQ291bnRzEi8KDG9sZGVzdF9yZWFkeRgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxxdWV1ZWRfYnl0ZXMYBCABKAQSFQoNZmlsbF9wZXJtaWxsZRgFIAEoDRIbChNjb25uZWN0ZWRfcHJvdmlkZXJzGAYgAygJEjMKB3dhaXRpbmcYByABKAsyIi5zcGlsbHdheS5jb250cm9sLnYxLkxhdGVuY3lSZXBvcnQSMwoHcnVubmluZxgIIAEoCzIiLnNwaWxsd2F5LmNvbnRyb2wudjEuTGF0ZW5jeVJlcG9ydBIVCg11bnNhdmVkX2l0ZW1zGAsgASgEEhIKCmlzX29uX2Rpc2sYDCABKAgSEgoKdGFrZW5fb3ZlchgNIAMoCRIVCg1ibG9ja2VkX2l0ZW1zGAogASgEEhQKDHByaW1hcnlfdGVybRgOIAEoBBIUCgxpc19yZWR1bmRhbnQYDyABKAhKBAgJEApSBGNvcHkiQQoNUXVldWVTdGF0dXNlcxIwCgZxdWV1ZXMYASADKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlF1ZXVlU3RhdHVzIuUBCgtRdWV1ZVN0YXR1cxISCgpkZW1hbmRfdWlkGAEgASgJEiYKBHRlcm0YAiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuVGVybRIsCgdyZXBsaWNhGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEgoKaXNfY3VycmVudBgEIAEoCBITCgtpc19zdG9wcGluZxgFIAEoCBIxCgdyZXF1ZXN0GAYgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5UZXJtUmVxdWVzdBIQCghoYXNfZGlzaxgHIAEoCCKUAQoLVGVybVJlcXVlc3QSFAoMYWZ0ZXJfbnVtYmVyGAEgASgBEhYKDmFmdGVyX3F1ZXVlX2lkGAIgASgBEisKB3ByaW1hcnkYAyABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEioKBmJhY2t1cBgEIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXIidgoKVGVybU5vdGljZRISCgpkZW1hbmRfdWlkGAEgASgJEiYKBHRlcm0YAiABKAsyGC5zcGlsbHdheS5xdWV1ZXMudjEuVGVybRIsCgRwb2RzGAMgAygLMh4uc3BpbGx3YXkuY29udHJvbC52MS5EZW1hbmRQb2QikAEKCURlbWFuZFBvZBIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBEhMKC2lzX3N0b3BwaW5nGAMgASgIEhEKCWhhc19lbmRlZBgEIAEoCBIQCghjYW5fa2VlcBgFIAEoCBIVCg1zdGFydGVkX2F0X21zGAYgASgBEgwKBGhvc3QYByABKAkifAoKSXRlbUNvdW50cxINCgVyZWFkeRgBIAEoBBIOCgZsZWFzZWQYAiABKAQSDwoHZGVsYXllZBgDIAEoBBIMCgRkb25lGAQgASgEEgwKBGRlYWQYBSABKAQSEQoJY2FuY2VsbGVkGAYgASgEEg8KB2V4cGlyZWQYByABKAQi4wEKEENhcGFiaWxpdHlSZXBvcnQSNgoIcmVzb3VyY2UYASABKAsyJC5zcGlsbHdheS5jb250cm9sLnYxLlJlc291cmNlVmVyc2lvbhIPCgdydW5uaW5nGAIgASgNEg0KBXNsb3RzGAMgASgNEg4KBmNyZWRpdBgEIAEoDRIUCgxqb2luZWRfbm9kZXMYBSADKAkSJwoEaWRsZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghxdWllc2NlZBgHIAEoCBIWCg5ub3RfZGVsaXZlcmluZxgIIAEoCSI+Cg1MYXRlbmN5UmVwb3J0Eg0KBWNvdW50GAEgASgEEg4KBnA1MF91cxgCIAEoBBIOCgZwOTlfdXMYAyABKAQiugEKD011bHRpY2FzdFJlcG9ydBJACgxyZWFjaGFiaWxpdHkYASABKA4yKi5zcGlsbHdheS5jb250cm9sLnYxLk11bHRpY2FzdFJlYWNoYWJpbGl0eRIPCgdtZXNzYWdlGAIgASgJEjYKB2ZpbmRpbmcYAyABKA4yJS5zcGlsbHdheS5jb250cm9sLnYxLk11bHRpY2FzdEZpbmRpbmcSDQoFaGVhcmQYBCABKA0SDQoFa25vd24YBSABKA0iZgoTUXVpZXNjZUNvbmZpcm1hdGlvbhIQCghzZXF1ZW5jZRgBIAEoBBI9CgxjYXBhYmlsaXRpZXMYAiADKAsyJy5zcGlsbHdheS5jb250cm9sLnYxLlF1aWVzY2VkQ2FwYWJpbGl0eSJQChJRdWllc2NlZENhcGFiaWxpdHkSCwoDdWlkGAEgASgJEg4KBmNyZWRpdBgCIAEoDRIPCgdydW5uaW5nGAMgASgNEgwKBGlkbGUYBCABKAgihwIKB1dlbGNvbWUSEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCRIQCghwb2RfbmFtZRgEIAEoCRIRCglrdWJlX25vZGUYBSABKAkSMgoPcmVwb3J0X2ludGVydmFsGAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjYKE21pbl9yZXBvcnRfaW50ZXJ2YWwYByABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SMwoQdG9rZW5fZXhwaXJlc19pbhgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiK7AgoLQ29uZmlnRGVsdGESKgoEYmFzZRgBIAEoCzIcLnNwaWxsd2F5LmNvbnRyb2wudjEuVmVyc2lvbhItCgd2ZXJzaW9uGAIgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEg8KB3JlbW92ZWQYBSADKAkSNgoMdHJ1c3RfYnVuZGxlGAYgASgLMiAuc3BpbGx3YXkuY29udHJvbC52MS5UcnVzdEJ1bmRsZRIYChBhbm5vdW5jZW1lbnRfa2V5GAcgASgMEgwKBGtlcHQYCCADKAkSMAoJcmVzb3VyY2VzGAogAygLMh0uc3BpbGx3YXkuY29udHJvbC52MS5SZXNvdXJjZUoECAMQBEoECAQQBUoECAkQClIHZGVtYW5kc1IMY2FwYWJpbGl0aWVzUgV0aWVycyIpCgdWZXJzaW9uEg4KBm51bWJlchgBIAEoBBIOCgZkaWdlc3QYAiABKAwiMgoPUmVzb3VyY2VWZXJzaW9uEgsKA3VpZBgBIAEoCRISCgpnZW5lcmF0aW9uGAIgASgEIhoKC1RydXN0QnVuZGxlEgsKA3BlbRgBIAEoCSKiAQoKUGVlcnNEZWx0YRIqCgRiYXNlGAEgASgLMhwuc3BpbGx3YXkuY29udHJvbC52MS5WZXJzaW9uEi0KB3ZlcnNpb24YAiABKAsyHC5zcGlsbHdheS5jb250cm9sLnYxLlZlcnNpb24SKAoFcGVlcnMYAyADKAsyGS5zcGlsbHdheS5jb250cm9sLnYxLlBlZXISDwoHcmVtb3ZlZBgEIAMoCSKpAQoEUGVlchIPCgdub2RlX2lkGAEgASgJEjEKB2FkZHJlc3MYAiABKAsyIC5zcGlsbHdheS5jb250cm9sLnYxLlBlZXJBZGRyZXNzEhMKC2luY2FybmF0aW9uGAMgASgEEjUKB2RlbWFuZHMYBCADKAsyJC5zcGlsbHdheS5kaXNjb3ZlcnkudjEuRGVtYW5kU3VtbWFyeRIRCglrdWJlX25vZGUYBSABKAkiLgoLUGVlckFkZHJlc3MSEQoJYWRkcmVzc2VzGAEgAygJEgwKBHBvcnQYAiABKA0ihAEKC0NlcnRpZmljYXRlEhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoCRIsCgl2YWxpZF9mb3IYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLgoLcmVuZXdfYWZ0ZXIYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iEwoRQ2VydGlmaWNhdGVXYW50ZWQiOQoKRW5kZWROb2RlcxIbChN0ZXJtaW5hdGVkX25vZGVfaWRzGAIgAygJSgQIARACUghub2RlX2lkcyJcCgdRdWllc2NlEhAKCHNlcXVlbmNlGAEgASgEEhcKD2NhcGFiaWxpdHlfdWlkcxgCIAMoCRImCgN0dGwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24inwEKB1JlZnVzYWwSLgoEY29kZRgBIAEoDjIgLnNwaWxsd2F5LmNvbnRyb2wudjEuUmVmdXNhbENvZGUSDwoHbWVzc2FnZRgCIAEoCRIWCg5sZWFkZXJfYWRkcmVzcxgDIAEoCRIuCgtyZXRyeV9hZnRlchgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhILCgN1aWQYBSABKAkqqAEKB0FwcGxpZWQSFwoTQVBQTElFRF9VTlNQRUNJRklFRBAAEhQKEEFQUExJRURfSU5fRk9SQ0UQARIfChtBUFBMSUVEX0NPTlRSQUNUX1VOUkVTT0xWRUQQAhIaChZBUFBMSUVEX1JFU1RBUlRfTkVFREVEEAMSEwoPQVBQTElFRF9SRUZVU0VEEAQSHAoYQVBQTElFRF9WT0xVTUVfVE9PX1NNQUxMEAUqyQIKEE11bHRpY2FzdEZpbmRpbmcSIQodTVVMVElDQVNUX0ZJTkRJTkdfVU5TUEVDSUZJRUQQABIeChpNVUxUSUNBU1RfRklORElOR19ESVNBQkxFRBABEiIKHk1VTFRJQ0FTVF9GSU5ESU5HX05PX0lOVEVSRkFDRRACEiIKHk1VTFRJQ0FTVF9GSU5ESU5HX05PQk9EWV9LTk9XThADEh8KG01VTFRJQ0FTVF9GSU5ESU5HX01FQVNVUklORxAEEiAKHE1VTFRJQ0FTVF9GSU5ESU5HX05PTkVfSEVBUkQQBRIkCiBNVUxUSUNBU1RfRklORElOR19PTkxZX1NBTUVfTk9ERRAGEiAKHE1VTFRJQ0FTVF9GSU5ESU5HX1NPTUVfSEVBUkQQBxIfChtNVUxUSUNBU1RfRklORElOR19BTExfSEVBUkQQCCr1AQoVTXVsdGljYXN0UmVhY2hhYmlsaXR5EiYKIk1VTFRJQ0FTVF9SRUFDSEFCSUxJVFlfVU5TUEVDSUZJRUQQABIeChpNVUxUSUNBU1RfUkVBQ0hBQklMSVRZX09GRhABEiQKIE1VTFRJQ0FTVF9SRUFDSEFCSUxJVFlfUkVBQ0hBQkxFEAISJgoiTVVMVElDQVNUX1JFQUNIQUJJTElUWV9VTlJFQUNIQUJMRRADEiIKHk1VTFRJQ0FTVF9SRUFDSEFCSUxJVFlfVU5LTk9XThAEEiIKHk1VTFRJQ0FTVF9SRUFDSEFCSUxJVFlfUEFSVElBTBAFKtAFCgtSZWZ1c2FsQ29kZRIcChhSRUZVU0FMX0NPREVfVU5TUEVDSUZJRUQQABIbChdSRUZVU0FMX0NPREVfTk9UX0xFQURFUhABEh4KGlJFRlVTQUxfQ09ERV9UT0tFTl9NSVNTSU5HEAISHgoaUkVGVVNBTF9DT0RFX1RPS0VOX1JFRlVTRUQQAxIeChpSRUZVU0FMX0NPREVfVE9LRU5fRVhQSVJFRBAEEh0KGVJFRlVTQUxfQ09ERV9SRVZJRVdfTElNSVQQBRIjCh9SRUZVU0FMX0NPREVfUkVWSUVXX1VOQVZBSUxBQkxFEAYSHAoYUkVGVVNBTF9DT0RFX1BPRF9VTktOT1dOEAcSHAoYUkVGVVNBTF9DT0RFX1BPRF9ERUxFVEVEEAgSGQoVUkVGVVNBTF9DT0RFX1JFUExBQ0VEEAkSHQoZUkVGVVNBTF9DT0RFX1NUUkVBTV9MSU1JVBAKEiAKHFJFRlVTQUxfQ09ERV9NRVNTQUdFX0lOVkFMSUQQCxIeChpSRUZVU0FMX0NPREVfUkFURV9FWENFRURFRBAMEhcKE1JFRlVTQUxfQ09ERV9TSUxFTlQQDRIZChVSRUZVU0FMX0NPREVfU1RPUFBJTkcQDhIdChlSRUZVU0FMX0NPREVfTk9UX1NFTEVDVEVEEA8SLAooUkVGVVNBTF9DT0RFX0NFUlRJRklDQVRFX1JFUVVFU1RfSU5WQUxJRBAQEiIKHlJFRlVTQUxfQ09ERV9DRVJUSUZJQ0FURV9MSU1JVBAREigKJFJFRlVTQUxfQ09ERV9DRVJUSUZJQ0FURV9VTkFWQUlMQUJMRRASEhkKFVJFRlVTQUxfQ09ERV9UT09fU0xPVxATEiAKHFJFRlVTQUxfQ09ERV9PUEVSQVRPUl9GQUlMRUQQFBIeChpSRUZVU0FMX0NPREVfT1VUX09GX0JPVU5EUxAVMmcKDkNvbnRyb2xTZXJ2aWNlElUKBkF0dGFjaBIiLnNwaWxsd2F5LmNvbnRyb2wudjEuQXR0YWNoUmVxdWVzdBojLnNwaWxsd2F5LmNvbnRyb2wudjEuQXR0YWNoUmVzcG9uc2UoATABYgZwcm90bzM", [file_google_protobuf_duration, file_spillway_control_v1_node_config, file_spillway_discovery_v1_announcement, file_spillway_queues_v1_replication]);
 
 /**
  * Up: from the sidecar to the operator.
@@ -96,6 +98,14 @@ export type AttachRequest = Message<"spillway.control.v1.AttachRequest"> & {
      */
     value: QuiesceConfirmation;
     case: "quiesceConfirmation";
+  } | {
+    /**
+     * What the sidecar knows of its replicated queues, and its requests for terms.
+     *
+     * @generated from field: spillway.control.v1.QueueStatuses queue_statuses = 7;
+     */
+    value: QueueStatuses;
+    case: "queueStatuses";
   } | { case: undefined; value?: undefined };
 };
 
@@ -185,12 +195,20 @@ export type AttachResponse = Message<"spillway.control.v1.AttachResponse"> & {
     case: "refusal";
   } | {
     /**
-     * Which of the lost or missing nodes of the last Report have terminated.
+     * Which of the missing nodes of the last Report have terminated.
      *
      * @generated from field: spillway.control.v1.EndedNodes ended_nodes = 9;
      */
     value: EndedNodes;
     case: "endedNodes";
+  } | {
+    /**
+     * The term of a replicated queue, and the pods of its Demand.
+     *
+     * @generated from field: spillway.control.v1.TermNotice term_notice = 10;
+     */
+    value: TermNotice;
+    case: "termNotice";
   } | { case: undefined; value?: undefined };
 };
 
@@ -445,14 +463,6 @@ export type Report = Message<"spillway.control.v1.Report"> & {
   tiers: TierReport[];
 
   /**
-   * Unreachable nodes of whose queues this node holds replicas, at most 64. The operator responds
-   * with EndedNodes.
-   *
-   * @generated from field: repeated string lost_nodes = 10;
-   */
-  lostNodes: string[];
-
-  /**
    * Nodes that may have items of this node's Demands and are not among its peers, at most 64. The
    * sidecar reports no item as lost until EndedNodes confirms that they have terminated.
    *
@@ -594,13 +604,6 @@ export type DemandReport = Message<"spillway.control.v1.DemandReport"> & {
   running?: LatencyReport | undefined;
 
   /**
-   * The replica at the backup. Absent: there is none.
-   *
-   * @generated from field: spillway.control.v1.QueueCopy copy = 9;
-   */
-  copy?: QueueCopy | undefined;
-
-  /**
    * Unfinished items that would be lost with the pod: they are neither on a PersistentVolumeClaim
    * nor handed over.
    *
@@ -623,11 +626,26 @@ export type DemandReport = Message<"spillway.control.v1.DemandReport"> & {
   takenOver: string[];
 
   /**
-   * Ready items that no provider can get now: the queue is paused, or their ordering key is busy.
+   * Ready items that no provider can get now: the queue is paused, their ordering key is busy, or a
+   * limit holds them back.
    *
    * @generated from field: uint64 blocked_items = 10;
    */
   blockedItems: bigint;
+
+  /**
+   * For the primary of a replicated queue: the number of its term. 0 at every other pod.
+   *
+   * @generated from field: uint64 primary_term = 14;
+   */
+  primaryTerm: bigint;
+
+  /**
+   * This pod is the primary, and its backup confirms.
+   *
+   * @generated from field: bool is_redundant = 15;
+   */
+  isRedundant: boolean;
 };
 
 /**
@@ -638,40 +656,230 @@ export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_control_v1_control, 9);
 
 /**
- * A replica of a queue, from which the backup can take over.
+ * The sidecar's part in all its replicated queues (runtime/pure/term-authority.ts). Sent after
+ * Welcome and after each change, whatever the report interval is, and at most every 100 ms.
  *
- * @generated from message spillway.control.v1.QueueCopy
+ * @generated from message spillway.control.v1.QueueStatuses
  */
-export type QueueCopy = Message<"spillway.control.v1.QueueCopy"> & {
+export type QueueStatuses = Message<"spillway.control.v1.QueueStatuses"> & {
   /**
-   * The backup.
+   * At most 256. The operator ignores those of Demands that do not select the pod.
+   *
+   * @generated from field: repeated spillway.control.v1.QueueStatus queues = 1;
+   */
+  queues: QueueStatus[];
+};
+
+/**
+ * Describes the message spillway.control.v1.QueueStatuses.
+ * Use `create(QueueStatusesSchema)` to create a new message.
+ */
+export const QueueStatusesSchema: GenMessage<QueueStatuses> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_control, 10);
+
+/**
+ * The sidecar's part in one replicated queue.
+ *
+ * @generated from message spillway.control.v1.QueueStatus
+ */
+export type QueueStatus = Message<"spillway.control.v1.QueueStatus"> & {
+  /**
+   * metadata.uid of the Demand.
+   *
+   * @generated from field: string demand_uid = 1;
+   */
+  demandUid: string;
+
+  /**
+   * The latest term that it knows. Absent: none.
+   *
+   * @generated from field: spillway.queues.v1.Term term = 2;
+   */
+  term?: Term | undefined;
+
+  /**
+   * The version of its complete replica. Absent: it has none.
+   *
+   * @generated from field: spillway.queues.v1.Version replica = 3;
+   */
+  replica?: Version$1 | undefined;
+
+  /**
+   * In `term`, the primary says nothing before this replica has it.
+   *
+   * @generated from field: bool is_current = 4;
+   */
+  isCurrent: boolean;
+
+  /**
+   * The sidecar has begun to stop.
+   *
+   * @generated from field: bool is_stopping = 5;
+   */
+  isStopping: boolean;
+
+  /**
+   * The operator considers it once. The sidecar repeats it while it is needed.
+   *
+   * @generated from field: spillway.control.v1.TermRequest request = 6;
+   */
+  request?: TermRequest | undefined;
+
+  /**
+   * It keeps the queue on a volume that outlives the pod.
+   *
+   * @generated from field: bool has_disk = 7;
+   */
+  hasDisk: boolean;
+};
+
+/**
+ * Describes the message spillway.control.v1.QueueStatus.
+ * Use `create(QueueStatusSchema)` to create a new message.
+ */
+export const QueueStatusSchema: GenMessage<QueueStatus> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_control, 11);
+
+/**
+ * Asks for the term after a known one.
+ *
+ * @generated from message spillway.control.v1.TermRequest
+ */
+export type TermRequest = Message<"spillway.control.v1.TermRequest"> & {
+  /**
+   * The number of the known term.
+   *
+   * @generated from field: double after_number = 1;
+   */
+  afterNumber: number;
+
+  /**
+   * The queue id of the known term.
+   *
+   * @generated from field: double after_queue_id = 2;
+   */
+  afterQueueId: number;
+
+  /**
+   * The primary of the next term.
+   *
+   * @generated from field: spillway.queues.v1.Member primary = 3;
+   */
+  primary?: Member | undefined;
+
+  /**
+   * Its backup. Absent: the primary is alone.
+   *
+   * @generated from field: spillway.queues.v1.Member backup = 4;
+   */
+  backup?: Member | undefined;
+};
+
+/**
+ * Describes the message spillway.control.v1.TermRequest.
+ * Use `create(TermRequestSchema)` to create a new message.
+ */
+export const TermRequestSchema: GenMessage<TermRequest> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_control, 12);
+
+/**
+ * Sent to the pods that a Demand selects, after the term is stored in the Demand's status, and
+ * again whenever its pods change.
+ *
+ * @generated from message spillway.control.v1.TermNotice
+ */
+export type TermNotice = Message<"spillway.control.v1.TermNotice"> & {
+  /**
+   * metadata.uid of the Demand.
+   *
+   * @generated from field: string demand_uid = 1;
+   */
+  demandUid: string;
+
+  /**
+   * The current term.
+   *
+   * @generated from field: spillway.queues.v1.Term term = 2;
+   */
+  term?: Term | undefined;
+
+  /**
+   * The members of the term, and the pods that are fittest to become one. At most 64.
+   *
+   * @generated from field: repeated spillway.control.v1.DemandPod pods = 3;
+   */
+  pods: DemandPod[];
+};
+
+/**
+ * Describes the message spillway.control.v1.TermNotice.
+ * Use `create(TermNoticeSchema)` to create a new message.
+ */
+export const TermNoticeSchema: GenMessage<TermNotice> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_control, 13);
+
+/**
+ * A pod of a Demand that has a replicated queue.
+ *
+ * @generated from message spillway.control.v1.DemandPod
+ */
+export type DemandPod = Message<"spillway.control.v1.DemandPod"> & {
+  /**
+   * The pod's uid.
    *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
 
   /**
-   * The number of items in the replica.
+   * The latest start of its sidecar. 0: it has not attached to this operator.
    *
-   * @generated from field: uint64 items = 2;
+   * @generated from field: double incarnation = 2;
    */
-  items: bigint;
+  incarnation: number;
 
   /**
-   * The replica is complete: it has every acknowledged change, and the items that the queue has
-   * taken over.
+   * The pod is being deleted, or its sidecar is draining.
    *
-   * @generated from field: bool is_whole = 3;
+   * @generated from field: bool is_stopping = 3;
    */
-  isWhole: boolean;
+  isStopping: boolean;
+
+  /**
+   * The API server says that the pod has terminated, is gone, or is not selected any more.
+   *
+   * @generated from field: bool has_ended = 4;
+   */
+  hasEnded: boolean;
+
+  /**
+   * It may become primary or backup.
+   *
+   * @generated from field: bool can_keep = 5;
+   */
+  canKeep: boolean;
+
+  /**
+   * When the pod was created, in ms since 1970. It is only compared with that of other pods.
+   *
+   * @generated from field: double started_at_ms = 6;
+   */
+  startedAtMs: number;
+
+  /**
+   * Its Kubernetes node. Empty: unknown.
+   *
+   * @generated from field: string host = 7;
+   */
+  host: string;
 };
 
 /**
- * Describes the message spillway.control.v1.QueueCopy.
- * Use `create(QueueCopySchema)` to create a new message.
+ * Describes the message spillway.control.v1.DemandPod.
+ * Use `create(DemandPodSchema)` to create a new message.
  */
-export const QueueCopySchema: GenMessage<QueueCopy> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 10);
+export const DemandPodSchema: GenMessage<DemandPod> = /*@__PURE__*/
+  messageDesc(file_spillway_control_v1_control, 14);
 
 /**
  * Items of a queue by state.
@@ -734,7 +942,7 @@ export type ItemCounts = Message<"spillway.control.v1.ItemCounts"> & {
  * Use `create(ItemCountsSchema)` to create a new message.
  */
 export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 11);
+  messageDesc(file_spillway_control_v1_control, 15);
 
 /**
  * One capability.
@@ -804,7 +1012,7 @@ export type CapabilityReport = Message<"spillway.control.v1.CapabilityReport"> &
  * Use `create(CapabilityReportSchema)` to create a new message.
  */
 export const CapabilityReportSchema: GenMessage<CapabilityReport> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 12);
+  messageDesc(file_spillway_control_v1_control, 16);
 
 /**
  * Latencies since the last report.
@@ -839,7 +1047,7 @@ export type LatencyReport = Message<"spillway.control.v1.LatencyReport"> & {
  * Use `create(LatencyReportSchema)` to create a new message.
  */
 export const LatencyReportSchema: GenMessage<LatencyReport> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 13);
+  messageDesc(file_spillway_control_v1_control, 17);
 
 /**
  * The measured reachability of other nodes by multicast.
@@ -889,7 +1097,7 @@ export type MulticastReport = Message<"spillway.control.v1.MulticastReport"> & {
  * Use `create(MulticastReportSchema)` to create a new message.
  */
 export const MulticastReportSchema: GenMessage<MulticastReport> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 14);
+  messageDesc(file_spillway_control_v1_control, 18);
 
 /**
  * The response to Quiesce. Sent immediately, and again whenever `idle` of a capability changes.
@@ -917,7 +1125,7 @@ export type QuiesceConfirmation = Message<"spillway.control.v1.QuiesceConfirmati
  * Use `create(QuiesceConfirmationSchema)` to create a new message.
  */
 export const QuiesceConfirmationSchema: GenMessage<QuiesceConfirmation> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 15);
+  messageDesc(file_spillway_control_v1_control, 19);
 
 /**
  * A capability that must take no further items.
@@ -959,7 +1167,7 @@ export type QuiescedCapability = Message<"spillway.control.v1.QuiescedCapability
  * Use `create(QuiescedCapabilitySchema)` to create a new message.
  */
 export const QuiescedCapabilitySchema: GenMessage<QuiescedCapability> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 16);
+  messageDesc(file_spillway_control_v1_control, 20);
 
 /**
  * The sidecar's identity, and the limits of this stream.
@@ -1030,7 +1238,7 @@ export type Welcome = Message<"spillway.control.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 17);
+  messageDesc(file_spillway_control_v1_control, 21);
 
 /**
  * Changes of the configuration. Anything that is not mentioned stays unchanged. If `base` is
@@ -1098,7 +1306,7 @@ export type ConfigDelta = Message<"spillway.control.v1.ConfigDelta"> & {
  * Use `create(ConfigDeltaSchema)` to create a new message.
  */
 export const ConfigDeltaSchema: GenMessage<ConfigDelta> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 18);
+  messageDesc(file_spillway_control_v1_control, 22);
 
 /**
  * A version of one sidecar's configuration or list of peers.
@@ -1128,7 +1336,7 @@ export type Version = Message<"spillway.control.v1.Version"> & {
  * Use `create(VersionSchema)` to create a new message.
  */
 export const VersionSchema: GenMessage<Version> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 19);
+  messageDesc(file_spillway_control_v1_control, 23);
 
 /**
  * Identifies a Kubernetes object and its generation.
@@ -1156,7 +1364,7 @@ export type ResourceVersion = Message<"spillway.control.v1.ResourceVersion"> & {
  * Use `create(ResourceVersionSchema)` to create a new message.
  */
 export const ResourceVersionSchema: GenMessage<ResourceVersion> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 20);
+  messageDesc(file_spillway_control_v1_control, 24);
 
 /**
  * The CAs against which peers and the operator are verified. During a rotation, the bundle has both
@@ -1178,7 +1386,7 @@ export type TrustBundle = Message<"spillway.control.v1.TrustBundle"> & {
  * Use `create(TrustBundleSchema)` to create a new message.
  */
 export const TrustBundleSchema: GenMessage<TrustBundle> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 21);
+  messageDesc(file_spillway_control_v1_control, 25);
 
 /**
  * Changes of the peers. A peer is a node with a queue that one of this pod's capabilities could
@@ -1228,7 +1436,7 @@ export type PeersDelta = Message<"spillway.control.v1.PeersDelta"> & {
  * Use `create(PeersDeltaSchema)` to create a new message.
  */
 export const PeersDeltaSchema: GenMessage<PeersDelta> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 22);
+  messageDesc(file_spillway_control_v1_control, 26);
 
 /**
  * A node that can be dialled.
@@ -1278,7 +1486,7 @@ export type Peer = Message<"spillway.control.v1.Peer"> & {
  * Use `create(PeerSchema)` to create a new message.
  */
 export const PeerSchema: GenMessage<Peer> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 23);
+  messageDesc(file_spillway_control_v1_control, 27);
 
 /**
  * Where a peer listener can be dialled.
@@ -1306,7 +1514,7 @@ export type PeerAddress = Message<"spillway.control.v1.PeerAddress"> & {
  * Use `create(PeerAddressSchema)` to create a new message.
  */
 export const PeerAddressSchema: GenMessage<PeerAddress> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 24);
+  messageDesc(file_spillway_control_v1_control, 28);
 
 /**
  * A certificate for the key of the last CertificateRequest.
@@ -1341,7 +1549,7 @@ export type Certificate = Message<"spillway.control.v1.Certificate"> & {
  * Use `create(CertificateSchema)` to create a new message.
  */
 export const CertificateSchema: GenMessage<Certificate> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 25);
+  messageDesc(file_spillway_control_v1_control, 29);
 
 /**
  * Asks the sidecar to request a certificate for a new key now, because the CA or the pod's roles
@@ -1357,21 +1565,14 @@ export type CertificateWanted = Message<"spillway.control.v1.CertificateWanted">
  * Use `create(CertificateWantedSchema)` to create a new message.
  */
 export const CertificateWantedSchema: GenMessage<CertificateWanted> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 26);
+  messageDesc(file_spillway_control_v1_control, 30);
 
 /**
- * Nodes that have certainly terminated, so that their backups can take over their queues.
+ * Nodes that have certainly terminated, so that their items can be reported as lost.
  *
  * @generated from message spillway.control.v1.EndedNodes
  */
 export type EndedNodes = Message<"spillway.control.v1.EndedNodes"> & {
-  /**
-   * A subset of `Report.lost_nodes`. It includes pods that have been unreachable for a long time.
-   *
-   * @generated from field: repeated string node_ids = 1;
-   */
-  nodeIds: string[];
-
   /**
    * A subset of `Report.missing_nodes`: pods that have terminated, or that have been gone from the
    * API server for 30 s. A pod that was deleted by force may still run on an unreachable node.
@@ -1386,7 +1587,7 @@ export type EndedNodes = Message<"spillway.control.v1.EndedNodes"> & {
  * Use `create(EndedNodesSchema)` to create a new message.
  */
 export const EndedNodesSchema: GenMessage<EndedNodes> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 27);
+  messageDesc(file_spillway_control_v1_control, 31);
 
 /**
  * The complete list of capabilities that must take no further items. All others take items again.
@@ -1422,7 +1623,7 @@ export type Quiesce = Message<"spillway.control.v1.Quiesce"> & {
  * Use `create(QuiesceSchema)` to create a new message.
  */
 export const QuiesceSchema: GenMessage<Quiesce> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 28);
+  messageDesc(file_spillway_control_v1_control, 32);
 
 /**
  * What was refused, and what to do. As a message on the stream, it refuses a part of a message, and
@@ -1474,7 +1675,7 @@ export type Refusal = Message<"spillway.control.v1.Refusal"> & {
  * Use `create(RefusalSchema)` to create a new message.
  */
 export const RefusalSchema: GenMessage<Refusal> = /*@__PURE__*/
-  messageDesc(file_spillway_control_v1_control, 29);
+  messageDesc(file_spillway_control_v1_control, 33);
 
 /**
  * Whether a resource is applied.

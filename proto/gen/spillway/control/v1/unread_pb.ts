@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/control/v1/unread.proto.
  */
 export const file_spillway_control_v1_unread: GenFile = /*@__PURE__*/
-  fileDesc("CiBzcGlsbHdheS9jb250cm9sL3YxL3VucmVhZC5wcm90bxITc3BpbGx3YXkuY29udHJvbC52MSKsAQoNVW5yZWFkUmVxdWVzdBIPCgVoZWxsbxgBIAEoDEgAEhYKDGF1dGhlbnRpY2F0ZRgCIAEoDEgAEh0KE2NlcnRpZmljYXRlX3JlcXVlc3QYAyABKAxIABIZCg9hY2tub3dsZWRnZW1lbnQYBCABKAxIABIQCgZyZXBvcnQYBSABKAxIABIeChRxdWllc2NlX2NvbmZpcm1hdGlvbhgGIAEoDEgAQgYKBGtpbmRiBnByb3RvMw");
+  fileDesc("CiBzcGlsbHdheS9jb250cm9sL3YxL3VucmVhZC5wcm90bxITc3BpbGx3YXkuY29udHJvbC52MSLGAQoNVW5yZWFkUmVxdWVzdBIPCgVoZWxsbxgBIAEoDEgAEhYKDGF1dGhlbnRpY2F0ZRgCIAEoDEgAEh0KE2NlcnRpZmljYXRlX3JlcXVlc3QYAyABKAxIABIZCg9hY2tub3dsZWRnZW1lbnQYBCABKAxIABIQCgZyZXBvcnQYBSABKAxIABIeChRxdWllc2NlX2NvbmZpcm1hdGlvbhgGIAEoDEgAEhgKDnF1ZXVlX3N0YXR1c2VzGAcgASgMSABCBgoEa2luZGIGcHJvdG8z");
 
 /**
  * An AttachRequest whose content is still encoded, so that the operator can count its fields before
@@ -74,6 +74,14 @@ export type UnreadRequest = Message<"spillway.control.v1.UnreadRequest"> & {
      */
     value: Uint8Array;
     case: "quiesceConfirmation";
+  } | {
+    /**
+     * QueueStatuses
+     *
+     * @generated from field: bytes queue_statuses = 7;
+     */
+    value: Uint8Array;
+    case: "queueStatuses";
   } | { case: undefined; value?: undefined };
 };
 

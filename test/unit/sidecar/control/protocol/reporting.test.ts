@@ -148,13 +148,14 @@ describe("reports", () => {
     expect(report.capabilities[0]?.idle).toBeUndefined();
   });
 
-  it("carry a queue's bytes and backup, and each provider's node once", () => {
-    const backup = { nodeId: "web-1", items: 3, isComplete: true };
-    const demands = [{ ...demandStatus({}, ["p", "p"]), pendingBytes: 4, backup }];
+  it("carry a queue's bytes and term, and each provider's node once", () => {
+    const replication = { role: "primary", term: 3, isRedundant: true } as const;
+    const demands = [{ ...demandStatus({}, ["p", "p"]), pendingBytes: 4, replication }];
     expect(reportOf(nodeStatus({ demands }), resourceOf, none).demands[0]).toMatchObject({
       queuedBytes: 4n,
       connectedProviders: ["p"],
-      copy: { nodeId: "web-1", items: 3n, isWhole: true },
+      primaryTerm: 3n,
+      isRedundant: true,
     });
   });
 

@@ -1,0 +1,34 @@
+/** The pods of a Demand, as the authority of its replicated queue sees them. */
+import type { DemandPod } from "../../runtime/pure/queue-term.ts";
+import type { CachedDemand } from "./cached-resource.ts";
+import type { CachedPod } from "./cluster-objects.ts";
+import { observedPod } from "./pod-view.ts";
+import type { PodState } from "./reported.ts";
+
+/** Whether a selected pod may be the primary or the backup of the Demand's queue. */
+export function mayKeepQueue(_demand: CachedDemand, pod: CachedPod): boolean {
+  return pod.isOfJob !== true;
+}
+
+/**
+ * A sidecar that has not attached to this leader has the incarnation 0. It is then taken neither
+ * for a member of a term nor for a later start of one.
+ * @returns undefined if the pod has terminated, or if nothing in it has ever run.
+ */
+export function demandPodOf(
+  demand: CachedDemand,
+  { cached, state }: PodState,
+  isMember: boolean,
+): DemandPod | undefined {
+  const { uid, deleted, terminated, pending, createdAtMs } = observedPod(cached);
+  // The kubelet may report a pod as pending for some time after its sidecar has started.
+  if (terminated || (pending && !isMember && state?.incarnation === undefined)) return undefined;
+  return {
+    nodeId: uid,
+    incarnation: Number(state?.incarnation ?? 0),
+    state: deleted || state?.report?.draining === true ? "stopping" : "running",
+    canKeep: mayKeepQueue(demand, cached),
+    startedAtMs: createdAtMs,
+    host: state?.kubeNode ?? "",
+  };
+}

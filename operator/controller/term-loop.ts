@@ -1,0 +1,254 @@
+/**
+ * The operator as the authority of replicated queues. `TermAuthority` decides,
+ * `sidecar/work/replication/queue-pod.ts` explains the protocol, and `term-store.ts` has the
+ * compare-and-set. This loop has its own work queue, so a term never waits for a contract or for
+ * the pacing of statuses. It also runs while the Demand's reconcile is paused.
+ *
+ * **Invariants.**
+ * - Pods hear only of terms that the API server has returned.
+ * - A member of a term has ended only if the API server says so. If it is missing from the cache
+ *   and its removal was not seen, the API server is asked, because the cache may be behind.
+ * - A new leader gives the sidecars time to reconnect before it gives a queue up for lost.
+ */
+import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { ItemLoss, StoredTerm } from "../../resources/index.ts";
+import { type DemandPod, hasEnded, type TermDecision } from "../../runtime/pure/queue-term.ts";
+import {
+  type PodStatus,
+  TermAuthority,
+  type TermNotice,
+} from "../../runtime/pure/term-authority.ts";
+import type {
+  ApiClient,
+  EventRecorder,
+  ReconcileContext,
+  ReconcileResult,
+} from "../kubernetes/index.ts";
+import { deepEqual, lossOfTerm, type ObservedTerm, termEvents } from "../reconcile/index.ts";
+import type { CachedDemand } from "./cached-resource.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
+import type { Sidecars } from "./ports.ts";
+import { demandPodOf } from "./queue-pods.ts";
+import { recordEvents, requeue } from "./resource-loop.ts";
+import { isNewer } from "./status-writer.ts";
+import {
+  termFromStored,
+  TermStore,
+  termToStored,
+  type TermVersion,
+  versionOf,
+} from "./term-store.ts";
+
+export interface TermLoopComponents {
+  readonly cluster: ClusterCache;
+  /** A guarded client, so that only the leader writes. */
+  readonly client: ApiClient;
+  readonly sidecars: Pick<Sidecars, "stateOf" | "setTerm">;
+  readonly recorder: Pick<EventRecorder, "record">;
+  readonly leaderSinceMs: () => number;
+  /** Called when the result of `observedOf` has changed. */
+  readonly onChange: (demand: CachedDemand) => void;
+}
+
+/** After a long absence of the operator, a sidecar waits up to 35 s before it tries again. */
+const reconnectMs = 40_000;
+/** How soon to look again if the cache lacks the pod of a member. */
+const cacheRetryMs = 1_000;
+
+interface Queue {
+  readonly authority: TermAuthority;
+  stored: TermVersion;
+  /** The last term that this leader tried to store. The response may have been lost. */
+  attempt?: { readonly term: StoredTerm; readonly cause: TermDecision["cause"] };
+  /** The uids of members whose pods are known not to exist. */
+  gone: readonly string[];
+  pods: readonly DemandPod[];
+  /** The last report of a primary. */
+  report?: DemandReport | undefined;
+  loss?: ItemLoss;
+  notice?: TermNotice;
+  observed?: ObservedTerm;
+}
+
+export class TermLoop {
+  readonly #components: TermLoopComponents;
+  readonly #store: TermStore;
+  /** By the uid of the Demand. */
+  readonly #queues = new Map<string, Queue>();
+  /** Each request is considered only once. */
+  readonly #heard = new WeakSet<PodStatus>();
+
+  constructor(components: TermLoopComponents) {
+    this.#components = components;
+    this.#store = new TermStore(components.client);
+  }
+
+  /** @returns undefined unless the Demand has durability Replicated. */
+  observedOf({ metadata, cachedSpec, term }: CachedDemand): ObservedTerm | undefined {
+    if (cachedSpec?.summary?.isReplicated !== true) return undefined;
+    const unreviewed = { term, ended: [], eligiblePods: 1, loss: undefined };
+    return this.#queues.get(metadata.uid)?.observed ?? unreviewed;
+  }
+
+  /** Forgets a deleted Demand. */
+  forget(uid: string): void {
+    if (this.#queues.delete(uid)) this.#components.sidecars.setTerm(uid, undefined, []);
+  }
+
+  /** @throws {ApiError} if a request fails. The key is then retried. */
+  async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileResult> {
+    const { cluster } = this.#components;
+    const demand = cluster.demands.get(key);
+    // An invalid spec selects nothing, which must not look like the end of all pods.
+    if (demand?.cachedSpec?.summary?.isReplicated !== true) return {};
+    const queue = this.#queueOf(demand);
+    if (isNewer(demand.metadata.resourceVersion, queue.stored.resourceVersion)) {
+      this.#learn(demand, queue, versionOf(demand));
+    }
+    if (await this.#isCacheBehind(demand, queue, signal)) return requeue(cacheRetryMs);
+    this.#observePods(demand, queue);
+    const decision = queue.authority.decide(cluster.nowMs(), cluster.nowMs());
+    this.#publish(demand, queue);
+    if (decision === undefined) {
+      const waitMs = queue.authority.nextDeadlineMs() - cluster.nowMs();
+      return requeue(waitMs > 0 ? waitMs : Infinity);
+    }
+    const term = termToStored(decision.term, (uid) => this.#nameOf(uid, queue));
+    queue.attempt = { term, cause: decision.cause };
+    const stored = await this.#store.compareAndSet(demand, { known: queue.stored, term }, signal);
+    if (stored === undefined) return {};
+    this.#learn(demand, queue, stored);
+    // Another leader's term may have members that this one has not checked yet.
+    if (deepEqual(stored.term, term)) this.#publish(demand, queue);
+    return requeue(0);
+  }
+
+  #queueOf(demand: CachedDemand): Queue {
+    const known = this.#queues.get(demand.metadata.uid);
+    if (known !== undefined) return known;
+    const authority = new TermAuthority(this.#components.leaderSinceMs() + reconnectMs);
+    authority.stored(demand.term && termFromStored(demand.term));
+    const queue = { authority, stored: versionOf(demand), gone: [], pods: [] };
+    this.#queues.set(demand.metadata.uid, queue);
+    return queue;
+  }
+
+  /** Takes what the API server has returned. A term of this leader gets its events now. */
+  #learn({ metadata }: CachedDemand, queue: Queue, stored: TermVersion): void {
+    const [before, after] = [queue.stored.term, stored.term];
+    queue.stored = stored;
+    queue.authority.stored(after && termFromStored(after));
+    const { attempt, report } = queue;
+    if (attempt === undefined || !deepEqual(attempt.term, after)) return;
+    delete queue.attempt;
+    const { cause } = attempt;
+    const { ready = 1n, leased = 0n, delayed = 0n } = report?.counts ?? {};
+    const wasEmpty = ready + leased + delayed === 0n;
+    const events = termEvents({ before, after: attempt.term, cause, wasEmpty });
+    recordEvents(this.#components.recorder, { kind: "Demand", metadata }, events);
+    if (cause !== "empty" && cause !== "oldReplica") return;
+    if (before !== undefined) this.#recordLoss(queue, before, cause === "oldReplica");
+    queue.report = undefined;
+  }
+
+  #recordLoss(queue: Queue, term: StoredTerm, hasOldReplica: boolean): void {
+    const items = Number(queue.report?.unsavedItems ?? 0);
+    const loss = lossOfTerm(term, { items, hasOldReplica }, this.#components.cluster.nowMs());
+    if (items > 0 && loss.start !== queue.loss?.start) queue.loss = loss;
+  }
+
+  /** Whether the pod of a member exists, although the cache does not have it. */
+  async #isCacheBehind(demand: CachedDemand, queue: Queue, signal: AbortSignal): Promise<boolean> {
+    const { cluster } = this.#components;
+    const gone: string[] = [];
+    for (const member of membersOf(queue)) {
+      const { uid, pod } = member;
+      if (cluster.podOf(uid) !== undefined) continue;
+      const isKnown =
+        pod === "" || queue.gone.includes(uid) || cluster.removedPod(uid) !== undefined;
+      const { namespace } = demand.metadata;
+      if (!isKnown && (await this.#store.podExists(namespace, member, signal))) return true;
+      gone.push(uid);
+    }
+    queue.gone = gone;
+    return false;
+  }
+
+  #observePods(demand: CachedDemand, queue: Queue): void {
+    const { cluster, sidecars } = this.#components;
+    const members = membersOf(queue).map(({ uid }) => uid);
+    const found = cluster.podsSelectedBy(demand).flatMap((cached) => {
+      const { uid = "" } = cached.metadata;
+      const state = sidecars.stateOf(uid);
+      const pod = demandPodOf(demand, { cached, state }, members.includes(uid));
+      return pod === undefined ? [] : [{ pod, status: state?.queues?.get(demand.metadata.uid) }];
+    });
+    queue.pods = found.map(({ pod }) => pod);
+    queue.authority.setPods(queue.pods);
+    for (const { pod, status } of found) {
+      if (status === undefined || this.#heard.has(status)) continue;
+      this.#heard.add(status);
+      queue.authority.heard({ nodeId: pod.nodeId, incarnation: pod.incarnation }, status);
+    }
+    const { term } = queue.stored;
+    if (term === undefined) return;
+    queue.report = this.#lastReportOf(demand, term) ?? queue.report;
+    // The next term may be far away, and the loss is certain now.
+    const isAbandoned = queue.authority.isReviewing && !queue.pods.some(({ canKeep }) => canKeep);
+    if (isAbandoned) this.#recordLoss(queue, term, false);
+  }
+
+  /** The primary's last report as such. Its pod may be gone, or its sidecar may have restarted. */
+  #lastReportOf({ metadata }: CachedDemand, { primary }: StoredTerm): DemandReport | undefined {
+    const { cluster, sidecars } = this.#components;
+    const state = sidecars.stateOf(primary.uid) ?? cluster.removedPod(primary.uid)?.state;
+    const starts = [{ ...state, demands: state?.report?.demands }, state?.previous];
+    const start = starts.find((it) => it?.incarnation === BigInt(primary.incarnation));
+    return start?.demands?.find((it) => it.resource?.uid === metadata.uid && it.primaryTerm > 0n);
+  }
+
+  #nameOf(podUid: string, queue: Queue): string {
+    const { cluster } = this.#components;
+    const pod = cluster.podOf(podUid);
+    const isOwn = pod !== undefined && queue.pods.some(({ nodeId }) => nodeId === podUid);
+    // A sidecar can name any uid, and must not learn the names of other namespaces' pods.
+    return isOwn
+      ? pod.metadata.name
+      : (membersOf(queue).find(({ uid }) => uid === podUid)?.pod ?? "");
+  }
+
+  #publish(demand: CachedDemand, queue: Queue): void {
+    const { sidecars, onChange } = this.#components;
+    const { uid } = demand.metadata;
+    // The Demand may have been deleted during a request.
+    if (this.#queues.get(uid) !== queue) return;
+    const notice = queue.authority.notice();
+    if (notice !== undefined && !deepEqual(notice, queue.notice)) {
+      queue.notice = notice;
+      sidecars.setTerm(
+        uid,
+        notice,
+        queue.pods.map(({ nodeId }) => nodeId),
+      );
+    }
+    const ended = (["primary", "backup"] as const).filter((role) => {
+      const member = notice?.term[role];
+      return (
+        member &&
+        hasEnded(
+          member,
+          notice?.pods.find((it) => it.nodeId === member.nodeId),
+        )
+      );
+    });
+    const eligiblePods = queue.pods.filter(({ canKeep }) => canKeep).length;
+    const observed = { term: queue.stored.term, ended, eligiblePods, loss: queue.loss };
+    if (deepEqual(observed, queue.observed)) return;
+    queue.observed = observed;
+    onChange(demand);
+  }
+}
+
+function membersOf({ stored: { term } }: Queue): StoredTerm["primary"][] {
+  return [term?.primary, term?.backup].filter((it) => it !== undefined);
+}
