@@ -223,9 +223,8 @@ async function assembleNode(
       void (rings ?? tiers).configure(changed.tiers);
     },
     configureControlPeers: (peers) => node.configureControlPeers(peers),
-    nodesEnded: (nodeIds, terminated) => {
+    nodesEnded: (_nodeIds, terminated) => {
       node.sharing.directory.confirmTerminated(terminated);
-      for (const host of node.demands.hosts.values()) host.podsEnded(nodeIds);
     },
     quiesce: (capabilities) => node.capabilities.quiesce(capabilities),
     updateCredentials,

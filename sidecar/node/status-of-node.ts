@@ -31,18 +31,16 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
     openConnections: connections.length,
     roundTrip: latencyOf(connections.map(({ rttMs }) => rttMs).filter((ms) => ms !== undefined)),
     draining: inputs.draining,
-    lostNodes: [...new Set([...node.demands.hosts.values()].flatMap((host) => host.lostPods()))],
     missingNodes: node.sharing.directory.unconfirmed(),
     certificateNotAfterMs: inputs.certificateNotAfterMs,
   };
 }
 
-/** The number of unfinished items that are neither on disk nor replicated, by Demand. */
+/** The number of unfinished items that are not on a disk, by Demand. */
 export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
   const unsaved = new Map<string, number>();
-  for (const { name, exposure, backup } of node.demands.hosts.values()) {
-    const isSaved = exposure.isOnDisk || backup?.isComplete === true;
-    if (!isSaved && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
+  for (const { name, exposure } of node.demands.hosts.values()) {
+    if (!exposure.isOnDisk && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
   }
   return unsaved;
 }

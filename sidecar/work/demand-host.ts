@@ -42,7 +42,7 @@ import { explanationViewOf } from "./explanation-view.ts";
 import { type HostComponents, createHostPump } from "./host-components.ts";
 import { attemptViewOf, demandViewOf, itemViewOf, type ClockReadings } from "./item-view.ts";
 import type { ChannelId, ChannelHandler } from "../peers/channels.ts";
-import { logLoss, logFailover, scheduleLossWarning, logLostBackup } from "./lost-items.ts";
+import { logLoss, logLateHandOver, scheduleLossWarning } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
@@ -86,7 +86,7 @@ export class DemandHost implements ChannelHandler {
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
   #onDisk: QueueOnDisk | undefined;
-  /** The process is ending, but a disk or a backup has the items, so they do not end with it. */
+  /** The process is ending, but a disk has the items, so they do not end with it. */
   #itemsSurvive = false;
 
   constructor(prepared: PreparedDemand, components: HostComponents, events: DemandHostEvents) {
@@ -235,13 +235,12 @@ export class DemandHost implements ChannelHandler {
   /** The queue as the API shows it. */
   view(): DemandView {
     const snapshot = this.#queue.snapshot(this.#components.clock.nowMs());
-    const { backup, isRedundant, isStopping } = this.#replicated;
+    const { backup, isStopping } = this.#replicated;
     return {
       ...demandViewOf(snapshot, this.contract.work),
       recent: this.history.recent(this.#components.wallClock.nowEpochMs()),
-      // `isRedundant` also covers a lost pod's replica that is still waiting here.
       ...(backup !== undefined && {
-        copy: { nodeId: backup.nodeId, items: backup.items, isWhole: isRedundant },
+        copy: { nodeId: backup.nodeId, items: backup.items, isWhole: backup.isComplete },
       }),
       ...(isStopping && { isEnding: true }),
     };
@@ -337,16 +336,6 @@ export class DemandHost implements ChannelHandler {
     return !this.expectsItems && this.#queue.origins.covers(ticket);
   }
 
-  /** See `ReplicatedQueue.lostPods`. */
-  lostPods(): readonly NodeId[] {
-    return this.#replicated.lostPods();
-  }
-
-  /** Whether another pod could take over all items. Undefined if the Demand wants no backup. */
-  get isRedundant(): boolean | undefined {
-    return this.#queue.needsBackup ? this.#replicated.isRedundant : undefined;
-  }
-
   /** The replica of the queue at another pod, if there is one. */
   get backup(): BackupState | undefined {
     return this.#replicated.backup;
@@ -372,11 +361,6 @@ export class DemandHost implements ChannelHandler {
   /** Updates the list of other pods that have a queue of the Demand. */
   podsChanged(pods: readonly OtherPod[]): void {
     this.#pump.handle({ type: "pods", pods });
-  }
-
-  /** These pods are confirmed to have terminated. */
-  podsEnded(nodeIds: readonly NodeId[]): void {
-    this.#pump.handle({ type: "podsEnded", nodeIds });
   }
 
   /** Another pod is shutting down. */
@@ -451,8 +435,7 @@ export class DemandHost implements ChannelHandler {
   /** Ends every pending item with `code`, and closes the host. */
   close(code: SystemCode, reason: string): void {
     if (code === "SHUTDOWN") logLoss(this.name, this.#replicated, this.#components);
-    this.#itemsSurvive =
-      code === "SHUTDOWN" && (this.#queue.isOnDisk || this.backup?.isComplete === true);
+    this.#itemsSurvive = code === "SHUTDOWN" && this.#queue.isOnDisk;
     this.#pump.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.clear();
     this.#pump.close();
@@ -580,13 +563,9 @@ export class DemandHost implements ChannelHandler {
         this.outcomes.notifyMoved();
         this.#drained.resolve();
         break;
-      case "tookOver":
       case "takenOver":
-        logFailover(this.name, effect, this.#components);
-        if (effect.type === "takenOver") this.outcomes.notifyMoved();
-        break;
-      case "backupLost":
-        logLostBackup(this.name, effect, this.#components);
+        logLateHandOver(this.name, effect, this.#components);
+        this.outcomes.notifyMoved();
         break;
       case "drained":
         this.#drained.resolve();

@@ -35,35 +35,12 @@ export function logLoss(demand: string, queue: ReplicatedQueue, { logger }: Comp
   if (items > 0) logger.warn({ demand, items }, message);
 }
 
-/** Logs a failover: items have moved because a pod was lost, or seemed to be. */
-export function logFailover(
+/** Logs that the queue has dropped items, because another pod has them. */
+export function logLateHandOver(
   demand: string,
-  { type, ...facts }: Extract<ReplicatedQueueEffect, { readonly type: "tookOver" | "takenOver" }>,
+  { by, items }: Extract<ReplicatedQueueEffect, { readonly type: "takenOver" }>,
   { logger }: Components,
 ): void {
-  logger.warn(
-    { demand, ...facts },
-    type === "tookOver"
-      ? "a pod was lost. Continuing its queue here. Work that was in progress is done again"
-      : "another pod continues these items, because this pod seemed to have ended",
-  );
-}
-
-const backupLossReasons = {
-  slow: "it responds too slowly, and every add waits for it",
-  noResponse: "it does not respond, or the connection was lost",
-  refused: "it refused the changes, for example because it has too little memory",
-  takenOver: "it has taken over the queue, because this pod seemed to have ended",
-} as const;
-
-/** Logs that a queue with durability `Copy` has given up its backup. */
-export function logLostBackup(
-  demand: string,
-  { peer, cause }: Extract<ReplicatedQueueEffect, { readonly type: "backupLost" }>,
-  { logger }: Components,
-): void {
-  logger.warn(
-    { demand, peer, reason: backupLossReasons[cause] },
-    "gave up the replica of a queue in another pod. Until there is a new one, a crash loses its items",
-  );
+  const message = "another pod continues these items, although the hand-over seemed to have failed";
+  logger.warn({ demand, by, items }, message);
 }

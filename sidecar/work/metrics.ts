@@ -126,12 +126,6 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Results and other calls that came after the lease had ended. They were ignored.",
     labels: demand,
   },
-  rescued: {
-    kind: "counter",
-    name: "spillway_demand_items_rescued_total",
-    help: "Unfinished items of lost pods that this pod continued. Only these can have run twice.",
-    labels: demand,
-  },
   copied: {
     kind: "gauge",
     name: "spillway_demand_copied",
@@ -193,7 +187,6 @@ const countedTotals = [
   "lapsed",
   "dead",
   "staleSettlements",
-  "rescued",
   "deadLettersDropped",
   "outcomesDropped",
 ] as const satisfies readonly (keyof DemandTotals)[];
@@ -235,8 +228,6 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       }
       const gauges = gaugesOf(snapshot, host.queueLimits);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
-      const { isRedundant } = host;
-      if (isRedundant !== undefined) handles.copied.set({ demand: name }, isRedundant ? 1 : 0);
       count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
       previousTotals.set(name, snapshot.totals);
     }

@@ -113,7 +113,7 @@ export class Node {
       announceShutdown: (demand) => {
         this.sharing.announceShutdown(demand);
       },
-      knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods(demand)),
+      knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods()),
     });
     this.ownQueues = new OwnQueues(this.demands, components);
     this.sharing = new QueueSharing(this.demands, {
@@ -271,17 +271,16 @@ export class Node {
   /**
    * Whether a node that has just started may still discover other pods of the Demand. The
    * operator's list is current once it contains this incarnation. Without an operator, other pods
-   * are expected if there is a way to discover them, or if the Demand wants a backup.
+   * are expected if there is a way to discover them.
    */
-  #expectsPods(demand: string): boolean {
+  #expectsPods(): boolean {
     const { self, discoversPeers = false } = this.#components;
     if (this.#controlPeers !== undefined) {
       return !this.#controlPeers.some(
         ({ nodeId, incarnation }) => nodeId === self.nodeId && incarnation === self.incarnation,
       );
     }
-    const wantsBackup = this.demands.hosts.get(demand)?.isRedundant !== undefined;
-    return discoversPeers || this.#hasStaticPeers || wantsBackup;
+    return discoversPeers || this.#hasStaticPeers;
   }
 
   #ownDemands(): DemandSummary[] {

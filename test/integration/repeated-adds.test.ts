@@ -1,6 +1,6 @@
 /** Repeated adds between real nodes: TLS on loopback, real time, a real write-ahead log. */
 import { create } from "@bufbuild/protobuf";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { NodeConfigSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { demandSettings } from "../../resources/settings/index.ts";
 import { createLogger, createMetrics, Health } from "../../runtime/index.ts";
@@ -11,7 +11,7 @@ import { echoDescriptorSet } from "../support/node-cluster.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 /** @returns what starts a node. A second start under one name is a restart. */
-async function starter(durability: "copy" | "disk", nodes: readonly string[]) {
+async function starter(durability: "memory" | "disk", nodes: readonly string[]) {
   const cluster = await createTestCluster();
   const folder = temporaryFolder();
   const demand = {
@@ -68,20 +68,18 @@ function readyAt({ service }: RunningNode): number | undefined {
   return service.work.demands()[0]?.counts.ready;
 }
 
-test("after a failover, repeats get their first tickets, and those that never arrived are added", async () => {
-  const start = await starter("copy", ["a", "b"]);
+test("after a hand-over, repeats get their first tickets, and those that never arrived are added", async () => {
+  const start = await starter("memory", ["a", "b"]);
   const backup = await start("b");
   const first = await start("a", backup);
-  const hasBackup = () => expect(first.service.work.demands()[0]?.copy?.isWhole).toBe(true);
-  await vi.waitFor(hasBackup, 20_000);
   const tickets = await addAll(first, 1_000, false);
-  // Without a drain nothing is handed over, as after a crash.
-  await first.close("it crashes");
+  await first.drain();
+  await first.close("it stops");
   const second = await start("a", backup);
   const repeated = await addAll(second, 1_010, true);
   expect(repeated.slice(0, 1_000)).toEqual(tickets);
   expect(readyAt(second)).toBe(10);
-  await vi.waitFor(() => expect(readyAt(backup)).toBe(1_000), 20_000);
+  expect(readyAt(backup)).toBe(1_000);
 }, 60_000);
 
 test("after restarts from the disk, a repeat gets the ticket of an item that was dropped", async () => {

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { brokenSource } from "./breaks/install-break.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
-import { queuesBreaks } from "./breaks/queues-breaks.ts";
+import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
@@ -32,9 +32,9 @@ function runCommand(...args: readonly string[]): Promise<{
 describe.concurrent("a damaged engine is noticed", () => {
   const breaks = [
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
-    ...queuesBreaks.map((it) => ({ ...it, simulation: "queues" })),
+    ...handOverBreaks.map((it) => ({ firstSeed: 10, ...it, simulation: "queues" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
-    ...replicationBreaks.map((it) => ({ ...it, simulation: "replication" })),
+    ...replicationBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
     ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];
@@ -42,7 +42,8 @@ describe.concurrent("a damaged engine is noticed", () => {
     const { simulation, name, checker, firstSeed = 1 } = damage;
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
     // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
-    const step = simulation === "sessions" || simulation === "valkey" ? "1000" : "1";
+    const isSessions = simulation === "sessions" || simulation === "valkey";
+    const step = isSessions ? "1000" : handOverBreaks.some((it) => it.name === name) ? "10" : "1";
     const run = await runCommand(
       ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--step", step],
       ...["--break", name],

@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { installBreak } from "./breaks/install-break.ts";
 import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
-import { queuesBreaks } from "./breaks/queues-breaks.ts";
+import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
@@ -24,16 +24,12 @@ const simulations = {
     load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
   },
   queues: {
-    breaks: queuesBreaks,
+    breaks: [...replicationBreaks, ...handOverBreaks],
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
   },
   repeats: {
     breaks: repeatsBreaks,
     load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
-  },
-  replication: {
-    breaks: replicationBreaks,
-    load: async () => (await import("./replication/scenario.ts")).runReplicationSimulation,
   },
   // One seed in seven is a run of `valkey`.
   sessions: {

@@ -3,28 +3,39 @@
  * `npm run sim -- queues --seeds 10000`.
  */
 import { expect, test } from "vitest";
-import { runQueuesSimulation } from "./queues/scenario.ts";
+import { runHandOverSimulation } from "./queues/hand-over-scenario.ts";
+import { runReplicationSimulation } from "./replication/scenario.ts";
 
-test("rollouts and crashes of producers from 20 seeds lose no item and interrupt no work", () => {
+test("rollouts and crashes of producers from 12 seeds lose no item and interrupt no work", () => {
   const facts = { stops: 0, cuts: 0, crashes: 0, items: 0 };
-  for (let seed = 1; seed <= 20; seed++) {
-    const result = runQueuesSimulation(seed);
+  for (let seed = 1; seed <= 12; seed++) {
+    const result = runHandOverSimulation(seed);
     expect(result.violation, `seed ${String(seed)}`).toBeUndefined();
     facts.stops += result.facts.stops;
     facts.cuts += result.facts.cuts;
     facts.crashes += result.facts.crashes;
     facts.items += result.facts.items;
   }
-  expect(facts.stops).toBeGreaterThan(80);
+  expect(facts.stops).toBeGreaterThan(50);
   expect(facts.cuts).toBeGreaterThan(3);
   expect(facts.crashes).toBeGreaterThan(10);
-  expect(facts.items).toBeGreaterThan(5_000);
+  expect(facts.items).toBeGreaterThan(3_000);
 });
 
-test.each([
-  [82, "a pod is taken for lost twice in a minute"],
-  [1_657, "the pod that was to go on ends first"],
-  [2_901, "a pod takes a queue, is cut off before it says so, and gives it on"],
-])("seed %i, in which %s, has no violation", (seed) => {
-  expect(runQueuesSimulation(seed).violation).toBeUndefined();
+test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", () => {
+  const totals = { adds: 0, stops: 0, faults: 0, moves: 0, interrupted: 0 };
+  for (let seed = 1; seed <= 25; seed++) {
+    const { violation, facts } = runReplicationSimulation(seed);
+    expect(violation, `seed ${String(seed)}`).toBeUndefined();
+    for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += facts[name];
+  }
+  expect(totals.adds).toBeGreaterThan(3_000);
+  expect(totals.stops).toBeGreaterThan(200);
+  expect(totals.faults).toBeGreaterThan(50);
+  expect(totals.moves).toBeGreaterThan(80);
+  expect(totals.interrupted).toBeGreaterThan(0);
+});
+
+test("the same seed gives the same run", () => {
+  expect(runReplicationSimulation(2)).toEqual(runReplicationSimulation(2));
 });

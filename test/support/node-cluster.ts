@@ -66,7 +66,7 @@ export interface ClusterNodeSpec {
     readonly paused?: boolean;
     /** Outcomes kept. */
     readonly kept?: number;
-    readonly durability?: "copy" | "disk";
+    readonly durability?: "replicated" | "disk";
     /** As `spillway up` gives it. */
     readonly roster?: QueueRoster;
   })[];

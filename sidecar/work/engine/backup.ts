@@ -1,21 +1,17 @@
 /**
- * A backup as the primary sees it: which changes its replica has, and which are in flight. It has
- * three phases:
+ * Fills the replica at another pod, and then keeps it up to date. The hand-over (backup-manager.ts)
+ * and the replicated queue (../replication/backup-stream.ts) both use it.
  *
- * - Filling. The items that the queue had at the start are sent. That may take seconds, so replies
- *   do not wait, and the replica lacks changes that programs have heard of.
- * - Catching up, from the message with the last of these items. Replies now wait for the backup,
- *   while the changes that were made during the first phase are sent.
- * - Complete (`isComplete`), once those are confirmed too.
- *
- * Invariant: a complete replica has every change that a reply has reported. Only such a replica is
- * taken over, replaces an older one, or is shown as complete.
+ * Each changed item is sent as a complete record, as it is when its message leaves. So an item that
+ * changes again while it waits is sent once.
  */
-import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type {
+  Record as QueueRecord,
+  Records,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { countErrorChars } from "./item-attempts.ts";
-import type { SendRequest } from "./replication-events.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */
 const messageLimits = { records: 500, bytes: 262_144 } as const;
@@ -26,62 +22,42 @@ const maxInFlightBytes = 2_097_152;
 /** While this many messages are in flight, changes are batched until they fill a message. */
 const maxInFlightMessages = 2;
 
-/**
- * Callers wait for each response, so a backup is replaced after this many slow ones in a row.
- * Messages that were in flight together count once: one pause delays them all, and it may be this
- * pod's own.
- */
-const slow = { responseMs: 1_000, inARow: 2 } as const;
-
 /** The size of a record without its payloads and error strings. */
 const recordOverheadBytes = 200;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const maxBytesPerChar = 3;
 
 interface SentMessage {
-  /** The earliest tick whose changes are in the message. */
-  readonly tick: number;
   readonly bytes: number;
-  readonly atMs: number;
+  /** It has records that the queue had at the start. */
+  readonly isFilling: boolean;
 }
 
 export class Backup {
   readonly nodeId: NodeId;
   readonly number: number;
-  /**
-   * The changed items that are not sent yet, each with the tick of its first change. In tick order.
-   */
-  readonly #unsent = new Map<number, number>();
+  /** The changed items that are not sent yet, in the order of their first change. */
+  readonly #unsent: Set<number>;
   readonly #inFlight = new Map<number, SentMessage>();
   #inFlightBytes = 0;
-  #slowResponses = 0;
-  /** When the last slow response was counted. */
-  #slowAtMs = -Infinity;
-  readonly #startTick: number;
-  #lastTick = 0;
-  /** The tick in which the filling ended. Replies of earlier ticks may not have waited. */
-  #filledTick: number | undefined;
+  /** How many of the records that the queue had at the start are not sent yet. */
+  #unfilled: number;
 
-  /** @param start the sequences of all records, and the tick after which they were listed. */
+  /** @param sequences those of all records that the replica lacks. */
   constructor(
     { nodeId, number }: { readonly nodeId: NodeId; readonly number: number },
-    start: { readonly sequences: readonly number[]; readonly tick: number },
+    sequences: readonly number[],
   ) {
     this.nodeId = nodeId;
     this.number = number;
-    this.#startTick = start.tick;
-    this.changed(start.sequences, start.tick);
-    if (start.sequences.length === 0) this.#filledTick = start.tick;
+    this.#unsent = new Set(sequences);
+    this.#unfilled = this.#unsent.size;
   }
 
-  /** Whether replies wait for this backup. */
-  get isAwaited(): boolean {
-    return this.#filledTick !== undefined;
-  }
-
-  /** Whether the replica has every change that a reply has reported. Once true, it stays true. */
-  get isComplete(): boolean {
-    return this.#filledTick !== undefined && this.committedTick >= this.#filledTick;
+  /** Whether the backup has confirmed all records that the queue had at the start. */
+  get isFilled(): boolean {
+    const [oldest] = this.#inFlight.values();
+    return this.#unfilled <= 0 && oldest?.isFilling !== true;
   }
 
   /** The number of items with changes that are not sent yet. */
@@ -94,36 +70,25 @@ export class Backup {
     return this.#unsent.size === 0 && this.#inFlight.size === 0;
   }
 
-  /** The backup has confirmed all changes up to this tick. */
-  get committedTick(): number {
-    const [sent] = this.#inFlight.values();
-    const [unsent] = this.#unsent.values();
-    return Math.min(sent?.tick ?? Infinity, unsent ?? Infinity) - 1;
+  changed(sequences: Iterable<number>): void {
+    for (const sequence of sequences) this.#unsent.add(sequence);
   }
 
-  changed(sequences: Iterable<number>, tick: number): void {
-    this.#lastTick = tick;
-    for (const sequence of sequences) {
-      if (!this.#unsent.has(sequence)) this.#unsent.set(sequence, tick);
-    }
-  }
-
-  /** Sends the pending changes, as far as the limits on data in flight allow. */
-  flush(queue: DemandQueue, sendRequest: SendRequest, nowMs: number): void {
-    for (;;) {
-      const [tick] = this.#unsent.values();
-      if (tick === undefined || this.#inFlightBytes >= maxInFlightBytes) return;
+  /**
+   * Sends the pending changes, as far as the limits on data in flight allow.
+   * @param send returns the number by which the message will be acknowledged.
+   */
+  flush(queue: DemandQueue, send: (records: Records) => number, nowMs: number): void {
+    while (this.#unsent.size > 0 && this.#inFlightBytes < maxInFlightBytes) {
       const isFull = this.#unsent.size >= messageLimits.records;
       if (this.#inFlight.size >= maxInFlightMessages && !isFull) return;
       const { records, bytes } = this.#takeBatch(queue, nowMs);
-      const [nextTick = Infinity] = this.#unsent.values();
-      if (nextTick > this.#startTick) this.#filledTick ??= this.#lastTick;
-      const isComplete = nextTick > (this.#filledTick ?? Infinity);
-      const value = { copy: this.number, records, isWhole: isComplete };
-      const request = { $typeName: "spillway.queues.v1.Records", ...value } as const;
-      const call = sendRequest(this.nodeId, { case: "records", value: request });
-      this.#inFlight.set(call, { tick, bytes, atMs: nowMs });
+      const $typeName = "spillway.queues.v1.Records";
+      const isWhole = this.#unsent.size === 0;
+      const call = send({ $typeName, copy: this.number, records, isWhole });
+      this.#inFlight.set(call, { bytes, isFilling: this.#unfilled > 0 });
       this.#inFlightBytes += bytes;
+      this.#unfilled -= records.length;
     }
   }
 
@@ -134,7 +99,7 @@ export class Backup {
   ): { readonly records: QueueRecord[]; readonly bytes: number } {
     const records: QueueRecord[] = [];
     let bytes = 0;
-    for (const sequence of this.#unsent.keys()) {
+    for (const sequence of this.#unsent) {
       if (records.length >= messageLimits.records || bytes >= messageLimits.bytes) break;
       const record = recordAt(queue, sequence, nowMs);
       const { item } = record;
@@ -158,20 +123,9 @@ export class Backup {
   }
 
   /** Records that the backup has confirmed the message of this call. */
-  acknowledge(call: number, nowMs: number): void {
-    const { bytes = 0, atMs = nowMs } = this.#inFlight.get(call) ?? {};
-    this.#inFlightBytes -= bytes;
+  acknowledge(call: number): void {
+    this.#inFlightBytes -= this.#inFlight.get(call)?.bytes ?? 0;
     this.#inFlight.delete(call);
-    if (nowMs - atMs <= slow.responseMs) this.#slowResponses = 0;
-    else if (atMs >= this.#slowAtMs) {
-      this.#slowResponses += 1;
-      this.#slowAtMs = nowMs;
-    }
-  }
-
-  /** Whether the backup is stalling the queue. */
-  get isSlow(): boolean {
-    return this.isAwaited && this.#slowResponses >= slow.inARow;
   }
 }
 

@@ -285,11 +285,6 @@ export class DemandQueue {
     return this.#state.options.queue.durability === "disk";
   }
 
-  /** Whether the Demand's durability is `Copy`, so that the queue always needs a backup. */
-  get needsBackup(): boolean {
-    return this.#state.options.queue.durability === "copy";
-  }
-
   /** As reported by the last `memory` input. */
   get isShortOfMemory(): boolean {
     return this.#state.store.isShortOfMemory;
@@ -473,11 +468,6 @@ export class DemandQueue {
   /** The number of items that `adopt` was given. */
   get adoptedCount(): number {
     return this.#adoptedCount;
-  }
-
-  /** Counts unfinished items that were taken over in a failover. */
-  countRescued(items: number): void {
-    this.#state.counters.rescued += items;
   }
 
   /**

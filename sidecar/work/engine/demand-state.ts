@@ -26,7 +26,6 @@ export interface DemandCounters {
   lapsed: number;
   dead: number;
   staleSettlements: number;
-  rescued: number;
   lateCompletes: number;
   malformed: number;
 }
@@ -60,7 +59,6 @@ export class DemandState {
     lapsed: 0,
     dead: 0,
     staleSettlements: 0,
-    rescued: 0,
     lateCompletes: 0,
     malformed: 0,
   };

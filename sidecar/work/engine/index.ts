@@ -6,7 +6,7 @@
  * The protocols are explained at the heads of these files:
  * - demand-queue.ts: leases and credit
  * - placement.ts: which demands a provider connects to, and admission
- * - replicated-queue.ts: replication, hand-over and failover
+ * - replicated-queue.ts: the hand-over at a planned stop
  * - fairness.ts, limiter.ts, unique-keys.ts and schedules.ts: which item is granted or added when
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */

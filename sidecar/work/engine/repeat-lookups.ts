@@ -2,15 +2,14 @@
  * Finds out whether a repeated add has an item at another pod.
  *
  * A program stays with its sidecar. If that restarts, the queue that accepted the first add may be
- * elsewhere: handed over, taken over by its backup, or still a replica that waits for the takeover.
- * So a repeat without a receipt here (receipts.ts) is not yet known to be new.
+ * handed over. So a repeat without a receipt here (receipts.ts) is not yet known to be new.
  *
  * No lookup is needed if this incarnation has seen an original add of the producer with the same or
  * a lower number. Numbers only grow, so the first add can only have come here.
  *
  * Otherwise the repeat is held, and so is every later add of its producer, to preserve their order.
  * All other pods are asked for the producer's unconfirmed receipts. They respond at once, from
- * their queue and from their complete replicas, which will be taken over. The receipts are stored
+ * their queue and from the queues that they are adopting. The receipts are stored
  * here. Only earlier incarnations can have made them, so the set is final: one lookup serves all
  * repeats of the producer, and usually takes one request to each pod.
  *
@@ -59,7 +58,7 @@ export interface RepeatLookupsComponents {
   readonly queue: Pick<DemandQueue, "findAdd" | "storeReceipts">;
   readonly sendRequest: SendRequest;
   readonly pods: () => KnownPods;
-  /** Receipts of a producer in the replicas that this pod holds. */
+  /** Receipts of a producer in the replicas that this pod is adopting. */
   readonly inReplicas: (producerId: string) => readonly AddedTicket[];
   /** Passes on an input that was held. */
   readonly release: (input: DemandInput, nowMs: number) => void;

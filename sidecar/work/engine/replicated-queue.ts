@@ -1,57 +1,40 @@
 /**
- * Replication, hand-over and failover of a queue. `ReplicatedQueue` wraps a `DemandQueue`, so that
- * its items outlive the pod. The messages are in proto/spillway/queues/v1.
+ * The hand-over of a queue at a planned stop. `ReplicatedQueue` wraps the `DemandQueue` of a Demand
+ * with durability `Memory` or `Disk`. The messages are in proto/spillway/queues/v1/queues.proto.
  *
- * **Problem.** A queue lives in its producer's sidecar, and pods are replaced or crash. Each pod of
- * a Demand is the primary of its own queue, and can be the backup of other pods' queues. A queue
- * has a backup always (durability `Copy`), or only while its pod is stopping (`Memory`, `Disk`).
- * `Disk` also writes each change to a write-ahead log (log-writer.ts).
+ * **Problem.** Each pod of such a Demand is the primary of its own queue, and pods are replaced. A
+ * stopping pod must pass its items on, without interrupting the work that is running. `Disk` also
+ * writes each change to a write-ahead log (log-writer.ts), and holds the effects of a tick until
+ * the log has its changes (uncommitted-effects.ts).
  *
- * **Replication.** Each changed item is sent as a complete record. The primary picks a backup
- * (backup-manager.ts) and fills its replica (backup.ts). From then on, the effects of a tick are
- * held until the backup and the log have committed that tick's changes (uncommitted-effects.ts). A
- * renewal is not a change, and a grant only with `Disk`. The backup only stores the records
- * (replica-store.ts). On a takeover it merges them into its own queue (backup-role.ts), where items
- * retain their tickets but get new sequences and higher delivery numbers.
+ * **The backup.** A stopping pod picks another pod (backup-manager.ts), and fills a replica there
+ * while its program still runs (backup.ts). Nothing waits for that. The backup only stores the
+ * records (replica-store.ts). On Give it merges them into its own queue (backup-role.ts), where
+ * items retain their tickets but get new sequences and higher delivery numbers.
  *
- * **Hand-over** is the planned case. The states of the primary:
+ * **States** of the primary:
  * - Running. Left by `stopping`.
  * - Stopping: the queue still serves its program, and gets a backup. Left after `handOver`, which
- *   says that the program has ended, once a replica is complete. The primary waits up to 2 s for
+ *   says that the program has ended, once a replica is filled. The primary waits up to 2 s for
  *   pods whose replicas it holds, and up to 1 s for disconnected providers. If there is nothing to
  *   hand over, it emits `drained` instead.
  * - Paused: inputs and timers are suspended until the backup has caught up. Left by sending Give
  *   with the live leases, or back to stopping if the backup is lost.
  * - Giving: Give is repeated for up to 6 s. Left by the response Taken, or back to stopping after a
- *   refusal or the timeout. After a timeout the backup may have the items, so the primary first
- *   sends a claim to the other pods.
+ *   refusal or the timeout.
  * - Handed over: providers get Moved, and their work continues without a counted attempt.
  *
- * **Failover.** A backup takes over only when the primary has certainly ended: its pod reports a
- * newer incarnation, or it is disconnected and `podsEnded` names it. A lost connection alone proves
- * nothing. The backup first sends a claim, a list of the replica's tickets, to the other pods
- * (claim.ts). It drops the whole replica if one of them has a newer one, and otherwise adopts the
- * items that nobody else has. Items that were running are granted again.
- *
- * **Invariants.**
- * - A complete replica has every change that a reply has reported. A backup takes over only if it
- *   has had a complete replica of that primary. That replica may be gone: `ReplicaStore.forget`
- *   leaves `completeNumber` set, so a newer replica that is still filling on the same pod can be
- *   taken over, without the items that it has not received yet.
- * - An old replica stays in use until its replacement is complete.
- * - After a takeover, the backup rejects records for that replica with TAKEN_OVER (fencing).
+ * **Invariant.** A backup takes over only on Give, and then it has every change.
  *
  * **Failures.**
- * - The backup is lost, slow or out of memory: the primary continues alone and picks another. It is
- *   not redundant until that replica is complete. There is no quorum: availability comes first.
- * - The primary was wrongly declared ended: it gets TAKEN_OVER, holds all effects, claims its own
- *   tickets, and drops the items that the other pod has.
- * - A pod does not respond to a claim in time: it is assumed to have none of the items. Running an
- *   item twice is preferred to losing it.
+ * - The backup is lost, stopping or out of memory: the primary picks another.
+ * - Give gets no response: the backup may have the items, and may have passed them on. The primary
+ *   holds all effects, asks the other pods which of its tickets they have (claim.ts), and drops
+ *   those. It asks the backup too, if that later responds to Forget with TAKEN_OVER. A pod that
+ *   stays silent is assumed to have none: running an item twice is preferred to losing it.
  * - A write to the log fails: replies stop waiting for the disk, and the write is retried.
- * - Primary and backup are both lost: so are the items, unless a disk has them.
- *
- * This is primary-backup replication: N. Budhiraja et al., "The Primary-Backup Approach", 1993.
+ * - The primary ends before Give: its items are lost, unless a disk has them. To survive that, a
+ *   Demand needs the durability `Replicated` (../replication/queue-pod.ts).
  */
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
 import { inQueueOrder } from "./adoption.ts";
@@ -158,20 +141,13 @@ export class ReplicatedQueue {
     this.queue = queue;
     this.#isPersistent = isPersistent;
     this.#log = new LogWriter(queue);
-    this.#backups = new BackupManager(queue, {
-      random,
-      sendRequest: this.#sendRequest,
-      onLost: (peer, cause) => {
-        // A stopping pod only reports it if no other pod takes its items.
-        if (!this.#isStopping) this.#effects.push({ type: "backupLost", peer, cause });
-      },
-    });
-    this.#backupRole = new BackupRole(queue, self, this.#sendRequest);
+    this.#backups = new BackupManager(queue, random, this.#sendRequest);
+    this.#backupRole = new BackupRole(queue, self);
     this.#lookups = new RepeatLookups({
       queue,
       sendRequest: this.#sendRequest,
       pods,
-      inReplicas: (producerId) => this.#backupRole.replicatedReceipts(producerId),
+      inReplicas: (producerId) => this.#backupRole.arrivingReceipts(producerId),
       release: (input, nowMs) => this.#takeOwn(input, nowMs),
     });
   }
@@ -187,18 +163,10 @@ export class ReplicatedQueue {
   }
 
   /**
-   * Whether everything here would survive the loss of this pod: its own queue, and the replicas of
-   * lost pods.
-   */
-  get isRedundant(): boolean {
-    return this.backup?.isComplete === true && !this.#backupRole.hasOrphans;
-  }
-
-  /**
    * Whether an item that no queue has now may still appear. It must not be reported as lost then.
    */
   get expectsItems(): boolean {
-    return this.isHandedOver || this.#backupRole.hasOrphans;
+    return this.isHandedOver || this.#backupRole.isAdopting;
   }
 
   /** Whether the queue is on a disk that outlives the pod. */
@@ -208,8 +176,7 @@ export class ReplicatedQueue {
 
   /** The state of the backup, which may still be filling. Undefined if there is none. */
   get backup(): BackupState | undefined {
-    const state = this.#backups.state();
-    return state && this.#backupRole.isAdopting ? { ...state, isComplete: false } : state;
+    return this.#backups.state();
   }
 
   /** The number of unfinished items that are neither handed over nor on a persistent disk. */
@@ -232,7 +199,7 @@ export class ReplicatedQueue {
     return this.#backupRole.hasReplicas;
   }
 
-  /** Bytes of the results and replies that wait for the backup or the disk. */
+  /** Bytes of the results and replies that wait for the disk. */
   get uncommittedBytes(): number {
     return this.#uncommitted.bytes;
   }
@@ -244,11 +211,6 @@ export class ReplicatedQueue {
   /** The pods that have a replica of this queue, or are about to. */
   get backupPods(): readonly NodeId[] {
     return this.#backups.pods;
-  }
-
-  /** See `BackupRole.lostPods`. */
-  lostPods(): readonly NodeId[] {
-    return this.#backupRole.lostPods();
   }
 
   begin(nowMs: number): void {
@@ -267,15 +229,10 @@ export class ReplicatedQueue {
         return;
       case "pods":
         this.#backups.setPods(input.pods);
-        this.#backupRole.setPods(input.pods, nowMs);
         this.#takenOver?.claim.retainPods(input.pods.map(({ nodeId }) => nodeId));
-        return;
-      case "podsEnded":
-        this.#backupRole.podsEnded(input.nodeIds, nowMs);
         return;
       case "stopping":
         if (!this.#isStopping) this.#effects.push({ type: "announceStopping" });
-        this.#backups.offerNow();
         this.#isStopping = true;
         return;
       case "handOver":
@@ -317,7 +274,7 @@ export class ReplicatedQueue {
       // that.
       const last = this.#log.close(nowMs);
       if (last !== undefined) this.#effects.push(last);
-      this.#backups.freeze();
+      this.#backups.retireAll();
     }
     this.queue.take(input, nowMs);
     if (input.type === "configure") this.#log.setEnabled(this.queue.isOnDisk);
@@ -328,22 +285,20 @@ export class ReplicatedQueue {
     this.#lookups.advance(nowMs);
     if (!this.#isPaused) this.#advanceTakeovers(nowMs);
     const queueEffects = this.#finishTick(nowMs);
-    const isAlone = !this.#isStopping && !this.queue.needsBackup && this.#backups.pods.length === 0;
     const isNothingQueued =
       this.#effects.length === 0 &&
       this.#effectsAfterCommit.length === 0 &&
       this.#uncommitted.isEmpty;
     // Changes made during a write only go into the next one.
     const isWritten = this.#log.lastWrite <= this.#log.finishedWrite;
-    if (isAlone && isNothingQueued && isWritten) return queueEffects;
+    if (!this.#isStopping && isNothingQueued && isWritten) return queueEffects;
     this.#uncommitted.add([...queueEffects, ...this.#effectsAfterCommit], {
-      tick: this.#backups.tick,
+      tick: 0,
       write: this.#log.lastWrite,
     });
     this.#effectsAfterCommit = [];
     if (!this.isHandedOver) {
-      if (this.#needsBackup) this.#backups.findBackup(nowMs, this.#isStopping);
-      else if (!this.#isStopping) this.#backups.retireAll();
+      if (this.#needsBackup) this.#backups.findBackup(nowMs);
       this.#backups.flush(nowMs);
     }
     // Release first: the hand-over waits until nothing is held, and no further tick may come.
@@ -366,7 +321,7 @@ export class ReplicatedQueue {
     const giveRetryAtMs = this.#giving?.call === undefined ? this.#giving?.retryAtMs : undefined;
     const backupsMs = this.isHandedOver
       ? Infinity
-      : this.#backups.nextDeadlineMs(this.#needsBackup, this.#isStopping);
+      : this.#backups.nextDeadlineMs(this.#needsBackup);
     const waits = [outcomesWaitMs, otherPodsWaitMs]
       .map((waitsMs) => this.#programEndedAtMs + waitsMs)
       .concat(this.#providersUntilMs ?? Infinity)
@@ -375,7 +330,7 @@ export class ReplicatedQueue {
   }
 
   get #needsBackup(): boolean {
-    return this.#isStopping ? this.queue.size > 0 : this.queue.needsBackup;
+    return this.#isStopping && this.queue.size > 0;
   }
 
   readonly #sendRequest: SendRequest = (to, request) => {
@@ -395,14 +350,14 @@ export class ReplicatedQueue {
     const changes = this.queue.takeChanges();
     const write = this.#log.next(changes, nowMs);
     if (write !== undefined) this.#effects.push(write);
-    this.#backups.endTick(changes);
+    this.#backups.changed(changes);
     // A queue without open items still has dead items and outcomes to hand over.
     return this.#isStopping ? effects.filter(({ type }) => type !== "drained") : effects;
   }
 
   #releaseCommitted(): void {
     if (this.#takenOver !== undefined) return;
-    const committed = { tick: this.#backups.committedTick, write: this.#log.finishedWrite };
+    const committed = { tick: 0, write: this.#log.finishedWrite };
     this.#effects = this.#effects.concat(this.#uncommitted.release(committed));
   }
 
@@ -413,14 +368,13 @@ export class ReplicatedQueue {
     }
     if (this.#takenOver?.claim.handleResponse(call, response, nowMs) === true) return;
     if (this.#lookups.handleResponse(call, response, nowMs)) return;
-    if (this.#backupRole.handleResponse(call, response, nowMs)) return;
     const { isLost, takenBy } = this.#backups.handleResponse(call, response, nowMs);
     if (takenBy !== undefined && !this.isHandedOver) this.#claimOwnItems(takenBy, [takenBy], nowMs);
     if (isLost) this.#resume(nowMs);
   }
 
   #claimOwnItems(by: NodeId, pods: readonly NodeId[], nowMs: number): void {
-    this.#takenOver ??= { by, claim: new Claim({ tickets: this.queue.tickets() }, pods, nowMs) };
+    this.#takenOver ??= { by, claim: new Claim(this.queue.tickets(), pods, nowMs) };
   }
 
   /** Resumes a paused queue, because the backup for its hand-over is gone. */
@@ -435,10 +389,8 @@ export class ReplicatedQueue {
 
   /** Advances takeovers: those of other pods' queues, and another pod's takeover of this queue. */
   #advanceTakeovers(nowMs: number): void {
-    // A takeover is only confirmed once this queue's own backup has the adopted items.
-    const adopted = this.#backupRole.advanceTakeovers(nowMs);
-    this.#effectsAfterCommit.push(...adopted);
-    if (adopted.length > 0) this.#backups.adopted();
+    // With `Disk`, a takeover is only confirmed once the log has the adopted items.
+    this.#effectsAfterCommit.push(...this.#backupRole.adoptBatch(nowMs));
     if (this.#takenOver === undefined) return;
     const { by, claim } = this.#takenOver;
     claim.flush(this.#sendRequest, nowMs);
@@ -523,9 +475,9 @@ export class ReplicatedQueue {
       // an item twice is better than never. But a silent backup may have passed the items on: claim
       // them.
       this.#giving = undefined;
-      const others = this.#backupRole.nodeIds.filter((it) => it !== to.nodeId);
+      const others = this.#backups.otherPods.filter((it) => it !== to.nodeId);
       if (response === undefined) this.#claimOwnItems(to.nodeId, others, nowMs);
-      this.#backups.lose(to, response === undefined ? "noResponse" : "refused", nowMs);
+      this.#backups.lose(to, nowMs);
       this.#resume(nowMs);
     }
   }
@@ -535,8 +487,7 @@ export class ReplicatedQueue {
     nowMs: number,
   ): void {
     // A pod that claims its own items may have received them from this queue.
-    const isOwn = input.request.case === "claim" && input.request.value.nodeId === "";
-    const isDropping = this.#takenOver !== undefined || (this.isHandedOver && isOwn);
+    const isDropping = this.#takenOver !== undefined || this.isHandedOver;
     const state = { isStopping: this.#isStopping, canAdopt: !this.#isPaused, isDropping };
     const response = this.#backupRole.handleRequest(input, state, nowMs);
     if (response !== undefined)

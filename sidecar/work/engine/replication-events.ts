@@ -42,8 +42,6 @@ export type ReplicatedQueueInput =
   | { readonly type: "written"; readonly write: number; readonly succeeded: boolean }
   /** The other pods that have a queue of the Demand. */
   | { readonly type: "pods"; readonly pods: readonly OtherPod[] }
-  /** The API server has confirmed that these pods have terminated. */
-  | { readonly type: "podsEnded"; readonly nodeIds: readonly NodeId[] }
   /** This pod is stopping. Its program may keep running for a while. */
   | { readonly type: "stopping" }
   /** The program has ended, so the queue must be handed over to another pod. */
@@ -75,9 +73,6 @@ export type ReplicatedQueueInput =
       readonly memory: MemoryLevel;
     };
 
-/** Why a primary has given up a backup. */
-export type BackupLossCause = "slow" | "noResponse" | "refused" | "takenOver";
-
 export type ReplicatedQueueEffect =
   | DemandEffect
   /** Write these records to the log, and respond with a `written` input. */
@@ -99,9 +94,5 @@ export type ReplicatedQueueEffect =
   | { readonly type: "announceStopping" }
   /** The hand-over is complete, and this queue is finished. */
   | { readonly type: "handedOver"; readonly to: NodeId }
-  /** With durability `Copy`: the queue no longer uses its replica at this pod. */
-  | { readonly type: "backupLost"; readonly peer: NodeId; readonly cause: BackupLossCause }
-  /** Failover: this queue has adopted the items of a lost pod. */
-  | { readonly type: "tookOver"; readonly from: NodeId; readonly items: number }
-  /** This pod was wrongly declared ended, and another one has taken over items of its queue. */
+  /** A hand-over that seemed to have failed has succeeded, and the queue has dropped its items. */
   | { readonly type: "takenOver"; readonly by: NodeId; readonly items: number };

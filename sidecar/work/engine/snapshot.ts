@@ -50,8 +50,6 @@ export interface DemandTotals {
   readonly staleSettlements: number;
   /** Results of lapsed leases that were still accepted. */
   readonly lateCompletes: number;
-  /** Unfinished items that this queue took over in a failover. */
-  readonly rescued: number;
   readonly deadLettersDropped: number;
   readonly outcomesDropped: number;
   /** Channels that were closed because of a protocol violation. */

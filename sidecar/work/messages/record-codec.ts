@@ -1,7 +1,7 @@
 /**
- * A hand-written codec for the records of ordinary items. With `Copy` or `Disk` each item has three
- * records, and the generated codec takes longer for them than all other work on the item. Rare
- * cases, such as items that have failed or have a deadline, use the generated codec. A test
+ * A hand-written codec for the records of ordinary items. With `Replicated` or `Disk` an item has
+ * three records, and the generated codec takes longer for them than all other work on the item.
+ * Rare cases, such as items that have failed or have a deadline, use the generated codec. A test
  * compares the two.
  */
 import { toBinary } from "@bufbuild/protobuf";

@@ -46,7 +46,7 @@ export class BackupStream {
     this.#lastTick = tick;
     this.#base = base && versionMessage(base);
     const sequences = base === undefined ? queue.sequences() : [];
-    this.#backup = new Backup({ nodeId: peer.nodeId, number }, { sequences, tick });
+    this.#backup = new Backup({ nodeId: peer.nodeId, number }, sequences);
   }
 
   /** Whether the pod may take over, so that only a new term lets the primary do without it. */
@@ -65,7 +65,7 @@ export class BackupStream {
 
   changed(sequences: Iterable<number>, tick: number): void {
     this.#lastTick = tick;
-    this.#backup.changed(sequences, tick);
+    this.#backup.changed(sequences);
   }
 
   propose(inTerm: number): void {
@@ -85,11 +85,7 @@ export class BackupStream {
     at: { readonly nowMs: number; readonly isHeartbeat: boolean },
   ): Changes[] {
     const first = this.#inFlight.length;
-    this.#backup.flush(
-      queue,
-      (_, request) => (request.case === "records" ? this.#add(request.value, queue, version) : 0),
-      at.nowMs,
-    );
+    this.#backup.flush(queue, (records) => this.#add(records, queue, version), at.nowMs);
     const isDue = this.#sentTick < version.tick || (at.isHeartbeat && this.#inFlight.length === 0);
     if (isDue && this.#backup.unsentItems === 0 && this.#inFlight.length < maxInFlightMessages) {
       const empty = { $typeName: "spillway.queues.v1.Records", copy: this.number } as const;
@@ -104,12 +100,12 @@ export class BackupStream {
     const count = index - (this.#lastIndex - this.#inFlight.length);
     if (!(count > 0)) return;
     for (const { index: call, records, version } of this.#inFlight.splice(0, count)) {
-      this.#backup.acknowledge(call, nowMs);
+      this.#backup.acknowledge(call);
       if (records?.isWhole === true && version !== undefined) this.confirmedTick = version.tick;
     }
     this.#silentSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
     // Only now, so that a pod that never responds holds nothing up.
-    if (this.phase.name === "filling" && this.#backup.isAwaited) {
+    if (this.phase.name === "filling" && this.#backup.isFilled) {
       this.phase = { name: "catchingUp", tick: this.#lastTick };
     }
     if (this.phase.name === "catchingUp" && this.confirmedTick >= this.phase.tick) {
@@ -119,12 +115,11 @@ export class BackupStream {
 
   /** @returns the index of the new message. */
   #add(records: Records, queue: DemandQueue, version: QueueVersion): number {
-    const isWhole = this.#backup.unsentItems === 0;
-    if (isWhole) this.#sentTick = version.tick;
+    if (records.isWhole) this.#sentTick = version.tick;
     this.#lastIndex += 1;
     this.#inFlight.push({
       $typeName: "spillway.queues.v1.Changes",
-      records: { ...records, isWhole },
+      records,
       index: this.#lastIndex,
       version: versionMessage(version),
       base: this.#lastIndex === 1 ? this.#base : undefined,

@@ -27,7 +27,7 @@ interface Stream {
   readonly items: Map<number, ReplicatedItem>;
   index: number;
   /** Messages with a part of a tick's changes. They must not reach the snapshot on their own. */
-  readonly staged: { readonly records: Records; readonly atMs: number }[];
+  readonly staged: { readonly records: Records["records"]; readonly atMs: number }[];
 }
 
 /** An old snapshot stays until the stream that replaces it has a complete one. */
@@ -67,7 +67,7 @@ export class Replica {
     }
     if (index === stream.index + 1) {
       stream.index = index;
-      stream.staged.push({ records, atMs: nowMs });
+      stream.staged.push({ records: records.records, atMs: nowMs });
       if (records.isWhole || stream.items !== this.#snapshot?.items) {
         for (const it of stream.staged.splice(0)) storeRecords(stream.items, it.records, it.atMs);
       }
@@ -84,7 +84,7 @@ export class Replica {
   copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
     const items = new Map<number, ReplicatedItem>();
     const records = queue.sequences().map((sequence) => recordAt(queue, sequence, nowMs));
-    storeRecords(items, { copy: 0, records }, nowMs);
+    storeRecords(items, records, nowMs);
     this.#snapshot = { ...at, numbers: queue.numbers, items };
   }
 

@@ -20,7 +20,6 @@ let dead: string[];
 
 beforeAll(async () => {
   up = await startConsoleFolder({
-    demand: { queue: { durability: "Copy" } },
     tier: {
       relief: {},
       redis: { port: redisPort, tags: ["$.user"] },

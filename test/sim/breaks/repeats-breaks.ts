@@ -26,13 +26,6 @@ export const repeatsBreaks: readonly SourceBreak[] = [
     to: "return false;",
   },
   {
-    name: "replicas-not-searched",
-    checker: "one-item",
-    file: `${room}backup-role.ts`,
-    from: "const replicas = [...this.#replicas.complete(), ...this.#adopting];",
-    to: "const replicas = [...this.#adopting];",
-  },
-  {
     name: "new-adds-overtake-repeats",
     checker: "add-order",
     file: `${room}repeat-lookups.ts`,

@@ -9,11 +9,8 @@ import { type ObservedDemand, Violation, type Watcher } from "../work/observed.t
 import type { SimNode } from "../work/sim-node.ts";
 import type { WorkLog } from "../work/worker-app.ts";
 
-/**
- * No work is interrupted, or done again; or none that has an outcome; or none is lost: a pod that
- * was taken for ended may have ended items that another one has too.
- */
-export type Promised = "once" | "not again" | "not lost";
+/** No work is interrupted or done again, or only none that has an outcome. */
+type Promised = "once" | "not again";
 
 interface KnownTicket {
   /** A provider ended the last run. What the queue ends can be on its way to one. */
@@ -33,8 +30,6 @@ export class EveryTicket implements Watcher, WorkLog {
   readonly #tickets = new Map<string, KnownTicket>();
   /** Starts of queues that have said something. */
   readonly #starts = new Set<string>();
-  /** Queues that waited for the items of a lost pod after their last turn. */
-  readonly #expecting = new Set<string>();
 
   constructor(promise: Promised) {
     this.#promise = promise;
@@ -47,17 +42,7 @@ export class EveryTicket implements Watcher, WorkLog {
 
   /** Accepted items without an outcome. */
   open(): readonly string[] {
-    // What a pod redrives while it is taken for ended is not told to who goes on.
-    const runsOf = ({ runs }: KnownTicket) => (this.#promise === "not lost" ? 1 : runs);
-    return [...this.#tickets].flatMap(([ticket, known]) =>
-      known.told < runsOf(known) ? ticket : [],
-    );
-  }
-
-  /** Items can be discarded before the queue says that it took them over. */
-  afterDemand(demand: ObservedDemand): void {
-    if (demand.lasting.expectsItems) this.#expecting.add(demand.id);
-    else if (this.#expecting.delete(demand.id)) this.#learnUnsaid(demand);
+    return [...this.#tickets].flatMap(([ticket, { told, runs }]) => (told < runs ? ticket : []));
   }
 
   said(demand: ObservedDemand, effect: ReplicatedQueueEffect): void {
@@ -74,10 +59,7 @@ export class EveryTicket implements Watcher, WorkLog {
       const { run = 0 } = outcome ?? {};
       // A pod can be lost with the word on its tongue: the outcome is known all the same.
       const toldRuns = known.isUnsaid ? known.told - 1 : known.told;
-      if (
-        (run <= toldRuns && this.#promise !== "not lost") ||
-        (this.#promise === "once" && run > known.told + 1)
-      ) {
+      if (run <= toldRuns || (this.#promise === "once" && run > known.told + 1)) {
         const runs = `run ${String(run)} after ${String(known.told)} of them`;
         throw new Violation(this.name, `${ticket} of ${demand.id} got the outcome of ${runs}`);
       }
@@ -86,7 +68,6 @@ export class EveryTicket implements Watcher, WorkLog {
       known.isFinished = outcome?.kind !== "system";
       return;
     }
-    if (effect.type === "tookOver") this.#learnUnsaid(demand);
     const taken = deadTaken(effect);
     if (taken?.action !== "redrive") return;
     for (const sequence of taken.sequences) {
@@ -96,7 +77,7 @@ export class EveryTicket implements Watcher, WorkLog {
     }
   }
 
-  /** A pod can be lost before it says what its copy has: a run has begun, or has ended. */
+  /** A sidecar can crash before it says what its disk has: a run has begun, or has ended. */
   #learnUnsaid({ queue }: ObservedDemand): void {
     for (const [ticket, known] of this.#tickets) {
       const { run = 0, outcome } = queue.record(queue.adoptedSequence(ticket) ?? 0, 0) ?? {};
@@ -111,8 +92,7 @@ export class EveryTicket implements Watcher, WorkLog {
     const known = this.#of(ticket);
     known.begun += 1;
     const what = `${node.self.nodeId} began ${ticket}`;
-    if (known.isFinished && this.#promise !== "not lost")
-      throw new Violation(this.name, `${what} after its outcome`);
+    if (known.isFinished) throw new Violation(this.name, `${what} after its outcome`);
     const isPlain = ["quick", "slow"].includes(behaviourOf(request));
     if (this.#promise === "once" && isPlain && known.begun > 1) {
       throw new Violation(this.name, `${what} a second time`);

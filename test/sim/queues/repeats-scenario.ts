@@ -1,6 +1,6 @@
 /**
  * One run of the simulation of repeated adds. Sidecars restart while their programs go on, and
- * their queues continue from the disk, at the pod that they were handed to, or at their backup.
+ * their queues continue from the disk, or at the pod that they were handed to.
  */
 import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
 import { queueOptions } from "../../support/engine-options.ts";
@@ -11,7 +11,7 @@ import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { OneItem } from "./one-item.ts";
 import { RepeatingProducers } from "./repeating-producers.ts";
-import { violationOf, workerPlace } from "./scenario.ts";
+import { violationOf, workerPlace } from "./hand-over-scenario.ts";
 
 /** What a run was like. */
 interface RepeatsFacts {
@@ -56,10 +56,6 @@ export function runRepeatsSimulation(seed: number): SimResult<RepeatsFacts> {
   /** One sidecar at a time, and only in a way that its durability survives. */
   const restartOne = (): void => {
     if (world.nowMs >= untilMs) return;
-    if (durability === "copy" && !cluster.isRedundant()) {
-      world.after(200, restartOne);
-      return;
-    }
     const place = random.pick(places);
     const isPlanned = durability === "memory" || random.chance(0.2);
     if (isPlanned)
@@ -74,7 +70,6 @@ export function runRepeatsSimulation(seed: number): SimResult<RepeatsFacts> {
       cluster.start(place);
       world.after(maxNoticeMs + random.integer(0, 2_000), restartOne);
     };
-    // After the longer pause, its backup has already taken over.
     world.after(random.integer(50, random.pick([500, 6_000])), startAgain);
   };
 
@@ -111,7 +106,7 @@ function optionsOf(random: SeededRandom): DemandOptions {
     queue: {
       maxItems: random.pick([3, 200]),
       overflow: random.pick(["refuse", "wait"]),
-      durability: random.pick(["memory", "disk", "copy", "copy"]),
+      durability: random.pick(["memory", "disk"]),
     },
   });
 }

@@ -61,9 +61,6 @@ interface Announced {
 
 const announcementTtlMs = 5_000;
 
-/** How long it takes until somebody can say that a pod has ended, ms. */
-const endedAfterMs = 2_000;
-
 /** All nodes of a run. */
 export class Cluster {
   readonly #world: World;
@@ -80,10 +77,6 @@ export class Cluster {
   readonly #wanted = new Map<string, readonly string[]>();
   readonly #podCalls: PodCalls;
   readonly #disks: Disks;
-  /** When pods died that are not there again, or were last heard. */
-  readonly #deadSinceMs = new Map<string, number>();
-  /** Pods that nobody can reach, and until when. */
-  readonly #alone = new Map<string, number>();
   weather: NetworkWeather;
   #producing = { untilMs: 0, meanGapMs: 100 };
 
@@ -158,7 +151,6 @@ export class Cluster {
       abandoned: new Map(),
     };
     this.#living.set(place.nodeId, living);
-    this.#deadSinceMs.delete(place.nodeId);
     for (const { name } of place.spec.demands) {
       this.#disks.restore(node, name);
       const producer = new ProducerApp(node, name, {
@@ -183,7 +175,6 @@ export class Cluster {
     if (living === undefined) return;
     this.#world.note(() => `${nodeId} dies`);
     this.#living.delete(nodeId);
-    this.#deadSinceMs.set(nodeId, this.#world.nowMs);
     this.#wanted.delete(nodeId);
     living.node.kill();
     this.#podCalls.gone(living.node, this.nodes());
@@ -234,12 +225,6 @@ export class Cluster {
     });
   }
 
-  /** Whether every queue would go on if its pod were lost, and none is still to do so. */
-  isRedundant(): boolean {
-    const queues = this.nodes().flatMap(({ demands }) => [...demands.values()]);
-    return queues.every(({ observed: { lasting } }) => lasting.isRedundant);
-  }
-
   /** Two pods that add to the same demand cannot reach each other for a while. */
   cutProducers(lastsMs: number): void {
     const producers = this.nodes().filter(({ demands }) => demands.size > 0);
@@ -247,28 +232,6 @@ export class Cluster {
     if (one === other) return;
     this.#world.note(() => `${one.self.nodeId} and ${other.self.nodeId} are cut off`);
     this.#podCalls.cut(one, other, lastsMs);
-  }
-
-  /** Nobody can reach a pod for a while, and it is taken for ended. Its program goes on. */
-  isolate(nodeId: string, lastsMs: number): void {
-    const node = this.#living.get(nodeId)?.node;
-    if (node === undefined) return;
-    this.#world.note(() => `${nodeId} is alone`);
-    this.#alone.set(nodeId, this.#world.nowMs + lastsMs);
-    this.#deadSinceMs.set(nodeId, this.#world.nowMs);
-    for (const other of this.nodes()) {
-      if (other !== node) this.#podCalls.cut(node, other, lastsMs);
-    }
-    for (const session of this.#sessions) {
-      if (sessionNodes.get(session)?.includes(node) === true) this.#break(session);
-    }
-    this.#world.after(lastsMs, () => {
-      this.#deadSinceMs.delete(nodeId);
-    });
-  }
-
-  #aloneUntilMs(nodeId: string): number {
-    return this.#alone.get(nodeId) ?? 0;
   }
 
   /** A demand grants nothing for a while. */
@@ -392,12 +355,8 @@ export class Cluster {
     const names = pods
       .map(({ nodeId, incarnation }) => `${nodeId}/${String(incarnation)}`)
       .join(" ");
-    const { pump, observed } = node.demands.get(demand) ?? {};
+    const { pump } = node.demands.get(demand) ?? {};
     if (names !== told) pump?.handle({ type: "pods", pods });
-    const untilMs = this.#world.nowMs - endedAfterMs;
-    const lost = observed?.lasting.lostPods() ?? [];
-    const nodeIds = lost.filter((it) => (this.#deadSinceMs.get(it) ?? Infinity) < untilMs);
-    if (nodeIds.length > 0) pump?.handle({ type: "podsEnded", nodeIds });
     this.#world.after(this.#random.integer(200, 1_500), () => {
       this.#tellPods(node, demand, names);
     });
@@ -459,7 +418,7 @@ export class Cluster {
       if (!from.alive || this.#wanted.get(from.self.nodeId)?.includes(nodeId) !== true) return;
       if (!from.hasSessionWith(nodeId)) {
         const to = this.#living.get(nodeId)?.node;
-        if (to === undefined || this.#aloneUntilMs(nodeId) > this.#world.nowMs) {
+        if (to === undefined) {
           from.capability?.pump.handle({ type: "dialFailed", nodeId });
         } else {
           this.#connect(from, to);

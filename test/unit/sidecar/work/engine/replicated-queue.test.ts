@@ -31,7 +31,7 @@ import type { PartialDemandOptions } from "../../../../support/engine-options.ts
 
 /** A queue with what lasts of it, a tick for each input. */
 function replicated(
-  durability: "copy" | "disk" | "memory" = "disk",
+  durability: "disk" | "memory" = "disk",
   { queue: bounds, ...options }: PartialDemandOptions = {},
   isPersistent = false,
 ) {
@@ -191,63 +191,6 @@ test("who works on an item that another pod gave does not lose it by a Hello wit
   expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ leased: 1 });
 });
 
-describe("the copy of a queue whose pod has ended", () => {
-  const owner = { nodeId: "web-1", incarnation: 3 };
-  const pods = [owner, { nodeId: "web-2", incarnation: 5 }];
-
-  /** A pod that has a copy of two items, and was told that their pod has ended. */
-  function heir({ isWhole }: { readonly isWhole: boolean }) {
-    const records = keptBy(replicated().tick(0, add(1), add(2)));
-    const tickets = records.flatMap(({ item }) => item?.ticket ?? []);
-    const here = replicated("memory");
-    const value = create(RecordsSchema, { copy: 4, records: [...records], isWhole });
-    const request = { case: "records", value } as const;
-    here.tick(0, { type: "pods", pods });
-    here.tick(1, { type: "podRequest", peer: owner, call: 1, request, memory: "ok" });
-    here.tick(2, { type: "primaryLost", nodeId: owner.nodeId });
-    const asked = here
-      .tick(3, { type: "podsEnded", nodeIds: [owner.nodeId] })
-      .flatMap((effect) => (effect.type === "sendRequest" ? effect : []));
-    const answer = (claimed: { isOlder?: boolean; tickets?: string[] }) => {
-      const call = asked[0]?.call ?? 0;
-      const said = { case: "claimed", value: create(ClaimedSchema, claimed) } as const;
-      return here.tick(4, { type: "podResponse", call, response: said });
-    };
-    return { ...here, asked, answer, tickets, records };
-  }
-
-  test("goes on, but for what other pods have", () => {
-    const { queue, asked, answer, tickets } = heir({ isWhole: true });
-    expect(asked).toMatchObject([{ to: "web-2", request: { case: "claim", value: { tickets } } }]);
-    expect(answer({ tickets: tickets.slice(0, 1) })).toContainEqual({
-      type: "tookOver",
-      from: "web-1",
-      items: 1,
-    });
-    expect(queue.tickets()).toEqual(tickets.slice(1));
-  });
-
-  test("is counted, but for items that had ended", () => {
-    const { queue, answer, records } = heir({ isWhole: true });
-    const outcome = { run: 1, kind: { case: "result", value: new Uint8Array() } };
-    Object.assign(records[0]?.item ?? {}, { state: "done", outcome });
-    answer({});
-    expect([queue.size, queue.snapshot(5).totals.rescued]).toEqual([2, 1]);
-  });
-
-  test("goes nowhere when another pod has a later one", () => {
-    const { queue, answer } = heir({ isWhole: true });
-    answer({ isOlder: true });
-    expect(queue.size).toBe(0);
-  });
-
-  test("goes nowhere when it was never whole", () => {
-    const { queue, asked } = heir({ isWhole: false });
-    expect(asked).toEqual([]);
-    expect(queue.size).toBe(0);
-  });
-});
-
 test("a pod cannot give away more than some queues hold", () => {
   const [told] = keptBy(replicated().tick(0, add(1)));
   const bounds = {
@@ -308,26 +251,10 @@ test("a pod that gives under ever new starts leaves only its last list of leases
   expect(movedLeases(3)).toBe(0);
 });
 
-test("with durability Copy nothing is said before another pod has it", () => {
-  const { whole, tick } = replicated("copy");
-  const web = { nodeId: "web-1", incarnation: 3 };
-  const offer = tick(0, { type: "pods", pods: [web] }).find(({ type }) => type === "sendRequest");
-  if (offer?.type !== "sendRequest") throw new Error("nobody was asked");
-  const said = { isWilling: true, runningMs: 1, isEnding: false };
-  const value = { $typeName: "spillway.queues.v1.Offered", ...said } as const;
-  tick(1, { type: "podResponse", call: offer.call, response: { case: "offered", value } });
-  expect(whole.isRedundant).toBe(true);
-  const added = tick(2, add(1));
-  expect(added).toMatchObject([{ type: "sendRequest", request: { case: "records" } }]);
-  const call = added[0]?.type === "sendRequest" ? added[0].call : 0;
-  const kept = { case: "kept", value: { $typeName: "spillway.queues.v1.Kept" } } as const;
-  expect(tick(3, { type: "podResponse", call, response: kept })).toMatchObject([{ type: "reply" }]);
-});
-
 /** The answer to the first thing that a tick asked. */
 function answerTo(
   effects: readonly ReplicatedQueueEffect[],
-  response: ReplicationResponse,
+  response: ReplicationResponse | undefined,
 ): ReplicatedQueueInput {
   const asked = effects.find((it) => it.type === "sendRequest") ?? expect.fail("nobody was asked");
   return { type: "podResponse", call: asked.call, response };
@@ -344,75 +271,83 @@ test("a pod that is ending does not wait for a silent pod when another one is wi
   expect(whole.hasSuccessor).toBe(true);
 });
 
-describe("a pod that loses each copy", () => {
-  const asked = (effects: readonly ReplicatedQueueEffect[], what: string) =>
-    effects.filter((it) => it.type === "sendRequest" && it.request.case === what);
+const kept = { case: "kept", value: create(KeptSchema) } as const;
+const refused = { case: "refused", value: create(RefusedSchema) } as const;
+const stopping = { type: "stopping" } as const;
 
-  const refused = { case: "refused", value: create(RefusedSchema) } as const;
+function asked(effects: readonly ReplicatedQueueEffect[], what: string) {
+  return effects.filter((it) => it.type === "sendRequest" && it.request.case === what);
+}
 
-  function afterThreeLosses() {
-    const { tick } = replicated("copy");
-    let said = tick(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] });
-    for (const nowMs of [1, 2, 3]) {
-      said = tick(nowMs, answerTo(asked(said, "offer"), willing));
-      said = tick(nowMs, answerTo(asked(said, "records"), refused));
-      expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "refused" });
-    }
-    expect(asked([...said, ...tick(1_000)], "offer")).toEqual([]);
-    return tick;
+test("a pod that loses each replica is asked only twice a second, and not if there is another", () => {
+  const { tick } = replicated("memory");
+  let said = tick(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] }, stopping);
+  for (const nowMs of [1, 2]) {
+    said = tick(nowMs, answerTo(asked(said, "offer"), willing));
+    said = tick(nowMs, answerTo(asked(said, "records"), refused));
+  }
+  expect(asked(said, "offer")).toEqual([]);
+  const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
+  expect(asked(tick(600, { type: "pods", pods }), "offer")).toMatchObject([{ to: "web-2" }]);
+});
+
+/** A queue with two items that has sent Give to `web-1`. */
+function giving() {
+  const it = replicated("memory");
+  const pods = { type: "pods", pods: [{ nodeId: "web-1" }] } as const;
+  const records = it.tick(1, answerTo(it.tick(0, add(1), add(2), pods, stopping), willing));
+  it.tick(2, answerTo(records, kept));
+  return { ...it, give: it.tick(4, { type: "handOver" }) };
+}
+
+describe("a pod whose Give gets no response", () => {
+  function timedOut() {
+    const it = giving();
+    it.tick(5, { type: "pods", pods: [{ nodeId: "web-1" }, { nodeId: "web-2" }] });
+    const claimed = (tickets: string[]) =>
+      ({ case: "claimed", value: create(ClaimedSchema, { tickets }) }) as const;
+    return { ...it, claimed, said: it.tick(7_000, answerTo(it.give, undefined)) };
   }
 
-  test("gets none for a while if there is another pod", () => {
-    const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
-    const said = afterThreeLosses()(30_000, { type: "pods", pods });
-    expect(asked(said, "offer")).toMatchObject([{ to: "web-2" }]);
+  test("drops the items that its backup has passed on to a third pod", () => {
+    const { queue, tick, said, claimed } = timedOut();
+    const [gone = "", left] = queue.tickets();
+    expect(asked(said, "claim")).toMatchObject([{ to: "web-2" }]);
+    tick(7_001, answerTo(asked(said, "claim"), claimed([gone])));
+    expect(queue.tickets()).toEqual([left]);
   });
 
-  test("gets a second chance within seconds if there is no other, and a third after a restart", () => {
-    const tick = afterThreeLosses();
-    const records = tick(6_001, answerTo(asked(tick(6_000), "offer"), willing));
-    tick(6_002, answerTo(asked(records, "records"), refused));
-    expect(asked(tick(20_000), "offer")).toEqual([]);
-    const pods = [{ nodeId: "web-1", incarnation: 2 }];
-    expect(asked(tick(25_000, { type: "pods", pods }), "offer")).toHaveLength(1);
+  test("drops the items when its backup says later that it has taken them", () => {
+    const { queue, tick, said, claimed } = timedOut();
+    tick(7_001, answerTo(asked(said, "claim"), claimed([])));
+    const value = create(RefusedSchema, { code: "TAKEN_OVER" });
+    const next = tick(7_002, answerTo(asked(said, "forget"), { case: "refused", value }));
+    expect(asked(next, "claim")).toMatchObject([{ to: "web-1" }]);
+    tick(7_003, answerTo(asked(next, "claim"), claimed(queue.tickets())));
+    expect(queue.tickets()).toEqual([]);
   });
 
-  test("is asked again at once if this one is ending", () => {
-    expect(asked(afterThreeLosses()(1_001, { type: "stopping" }), "offer")).toHaveLength(1);
+  test("tells nobody that it has the items, while it may still drop them", () => {
+    const peer = { nodeId: "web-2", incarnation: 3 };
+    const request = { case: "claim", value: create(ClaimSchema) } as const;
+    const said = timedOut().tick(7_001, {
+      type: "podRequest",
+      peer,
+      call: 1,
+      request,
+      memory: "ok",
+    });
+    expect(said).toMatchObject([{ type: "sendResponse", response: { case: "refused" } }]);
   });
-});
-
-test("one pause that delays several messages keeps the backup, and two in a row lose it", () => {
-  const { whole, tick } = replicated("copy");
-  const kept = { case: "kept", value: create(KeptSchema) } as const;
-  tick(1, answerTo(tick(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
-  const answers = [tick(2, add(1)), tick(3, add(2))].map((sent) => answerTo(sent, kept));
-  tick(1_200, ...answers);
-  expect(whole.isRedundant).toBe(true);
-  const said = tick(2_400, answerTo(tick(1_200, add(3)), kept));
-  expect(said).toContainEqual({ type: "backupLost", peer: "web-1", cause: "slow" });
-  expect(whole.isRedundant).toBe(false);
-});
-
-test("a pod that is about to drop items tells nobody that it has them", () => {
-  const { tick } = replicated("copy");
-  const peer = { nodeId: "web-1", incarnation: 3 };
-  tick(1, answerTo(tick(0, { type: "pods", pods: [peer] }), willing));
-  const value = create(RefusedSchema, { code: "TAKEN_OVER" });
-  tick(3, answerTo(tick(2, add(1)), { case: "refused", value }));
-  const request = { case: "claim", value: create(ClaimSchema) } as const;
-  expect(tick(4, { type: "podRequest", peer, call: 1, request, memory: "ok" })).toMatchObject([
-    { type: "sendResponse", response: { case: "refused" } },
-  ]);
 });
 
 test("a copy goes to another machine where there is one", () => {
-  const { whole, tick } = replicated("copy");
+  const { whole, tick } = replicated("memory");
   const pods = [
     { nodeId: "near", isSameHost: true },
     { nodeId: "far", isSameHost: false },
   ];
-  const offers = tick(0, { type: "pods", pods });
+  const offers = tick(0, add(1), { type: "pods", pods }, stopping);
   // The one on the same machine started last.
   const answers = offers.flatMap((effect): ReplicatedQueueInput[] => {
     if (effect.type !== "sendRequest") return [];
@@ -425,30 +360,35 @@ test("a copy goes to another machine where there is one", () => {
   expect(whole.backup?.nodeId).toBe("far");
 });
 
-test("a pod that starts again and again fills no list of those that keep its queue", () => {
-  const { whole, tick } = replicated("memory");
-  const value = create(RecordsSchema, { copy: 1, isWhole: true });
-  const asked = (incarnation: number): ReplicatedQueueInput => ({
+test("a Give takes nothing from a replica with another number", () => {
+  const { queue, tick } = replicated("memory");
+  const from = {
     type: "podRequest",
-    peer: { nodeId: "web-1", incarnation },
+    peer: { nodeId: "web-1", incarnation: 3 },
     call: 1,
     memory: "ok",
-    request: { case: "records", value },
-  });
-  for (let start = 1; start <= 50; start += 1) tick(start, asked(start));
-  tick(50, { type: "primaryLost", nodeId: "web-1" });
-  expect(whole.lostPods().length).toBe(10);
+  } as const;
+  const records = [...keptBy(replicated().tick(0, add(1)))];
+  const said = tick(
+    0,
+    ...[2, 1].map(
+      (copy) =>
+        ({
+          ...from,
+          request: { case: "records", value: create(RecordsSchema, { copy, records }) },
+        }) as const,
+    ),
+    { ...from, request: { case: "give", value: create(GiveSchema, { copy: 1 }) } },
+  );
+  expect(said).toMatchObject([{ response: kept }, { response: refused }, { response: refused }]);
+  expect(queue.size).toBe(0);
 });
 
 test("a queue that resumes after a refused hand-over applies what was configured meanwhile", () => {
-  const { queue, whole, tick } = replicated("copy");
-  const acknowledged = { case: "kept", value: create(KeptSchema) } as const;
-  tick(1, answerTo(tick(0, { type: "pods", pods: [{ nodeId: "web-1" }] }), willing));
-  tick(3, answerTo(tick(2, add(1)), acknowledged));
-  const give = tick(4, { type: "handOver" });
+  const { queue, whole, tick, give } = giving();
   expect(whole.isHandedOver).toBe(true);
   tick(5, { type: "remove", untilMs: 60_000 });
   expect(queue.removedUntilMs).not.toBe(60_000);
-  tick(6, answerTo(give, { case: "refused", value: create(RefusedSchema) }));
+  tick(6, answerTo(give, refused));
   expect(queue.removedUntilMs).toBe(60_000);
 });

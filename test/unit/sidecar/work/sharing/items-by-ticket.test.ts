@@ -99,26 +99,6 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
   });
 
-  test("is away, not lost, while it waits in the copy of a pod that is gone", async () => {
-    const cluster = new NodeCluster();
-    const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
-    const first = await cluster.start("web-0", copied);
-    const others = [await cluster.start("web-1", copied), await cluster.start("web-2", copied)];
-    await cluster.time.elapse(1_000);
-    knowEachOther(first, ...others);
-    await cluster.time.elapse(10_000);
-    const ticket = await cluster.after(cluster.add(first, "echo"), 1_000);
-    const askAll = () =>
-      cluster.after(Promise.all(others.map((it) => it.node.sharing.items.item(ticket))), 20_000);
-    await first.kill();
-    knowEachOther(...others);
-    await cluster.time.elapse(20_000);
-    expect(await askAll()).toMatchObject(others.map(() => ({ refusal: { code: "QUEUE_AWAY" } })));
-    for (const { node } of others) node.demands.hosts.get("echo")?.podsEnded(["web-0"]);
-    await cluster.time.elapse(1_000);
-    expect(await askAll()).toMatchObject(others.map(() => ({ value: { state: "ready" } })));
-  });
-
   test("may be with others that a pod which has just started does not know yet", async () => {
     const { cluster, ticket, at } = await twoPods();
     const { items } = (await cluster.start("web-2", { demands })).node.sharing;

@@ -1,21 +1,13 @@
 import { create } from "@bufbuild/protobuf";
-import { describe, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   ClaimSchema,
   GiveSchema,
   ItemSchema,
-  KeptSchema,
-  OfferedSchema,
   RecordsSchema,
-  RefusedSchema,
   TakenSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import {
-  type ReplicationResponse,
-  type ReplicationRequest,
-  Tickets,
-} from "../../../../../sidecar/work/engine/index.ts";
-import type { FakeTime } from "../../../../support/fake-time.ts";
+import { type ReplicationRequest, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const tooLarge = 2n ** 64n;
@@ -65,8 +57,8 @@ test("a pod that gives an item with an impossible delivery does not end who take
 
 test("what is no message is asked of nobody, and answered as a failure", async () => {
   const { victim, ask } = await threePods();
-  const claim = create(ClaimSchema, { incarnation: tooLarge });
-  expect(await ask({ case: "claim", value: claim })).toBeUndefined();
+  const give = create(GiveSchema, { leases: [{ incarnation: tooLarge }] });
+  expect(await ask({ case: "give", value: give })).toBeUndefined();
 
   const host = victim.node.demands.hosts.get("echo");
   if (host === undefined) throw new Error("no queue");
@@ -108,44 +100,5 @@ test("hundreds of items that failed with long texts have a copy", async () => {
   expect(web.node.demands.hosts.get("echo")?.backup).toMatchObject({
     items: 300,
     isComplete: true,
-  });
-});
-
-describe("a pod that has the copy of another one's queue, and holds it up", () => {
-  const refused = create(RefusedSchema, { code: "TAKEN_OVER" });
-  test.each<[string, (time: FakeTime) => Promise<ReplicationResponse>]>([
-    ["by saying that it took it over", async () => ({ case: "refused", value: refused })],
-    [
-      "by answers that come late",
-      (time) =>
-        new Promise((resolve) => {
-          time.after(2_900, () => {
-            resolve({ case: "kept", value: create(KeptSchema) });
-          });
-        }),
-    ],
-  ])("%s, does so for some seconds a minute", async (_, answerRecords) => {
-    const cluster = new NodeCluster();
-    const demands = [{ name: "echo", durability: "copy" }] as const;
-    const [evil, victim] = [
-      await cluster.start("web-0", { demands }),
-      await cluster.start("web-1", { demands }),
-    ];
-    const host = evil.node.demands.hosts.get("echo");
-    if (host === undefined) throw new Error("no queue");
-    vi.spyOn(host, "handlePodRequest").mockImplementation(async (_peer, { case: asked }) => {
-      if (asked === "claim") return new Promise(() => undefined);
-      const offered = create(OfferedSchema, { isWilling: true });
-      return asked === "offer" ? { case: "offered", value: offered } : answerRecords(cluster.time);
-    });
-    await cluster.time.elapse(10_000);
-    knowEachOther(evil, victim);
-    const untilMs = cluster.time.nowMs() + 120_000;
-    let added = 0;
-    for (; cluster.time.nowMs() < untilMs; added += 1) {
-      await cluster.after(cluster.add(victim, "echo"), 5_000);
-      await cluster.time.elapse(1_000);
-    }
-    expect(added).toBeGreaterThan(100);
   });
 });

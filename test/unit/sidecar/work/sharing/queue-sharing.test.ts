@@ -1,6 +1,5 @@
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
-import { type Logger, silentLogger } from "../../../../../runtime/index.ts";
 import type { MemoryLevel } from "../../../../../runtime/pure/ports.ts";
 import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
@@ -97,98 +96,38 @@ test("a copy for another pod goes when its keeper needs the memory, and is made 
   expect(copy()).toMatchObject({ items: 1, isComplete: true });
 });
 
-test("a copy of a queue is at another pod, though the operator names this one too", async () => {
+test("a backup is at another pod, though the operator names this one too", async () => {
   const cluster = new NodeCluster();
-  const copied = [{ name: "echo", durability: "copy" as const }];
-  const only = await cluster.start("web-0", { demands: copied });
-  await cluster.time.elapse(1_000);
+  const only = await cluster.start("web-0", { demands });
+  await cluster.add(only, "echo");
+  await cluster.after(only.node.stopping(), 1_000);
   knowEachOther(only);
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.backup).toBeUndefined();
-  const second = await cluster.start("web-1", { demands: copied });
+  const second = await cluster.start("web-1", { demands });
   await cluster.time.elapse(1_000);
   knowEachOther(only, second);
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.backup).toMatchObject({ nodeId: "web-1" });
 });
 
-test("a pod warns of a lost backup, and is not safe while it holds the lost pod's replica", async () => {
-  const cluster = new NodeCluster();
-  const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
-  const warn = vi.fn();
-  const logger: Logger = { ...silentLogger, warn, with: () => logger };
-  const first = await cluster.start("web-0", { ...copied, logger });
-  const second = await cluster.start("web-1", copied);
-  await cluster.time.elapse(1_000);
-  knowEachOther(first, second);
-  await cluster.time.elapse(10_000);
-  await cluster.after(cluster.add(second, "echo"), 1_000);
-  await second.kill();
-  const third = await cluster.start("web-2", copied);
-  await cluster.time.elapse(1_000);
-  knowEachOther(first, third);
-  await cluster.time.elapse(20_000);
-  const facts = { demand: "echo", peer: "web-1", reason: expect.any(String) };
-  expect(warn).toHaveBeenCalledWith(facts, expect.any(String));
-
-  const host = first.node.demands.hosts.get("echo");
-  expect(host?.view().copy).toMatchObject({ nodeId: "web-2", isWhole: false });
-  host?.podsEnded(["web-1"]);
-  await cluster.time.elapse(1_000);
-  expect(host?.view().copy).toEqual({ nodeId: "web-2", items: 1, isWhole: true });
-});
-
-test("an item that a takeover brings during a lookup is not reported as dropped", async () => {
-  const cluster = new NodeCluster();
-  const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
-  const lost = await cluster.start("web-0", copied);
-  const backup = await cluster.start("web-1", copied);
-  await cluster.time.elapse(1_000);
-  knowEachOther(lost, backup);
-  await cluster.time.elapse(10_000);
-  const ticket = await cluster.after(cluster.add(lost, "echo"), 1_000);
-  await lost.kill();
-  const client = await cluster.start("web-2", copied);
-  await cluster.time.elapse(1_000);
-  knowEachOther(backup, client);
-  await cluster.time.elapse(20_000);
-
-  const { demands: own } = backup.node;
-  vi.spyOn(own, "waitForItem").mockImplementationOnce(async () => {
-    const missed = own.item(ticket);
-    own.hosts.get("echo")?.podsEnded([lost.nodeId]);
-    await new Promise<void>((resolve) => cluster.time.after(1_000, resolve));
-    return missed;
-  });
-  const look = () => cluster.after(client.node.sharing.items.item(ticket), 5_000);
-  expect(await look()).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
-  expect(await look()).toMatchObject({ value: { state: "ready" } });
-});
-
 describe("a pod that was deleted by force, and still runs", () => {
   async function deletedPod() {
-    const cluster = new NodeCluster();
-    const copied = { demands: [{ name: "echo", durability: "copy" as const }] };
-    const deleted = await cluster.start("web-0", copied);
-    const other = await cluster.start("web-1", copied);
-    await cluster.time.elapse(1_000);
-    knowEachOther(deleted, other);
-    await cluster.time.elapse(10_000);
-    knowEachOther(other);
+    const { cluster, first: deleted, second, third, at } = await threePods();
+    await cluster.add(deleted, "echo");
+    await cluster.after(deleted.node.stopping(), 1_000);
+    await cluster.time.elapse(3_000);
+    knowEachOther(second, third);
     await cluster.time.elapse(2_000);
-    return { cluster, deleted, other };
+    return { cluster, deleted, second, at };
   }
 
-  test("loses no item that it accepts in its last seconds", async () => {
-    const { cluster, deleted, other } = await deletedPod();
-    const ticket = await cluster.after(cluster.add(deleted, "echo"), 5_000);
-    const look = () => cluster.after(other.node.sharing.items.item(ticket), 20_000);
-    expect(await look()).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  test("hands over the items that it accepts in its last seconds", async () => {
+    const { cluster, deleted, second, at } = await deletedPod();
+    const ticket = await cluster.after(cluster.add(deleted, "echo"), 1_000);
+    await cluster.after(deleted.node.drain(), 5_000);
     await deleted.kill();
-    await cluster.time.elapse(30_000);
-    other.node.demands.hosts.get("echo")?.podsEnded([deleted.nodeId]);
-    await cluster.time.elapse(1_000);
-    expect(await look()).toMatchObject({ value: { state: "ready" } });
+    expect(await at(second.node.sharing.items.item(ticket))).toMatchObject({ ok: true });
   });
 
   test("is not heard for ever", async () => {

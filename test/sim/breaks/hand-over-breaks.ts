@@ -7,7 +7,7 @@ const room = "sidecar/work/engine/";
  * met too rarely, and has a test of its own in `replicated-queue.test.ts`: a provider keeps an item
  * that is elsewhere by now, and of which it has not heard so.
  */
-export const queuesBreaks: readonly SourceBreak[] = [
+export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "leases-not-given-on",
     checker: "every-ticket",
@@ -79,32 +79,17 @@ export const queuesBreaks: readonly SourceBreak[] = [
     to: "    expectState(item, item.outcome === undefined);\n",
   },
   {
-    name: "said-before-the-copy-has-it",
+    name: "said-before-the-disk-has-it",
     checker: "every-ticket",
     file: `${room}uncommitted-effects.ts`,
     from: "tick <= committed.tick && write <= committed.write",
-    to: "tick <= committed.tick + 1e9 && write <= committed.write",
-    firstSeed: 26,
+    to: "true",
   },
   {
-    name: "no-copy-is-whole",
-    checker: "liveness",
-    file: `${room}backup.ts`,
-    from: "const isComplete = nextTick > (this.#filledTick ?? Infinity);",
-    to: "const isComplete = nextTick === this.#filledTick;",
-  },
-  {
-    name: "taken-over-unheard",
-    checker: "one-place",
+    name: "given-before-the-backup-has-caught-up",
+    checker: "every-ticket",
     file: `${room}replicated-queue.ts`,
-    from: "    this.queue.drop(claim.heldElsewhere);\n",
+    from: "!backup.isCaughtUp || ",
     to: "",
-  },
-  {
-    name: "newer-start-unseen",
-    checker: "liveness",
-    file: `${room}backup-role.ts`,
-    from: "(incarnations.get(primary.nodeId) ?? 0) > primary.incarnation",
-    to: "(incarnations.get(primary.nodeId) ?? 0) > Infinity",
   },
 ];
