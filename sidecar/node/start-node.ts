@@ -339,6 +339,7 @@ function createNode(
     ...(components.controlPeers && { controlPeers: components.controlPeers }),
     discoversPeers: open.discoversPeers,
     memory: components.memory,
+    authority: components.authority,
     openStore: queueFile.open,
     isPersistent: queueFile.isPersistent,
     announceDemands: (demands) => {

@@ -23,6 +23,7 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
       ...host.snapshot(),
       ...host.exposure,
       backup: host.backup,
+      replication: host.pod?.view(),
     })),
     capabilities: [...node.capabilities.hosts.values()].map((host) => host.snapshot()),
     tiers: inputs.tiers,

@@ -12,6 +12,7 @@ export function unconfiguredNode(health: Health): NodeService {
       contractOf: () => undefined,
       demands: () => [],
       demand: refuse,
+      describe: (own) => Promise.resolve(own),
       add: refuseLater,
       item: refuseLater,
       hasItem: () => false,

@@ -17,9 +17,11 @@ import {
   type ReplicationRequest,
   type BackupState,
   type DeadSelection,
+  type DemandComponents,
   DemandQueue,
   type DemandReply,
   type DemandSnapshot,
+  isTicket,
   type ItemSnapshot,
   type KnownPods,
   type ReplicatedQueueEffect,
@@ -46,6 +48,10 @@ import { logLoss, logLateHandOver, scheduleLossWarning } from "./lost-items.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
 import { QueueOnDisk } from "./queue-on-disk.ts";
+import { type PodInput, ReplicatedPod, type ReplicatedPodHost } from "./replicated-pod.ts";
+import type { QueuePodEffect } from "./replication/index.ts";
+import { primaryAway } from "./sharing/queue-away.ts";
+import { nextCronEpochMs } from "../../runtime/calendar.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
 import { type PreparedDemand, isSamePrepared } from "./work-options.ts";
 
@@ -55,8 +61,10 @@ export interface DemandHostEvents {
   providersChanged(): void;
   /** A ticket has an outcome. */
   itemEnded(ticket: string, viewOf: () => ItemView): void;
-  /** Another pod has the items now, so no outcome will come from this queue. */
+  /** Some awaited outcomes will not come here, because their items have moved or are lost. */
   handedOver(): void;
+  /** A replicated queue has another primary, or its first. */
+  primaryChanged(): void;
   /** Sends a request to another pod's queue. @returns undefined if it does not respond in time. */
   requestPod(to: NodeId, request: ReplicationRequest): Promise<ReplicationResponse | undefined>;
   /** Notifies the pods that have a replica here that this pod is shutting down. */
@@ -64,6 +72,8 @@ export interface DemandHostEvents {
   /** The pods that may have the item of a repeated add. */
   knownPods(): KnownPods;
 }
+
+type Pump<Input> = Pick<BatchPump<Input, unknown>, "handle" | "later" | "flush" | "close">;
 
 /**
  * Runs the queue engine of one Demand. It supplies the time, carries out the engine's effects on
@@ -75,11 +85,17 @@ export class DemandHost implements ChannelHandler {
   readonly outcomes: OutcomeStreams;
   readonly backpressure: WorkerBackpressure;
   readonly history: QueueHistory;
+  /** Only with `durability: Replicated`. */
+  readonly pod: ReplicatedPod | undefined;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
+  /** With `durability: Replicated` it stays empty, and `#replicated` gets no input. */
   readonly #queue: DemandQueue;
   readonly #replicated: ReplicatedQueue;
-  readonly #pump: BatchPump<ReplicatedQueueInput, ReplicatedQueueEffect>;
+  /** One of the two pumps exists. `#pump` is that one, for the inputs that both engines take. */
+  readonly #ownPump: BatchPump<ReplicatedQueueInput, ReplicatedQueueEffect> | undefined;
+  readonly #podPump: BatchPump<PodInput, QueuePodEffect> | undefined;
+  readonly #pump: Pump<Extract<ReplicatedQueueInput, PodInput>>;
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
   readonly #podCalls = new PendingCalls<ReplicationResponse>();
@@ -95,48 +111,43 @@ export class DemandHost implements ChannelHandler {
     this.#components = components;
     this.#events = events;
     this.#prepared = prepared;
-    this.#queue = new DemandQueue(
-      { name: prepared.name, contract: prepared.contract.work, options: prepared.options },
-      {
-        self: components.self,
-        tickets: this.tickets,
-        random: components.random,
-        // Read on each call, because the contract of a running Demand can change.
-        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
-        compareContracts,
-        digestOf: (request) => this.#prepared.contract.resolved.request.digest(request),
-      },
-    );
-    this.outcomes = new OutcomeStreams({
-      incarnation: components.self.incarnation,
-      source: this.#queue,
-      viewOf: (item) => this.viewOf(item),
-    });
+    const isReplicated = prepared.options.queue.durability === "replicated";
+    this.#queue = this.#createQueue({ tickets: this.tickets });
     this.#replicated = new ReplicatedQueue(this.#queue, {
       ...components,
       pods: () => events.knownPods(),
     });
-    this.backpressure = new WorkerBackpressure(components, () => this.#replicated.uncommittedBytes);
-    this.history = new QueueHistory(components.wallClock.nowEpochMs());
-    this.#pump = createHostPump(this.#replicated, components, {
-      perform: (effect) => {
-        this.#perform(effect);
-      },
-      onFailure: (error, input) => {
-        this.#onFailure(error, input);
-      },
-      onRan: () => {
-        this.backpressure.update();
-        this.#recordActivity();
-      },
+    const pod = isReplicated ? this.#createPod() : undefined;
+    this.pod = pod;
+    this.outcomes = new OutcomeStreams({
+      incarnation: components.self.incarnation,
+      source: pod?.outcomes ?? this.#queue,
+      viewOf: (item) => this.viewOf(item),
+      isFromOtherPod: () => pod !== undefined && pod.queue === undefined,
     });
+    const engine = pod ?? this.#replicated;
+    this.backpressure = new WorkerBackpressure(components, () => engine.uncommittedBytes);
+    this.history = new QueueHistory(components.wallClock.nowEpochMs());
+    const handlers = { onFailure: this.#onFailure.bind(this), onRan: this.#onRan.bind(this) };
+    if (pod === undefined) {
+      const perform = this.#perform.bind(this);
+      this.#ownPump = createHostPump(this.#replicated, components, { ...handlers, perform });
+      this.#pump = this.#ownPump;
+    } else {
+      const perform = pod.perform.bind(pod);
+      this.#podPump = createHostPump(pod, components, { ...handlers, perform });
+      this.#pump = this.#podPump;
+    }
     this.#recordActivity();
     this.#restore();
   }
 
-  /** Only for reading. All changes must go through this host. */
+  /**
+   * Only for reading. All changes must go through this host. Of a replicated queue, it is empty at
+   * every pod but the primary.
+   */
   get queue(): DemandQueue {
-    return this.#queue;
+    return this.pod?.queue ?? this.#queue;
   }
 
   /** The limits on pending items and bytes. */
@@ -165,7 +176,7 @@ export class DemandHost implements ChannelHandler {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         if (refusal === undefined) disk?.releaseAdd(request.length);
-        resolve(addResultOf(reply, options));
+        resolve(addResultOf(reply, options.origin !== undefined || this.pod !== undefined));
       }, signal && { signal, onAbort: this.#abandon });
       this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
     });
@@ -185,6 +196,10 @@ export class DemandHost implements ChannelHandler {
     action: "redrive" | "discard",
     selection: DeadSelection,
   ): Promise<Result<DeadItemsResult>> {
+    if (this.pod?.isServing === false) {
+      const none = { ok: true, value: { done: 0, left: 0 } } as const;
+      return Promise.resolve(this.pod.queue === undefined ? none : this.#stalled());
+    }
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
@@ -194,47 +209,61 @@ export class DemandHost implements ChannelHandler {
     });
   }
 
+  /** Resolves when every change so far is committed, or to false if it may never be. */
+  commit(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const call = this.#calls.open(({ kind }) => resolve(kind === "committed"));
+      this.#pump.later({ type: "commit", call });
+    });
+  }
+
   /** See `ProducerService.acknowledge`. */
   acknowledge(ticket: string): void {
+    if (this.#podPump !== undefined) {
+      if (isTicket(ticket)) this.#podPump.later({ type: "acknowledgeTicket", ticket });
+      return;
+    }
     const sequence = this.sequenceOf(ticket);
-    if (sequence !== undefined) this.#pump.later({ type: "acknowledge", sequence });
+    if (sequence !== undefined) this.#ownPump?.later({ type: "acknowledge", sequence });
   }
 
   /** Subscribes to outcomes. Earlier acknowledgements count, even those of the same tick. */
   subscribe(...args: Parameters<OutcomeStreams["subscribe"]>): Unsubscribe {
+    if (args[0].submitter !== undefined) this.#podPump?.later({ type: "watchUnacknowledged" });
     this.#pump.flush();
     return this.outcomes.subscribe(...args);
   }
 
   /** The sequence that a ticket has in this queue, which may have dropped the item since. */
   sequenceOf(ticket: string): number | undefined {
+    if (this.pod !== undefined) return this.queue.sequenceOf(ticket);
     const resolved = this.tickets.resolve(ticket);
     return resolved.ok ? resolved.value : this.adoptedAs(ticket);
   }
 
   /** The item, as long as it is pending in this queue or its outcome is retained. */
   item(sequence: number): ItemView | undefined {
-    const item = this.#queue.item(sequence);
+    const item = this.queue.item(sequence);
     return item === undefined ? undefined : this.#fullViewOf(item);
   }
 
   /** Lists items in ticket order. @param page.after the last ticket of the previous page. */
   list(page: Omit<ItemsQuery, "after"> & { readonly after?: TicketParts }): ItemsPage {
-    const { items, more } = this.#queue.list(page);
+    const { items, more } = this.queue.list(page);
     return { items: items.map((item) => this.viewOf(item)), more };
   }
 
   /** Explains why the item is not moving. Undefined if this queue does not have it. */
   explain(sequence: number): ExplanationView | undefined {
     const { nowMs, nowEpochMs } = this.#clocks();
-    const explanation = this.#queue.explain(sequence, nowMs);
+    const explanation = this.queue.explain(sequence, nowMs);
     const { nodeId } = this.#components.self;
     return explanation && { ...explanationViewOf(explanation, nowEpochMs), nodeId };
   }
 
   /** The queue as the API shows it. */
   view(): DemandView {
-    const snapshot = this.#queue.snapshot(this.#components.clock.nowMs());
+    const snapshot = this.snapshot();
     const { backup, isStopping } = this.#replicated;
     return {
       ...demandViewOf(snapshot, this.contract.work),
@@ -242,18 +271,19 @@ export class DemandHost implements ChannelHandler {
       ...(backup !== undefined && {
         copy: { nodeId: backup.nodeId, items: backup.items, isWhole: backup.isComplete },
       }),
-      ...(isStopping && { isEnding: true }),
+      ...(this.pod && { replication: this.pod.view() }),
+      ...((this.pod?.isStopping ?? isStopping) && { isEnding: true }),
     };
   }
 
   /** Counters and sizes, for metrics and reports. */
   snapshot(): DemandSnapshot {
-    return this.#queue.snapshot(this.#components.clock.nowMs());
+    return (this.pod ?? this.#queue).snapshot(this.#components.clock.nowMs());
   }
 
   /** The numbers of providers, for announcements. */
   providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
-    return this.#queue.providers();
+    return this.queue.providers();
   }
 
   viewOf(item: ItemSnapshot): ItemView {
@@ -338,12 +368,13 @@ export class DemandHost implements ChannelHandler {
 
   /** The replica of the queue at another pod, if there is one. */
   get backup(): BackupState | undefined {
-    return this.#replicated.backup;
+    return (this.pod ?? this.#replicated).backup;
   }
 
   /** What would be lost if this process or its pod ended now. */
   get exposure(): QueueExposure {
-    const { unsavedItems, predecessors } = this.#replicated;
+    const { predecessors } = this.#replicated;
+    const unsavedItems = this.pod?.queue?.openItems ?? this.#replicated.unsavedItems;
     const takenOver = predecessors.map(({ nodeId, incarnation }) => `${nodeId}/${incarnation}`);
     return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
   }
@@ -360,38 +391,38 @@ export class DemandHost implements ChannelHandler {
 
   /** Updates the list of other pods that have a queue of the Demand. */
   podsChanged(pods: readonly OtherPod[]): void {
-    this.#pump.handle({ type: "pods", pods });
+    this.#ownPump?.handle({ type: "pods", pods });
   }
 
   /** Another pod is shutting down. */
   podStopping(nodeId: NodeId): void {
-    this.#pump.handle({ type: "podStopping", nodeId });
+    this.#ownPump?.handle({ type: "podStopping", nodeId });
   }
 
   /** The channel from this pod to another pod was lost. */
   podLost(nodeId: NodeId): void {
-    this.#pump.handle({ type: "podLost", nodeId });
+    this.#ownPump?.handle({ type: "podLost", nodeId });
   }
 
   /** The channel from another pod to this pod was lost. */
   primaryLost(nodeId: NodeId): void {
     // Queued behind that pod's last requests.
-    this.#pump.later({ type: "primaryLost", nodeId });
+    this.#ownPump?.later({ type: "primaryLost", nodeId });
   }
 
   /** Drops the replicas of other pods' queues. @returns whether there were any. */
   dropReplicas(): boolean {
     const { hasReplicas } = this.#replicated;
-    if (hasReplicas) this.#pump.handle({ type: "dropReplicas" });
+    if (hasReplicas) this.#ownPump?.handle({ type: "dropReplicas" });
     return hasReplicas;
   }
 
   get bytes(): DemandQueue["bytes"] {
-    return this.#queue.bytes;
+    return (this.pod ?? this.#queue).bytes;
   }
 
   get lacksMemory(): boolean {
-    return this.#queue.lacksMemory(this.#components.clock.nowMs());
+    return this.queue.lacksMemory(this.#components.clock.nowMs());
   }
 
   /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
@@ -405,12 +436,13 @@ export class DemandHost implements ChannelHandler {
     peer: WorkPeer,
     request: ReplicationRequest,
   ): Promise<ReplicationResponse | undefined> {
+    if (this.#ownPump === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       const call = this.#podCalls.open((response) => {
         resolve("case" in response ? response : undefined);
       });
       const memory = this.#components.memory?.level ?? "ok";
-      this.#pump.later({ type: "podRequest", peer, call, request, memory });
+      this.#ownPump?.later({ type: "podRequest", peer, call, request, memory });
     });
   }
 
@@ -426,26 +458,81 @@ export class DemandHost implements ChannelHandler {
   drain(): Promise<void> {
     this.stopping();
     this.#pump.handle({ type: "drain" });
-    this.#pump.handle({ type: "handOver" });
+    this.#ownPump?.handle({ type: "handOver" });
     return this.#drained.promise.finally(
-      scheduleLossWarning(this.name, this.#replicated, this.#components),
+      scheduleLossWarning(this.name, this.pod ?? this.#replicated, this.#components),
     );
   }
 
   /** Ends every pending item with `code`, and closes the host. */
   close(code: SystemCode, reason: string): void {
-    if (code === "SHUTDOWN") logLoss(this.name, this.#replicated, this.#components);
+    if (code === "SHUTDOWN") logLoss(this.name, this.pod ?? this.#replicated, this.#components);
     this.#itemsSurvive = code === "SHUTDOWN" && this.#queue.isOnDisk;
-    this.#pump.handle({ type: "close", code, reason });
+    this.#ownPump?.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.clear();
     this.#pump.close();
+    this.pod?.close();
+    // A replicated queue may go on at another pod, so its workers keep their leases.
+    if (this.pod) for (const it of this.backpressure.channels) this.#components.channels.close(it);
     this.backpressure.close();
     this.#calls.closeAll();
     this.#podCalls.closeAll();
     this.#drained.resolve();
   }
 
+  #createQueue(own: Pick<DemandComponents, "tickets" | "queueId">): DemandQueue {
+    const { name, contract, options } = this.#prepared;
+    const { self, random, wallClock } = this.#components;
+    const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
+    return new DemandQueue(
+      { name, contract: contract.work, options },
+      {
+        ...own,
+        self,
+        random,
+        // Only the primary runs schedules.
+        ...(own.queueId !== undefined && { calendar }),
+        // Read on each call, because the contract of a running Demand can change.
+        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
+        compareContracts,
+        digestOf: (request) => this.contract.resolved.request.digest(request),
+      },
+    );
+  }
+
+  #createPod(): ReplicatedPod {
+    const host: ReplicatedPodHost = {
+      name: this.name,
+      emptyQueue: this.#queue,
+      options: () => this.#prepared.options,
+      createQueue: (queueId, tickets) => this.#createQueue({ queueId, tickets }),
+      later: (input) => this.#podPump?.later(input),
+      perform: (effect) => this.#perform(effect),
+      addedItemEnded: (entry) => {
+        this.outcomes.append(entry);
+        this.#events.itemEnded(entry.item.ticket, () => this.viewOf(entry.item));
+      },
+      primaryChanged: () => this.#events.primaryChanged(),
+    };
+    return new ReplicatedPod(host, this.#components);
+  }
+
+  #onRan(): void {
+    this.backpressure.update();
+    this.#recordActivity();
+    if (this.pod?.isDrained === true) this.#drained.resolve();
+    if (this.pod?.takeMissingItems() !== true) return;
+    // Those who await them look them up, and so learn why.
+    this.#events.handedOver();
+    this.outcomes.notifyMoved();
+  }
+
+  #stalled(): Result<never> {
+    return { ok: false, refusal: primaryAway(this.#components.self.nodeId) };
+  }
+
   #change(type: "cancel" | "redrive", sequence: number): Promise<Result<ItemView>> {
+    if (this.pod?.isServing === false) return Promise.resolve(this.#stalled());
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
         const changed = reply.kind === "cancelled" || reply.kind === "redriven";
@@ -460,7 +547,7 @@ export class DemandHost implements ChannelHandler {
   /** The view with the attempts and a dead item's request, which lists and streams leave out. */
   #fullViewOf(item: ItemSnapshot): ItemView {
     const clocks = this.#clocks();
-    const details = this.#queue.details(item.sequence, clocks.nowMs);
+    const details = this.queue.details(item.sequence, clocks.nowMs);
     const offsetMs = clocks.nowEpochMs - clocks.nowMs;
     return {
       ...itemViewOf(item, this.name, clocks),
@@ -470,8 +557,8 @@ export class DemandHost implements ChannelHandler {
   }
 
   #recordActivity(): void {
-    const times = this.#queue.takeTimes();
-    const tally = this.#queue.tally();
+    const times = this.queue.takeTimes();
+    const tally = (this.pod ?? this.#queue).tally();
     // After a hand-over the other pod counts these items.
     const own = this.isHandedOver ? { ...tally, waiting: 0, running: 0 } : tally;
     this.history.record(own, times, this.#components.wallClock.nowEpochMs());
@@ -493,7 +580,7 @@ export class DemandHost implements ChannelHandler {
     if (items.length === 0) return;
     const { logger } = this.#components;
     logger.info({ demand: this.name, items: items.length }, "restoring a queue from disk");
-    this.#pump.handle({ type: "restored", items });
+    this.#ownPump?.handle({ type: "restored", items });
     for (const { record } of items) {
       const sequence = this.#queue.adoptedRecordSequence(record.ticket);
       if (sequence !== undefined) this.#disk?.setTicket(sequence, record.ticket);
@@ -512,7 +599,7 @@ export class DemandHost implements ChannelHandler {
     switch (effect.type) {
       case "writeLog":
         void this.#disk?.write(effect).then((succeeded) => {
-          this.#pump.later({ type: "written", write: effect.write, succeeded });
+          this.#ownPump?.later({ type: "written", write: effect.write, succeeded });
         });
         break;
       case "send":
@@ -531,7 +618,8 @@ export class DemandHost implements ChannelHandler {
         break;
       case "outcome":
         if (this.#itemsSurvive) break;
-        this.outcomes.append(effect);
+        // An outcome of a replicated queue goes to the streams of the pod that added the item.
+        if (this.pod === undefined) this.outcomes.append(effect);
         this.#events.itemEnded(effect.item.ticket, () => this.#fullViewOf(effect.item));
         break;
       case "providersChanged":
@@ -545,7 +633,7 @@ export class DemandHost implements ChannelHandler {
       }
       case "sendRequest":
         void this.#events.requestPod(effect.to, effect.request).then((response) => {
-          this.#pump.later({ type: "podResponse", call: effect.call, response });
+          this.#ownPump?.later({ type: "podResponse", call: effect.call, response });
         });
         break;
       case "sendResponse":
@@ -578,7 +666,7 @@ export class DemandHost implements ChannelHandler {
   /**
    * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
    */
-  #onFailure(error: unknown, input: ReplicatedQueueInput | undefined): void {
+  #onFailure(error: unknown, input: ReplicatedQueueInput | PodInput | undefined): void {
     const { channels, logger } = this.#components;
     if (input?.type === "message") {
       channels.fail(input.channelId, error);
@@ -592,12 +680,12 @@ export class DemandHost implements ChannelHandler {
   }
 }
 
-/** Converts the engine's reply to an add. */
+/** Converts the engine's reply to an add. @param mayOutlive the item may survive this host. */
 function addResultOf(
   reply: DemandReply | NoReply,
-  { origin }: AddOptions,
+  mayOutlive: boolean,
 ): Result<Pick<ItemView, "ticket" | "state">> {
-  if (reply.kind !== "added") return refusalOf(reply, origin === undefined ? noReply : uncommitted);
+  if (reply.kind !== "added") return refusalOf(reply, mayOutlive ? uncommitted : noReply);
   return { ok: true, value: { ticket: reply.ticket, state: reply.state } };
 }
 

@@ -50,6 +50,7 @@ export interface DemandsComponents extends HostComponents {
     request: ReplicationRequest,
   ) => ReturnType<DemandHostEvents["requestPod"]>;
   readonly announceShutdown: (demand: string) => void;
+  readonly primaryChanged: (demand: string) => void;
   readonly knownPods: (demand: string) => KnownPods;
   /**
    * Closes a Demand as soon as it is removed from the configuration. This is for programs that
@@ -176,6 +177,18 @@ export class Demands {
     return ended === undefined ? this.item(ticket) : { ok: true, value: ended };
   }
 
+  /** Waits if the outcome of a replicated queue's item will arrive at this pod. */
+  async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
+    const { waiters } = this.#components;
+    const isAwaited = this.podOf(ticket)?.awaits(ticket) === true && !waiters.isFull;
+    return isAwaited ? waiters.wait(ticket, waitMs, signal) : undefined;
+  }
+
+  /** Undefined unless the ticket is valid and its Demand has a replicated queue. */
+  podOf(ticket: string): DemandHost["pod"] {
+    return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "")?.pod;
+  }
+
   cancel(ticket: string): Promise<Result<ItemView>> {
     const found = this.find(ticket);
     if (!found.ok) return Promise.resolve(found);
@@ -282,7 +295,8 @@ export class Demands {
     // Dead items count, because they can still be redriven.
     const items = pendingItems + counts.dead;
     // Ended items keep the Demand alive too, because their outcomes may still be fetched.
-    if (Object.values(counts).every((count) => count === 0)) {
+    // The pods of a replicated queue must drop it together, and only the primary knows its items.
+    if (host.pod === undefined && Object.values(counts).every((count) => count === 0)) {
       this.#drop(host);
       return;
     }
@@ -296,6 +310,7 @@ export class Demands {
     this.#hosts.delete(host.name);
     host.close("DEMAND_REMOVED", `the Demand ${host.name} was removed`);
     host.outcomes.end();
+    if (host.pod !== undefined) this.#components.waiters.wakeAll();
   }
 
   #apply(demand: PreparedDemand): void {
@@ -314,6 +329,11 @@ export class Demands {
         },
         handedOver: () => {
           // Each waiter repeats its lookup. Those of this Demand then wait at the other pod.
+          this.#components.waiters.wakeAll();
+        },
+        primaryChanged: () => {
+          this.#components.primaryChanged(demand.name);
+          this.#components.onChange();
           this.#components.waiters.wakeAll();
         },
         requestPod: (nodeId, request) =>
@@ -335,6 +355,12 @@ export class Demands {
     if (this.#isClosed) return shuttingDown;
     const host = this.#hosts.get(parts.demand);
     if (host === undefined) return this.#unknown(parts.demand);
+    if (host.pod !== undefined) {
+      const sequence = host.sequenceOf(ticket) ?? 0;
+      const item = host.item(sequence);
+      if (item === undefined) return { ok: false, refusal: host.pod.whyMissing(parts) };
+      return { ok: true, value: { host, sequence, item } };
+    }
     const resolved = host.tickets.resolve(ticket, parts);
     // The ticket is from another pod or an earlier process. This queue may have adopted its item.
     if (!resolved.ok && resolved.refusal.code !== "QUEUE_LOST") return resolved;
@@ -362,8 +388,13 @@ export class Demands {
   }
 }
 
-/** A removed Demand that is added again with other message types is a new Demand. */
-function isContinuedBy({ removedUntilMs, contract }: DemandHost, demand: PreparedDemand): boolean {
+/**
+ * A removed Demand that is added again with other message types is a new Demand. So is one whose
+ * durability differs in `Replicated`, which cannot be changed: it was deleted and made anew.
+ */
+function isContinuedBy(host: DemandHost, demand: PreparedDemand): boolean {
+  const { removedUntilMs, contract, pod } = host;
+  if ((pod !== undefined) !== (demand.options.queue.durability === "replicated")) return false;
   const [before, now] = [contract.work, demand.contract.work];
   const hasSameRoute = before.request === now.request && before.response === now.response;
   return removedUntilMs === Infinity || hasSameRoute;

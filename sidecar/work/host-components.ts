@@ -6,6 +6,8 @@ import type { ItemTimes, Tickets } from "./engine/index.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { type TickScheduler, realTickScheduler } from "../peers/transport/index.ts";
 import type { Channels } from "../peers/channels.ts";
+import type { Neighbourhood } from "../peers/neighbourhood.ts";
+import type { AuthorityLink } from "../../runtime/pure/term-authority.ts";
 import { availableParallelism } from "node:os";
 import { type BatchEngine, BatchPump, type BatchPumpComponents } from "../../runtime/batch-pump.ts";
 
@@ -62,6 +64,9 @@ export interface HostComponents {
   /** The maximum number of inputs in one tick of an engine. @default 32, or 1,024 with one core */
   readonly maxInputsPerTick?: number;
   readonly channels: Channels;
+  readonly neighbourhood: Pick<Neighbourhood, "want" | "connections">;
+  /** Names the primaries of replicated queues. Without it, they never get one. */
+  readonly authority?: AuthorityLink | undefined;
   /** If absent, memory never counts as low. */
   readonly memory?: MemoryAlarm;
   /** The memory for what peers have sent and this node has not passed on yet. */

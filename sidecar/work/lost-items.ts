@@ -5,6 +5,8 @@ import type { HostComponents } from "./host-components.ts";
 /** Another pod has usually offered to take the queue within this time. */
 const warnAfterMs = 1_000;
 
+type Exposed = Pick<ReplicatedQueue, "unsavedItems" | "hasSuccessor">;
+
 type Components = Pick<HostComponents, "logger" | "timers">;
 
 /**
@@ -12,11 +14,7 @@ type Components = Pick<HostComponents, "logger" | "timers">;
  * wait is over.
  * @returns a function that cancels the warning.
  */
-export function scheduleLossWarning(
-  demand: string,
-  queue: ReplicatedQueue,
-  components: Components,
-) {
+export function scheduleLossWarning(demand: string, queue: Exposed, components: Components) {
   return components.timers.after(warnAfterMs, () => {
     const items = queue.unsavedItems;
     if (items === 0 || queue.hasSuccessor) return;
@@ -29,7 +27,7 @@ export function scheduleLossWarning(
 }
 
 /** Logs the items that are lost because the process is exiting. */
-export function logLoss(demand: string, queue: ReplicatedQueue, { logger }: Components): void {
+export function logLoss(demand: string, queue: Exposed, { logger }: Components): void {
   const items = queue.unsavedItems;
   const message = "unfinished items are lost: no other pod of the Demand took them over";
   if (items > 0) logger.warn({ demand, items }, message);

@@ -2,6 +2,7 @@
 import type { DemandSnapshot, DemandTotals, ItemTimes } from "./engine/index.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
+import type { ReplicationView } from "./work-service.ts";
 
 const demand = ["demand"] as const;
 
@@ -126,10 +127,22 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "Results and other calls that came after the lease had ended. They were ignored.",
     labels: demand,
   },
-  copied: {
+  primary: {
     kind: "gauge",
-    name: "spillway_demand_copied",
-    help: "1 while another pod has a copy of the queue, else 0. Only with durability Copy.",
+    name: "spillway_demand_primary",
+    help: "1 at the primary of a Replicated queue, and 0 at its other pods, which count no items.",
+    labels: demand,
+  },
+  term: {
+    kind: "gauge",
+    name: "spillway_demand_term",
+    help: "The latest term of a Replicated queue that this pod knows. 0 before the first.",
+    labels: demand,
+  },
+  redundant: {
+    kind: "gauge",
+    name: "spillway_demand_redundant",
+    help: "Only at the primary of a Replicated queue: 1 while its backup has every change, else 0.",
     labels: demand,
   },
   deadLettersDropped: {
@@ -203,6 +216,8 @@ const demandGauges = [
   "deficit",
 ] as const satisfies readonly (keyof NodeHandles)[];
 
+const replicationGauges = ["primary", "term", "redundant"] as const;
+
 /** @returns a listener that records the times of a Demand's items in the histograms. */
 export function observeItemTimes(handles: NodeHandles): (name: string, times: ItemTimes) => void {
   return (name, { waitedMs, ranMs }) => {
@@ -219,17 +234,19 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
   const previousTotals = new Map<string, DemandTotals>();
   metrics.onCollect(() => {
     handles.items.reset();
-    handles.copied.reset();
-    for (const key of demandGauges) handles[key].reset();
+    for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
     for (const [name, host] of node.demands.hosts) {
       const snapshot = host.snapshot();
+      count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
+      previousTotals.set(name, snapshot.totals);
+      const replication = host.pod?.view();
+      if (replication !== undefined) setReplication(handles, name, replication);
+      if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
       }
       const gauges = gaugesOf(snapshot, host.queueLimits);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
-      count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
-      previousTotals.set(name, snapshot.totals);
     }
     handles.running.reset();
     handles.slots.reset();
@@ -241,6 +258,13 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
     handles.neighbours.set({}, node.neighbourhood.neighbours().length);
     handles.connections.set({}, node.neighbourhood.connections().length);
   });
+}
+
+function setReplication(handles: NodeHandles, name: string, view: ReplicationView): void {
+  const labels = { demand: name };
+  handles.primary.set(labels, Number(view.role === "primary"));
+  handles.term.set(labels, view.term ?? 0);
+  if (view.isRedundant !== undefined) handles.redundant.set(labels, Number(view.isRedundant));
 }
 
 function gaugesOf(

@@ -27,7 +27,8 @@ import { prepareWork } from "./work-options.ts";
 import type { WorkResources } from "./work-resource.ts";
 import type { WorkService } from "./work-service.ts";
 
-export interface NodeComponents extends Omit<HostComponents, "tickets" | "channels"> {
+export interface NodeComponents
+  extends Omit<HostComponents, "tickets" | "channels" | "neighbourhood"> {
   /** The caller creates and closes it, because shared sessions use it too. */
   readonly neighbourhood: Neighbourhood;
   /** The identity of the node. */
@@ -112,6 +113,9 @@ export class Node {
       requestPod: (queue, request) => this.sharing.requestPod(queue, request),
       announceShutdown: (demand) => {
         this.sharing.announceShutdown(demand);
+      },
+      primaryChanged: (demand) => {
+        this.sharing.primaryChanged(demand);
       },
       knownPods: (demand) => this.sharing.knownPods(demand, this.#expectsPods()),
     });
@@ -229,14 +233,14 @@ export class Node {
   #candidatesFor(contract: WorkContract): Candidate[] {
     const route = routeHash(this.#components.self.namespace, contract.request, contract.response);
     const found: Candidate[] = this.#ownDemands()
-      .filter((demand) => demand.routeHash === route)
+      .filter((demand) => isOffered(demand, route))
       .map((demand) => candidateOf(this.#components.self, demand));
     for (const neighbour of this.neighbourhood.neighbours()) {
       const { nodeId, incarnation } = neighbour;
       if (incarnation !== undefined) {
         const isUnverified = isOnlyAnnounced(neighbour);
         for (const demand of neighbour.demands ?? []) {
-          if (demand.routeHash !== route) continue;
+          if (!isOffered(demand, route)) continue;
           found.push({ ...candidateOf({ nodeId, incarnation }, demand), isUnverified });
         }
       }
@@ -287,7 +291,10 @@ export class Node {
     const { namespace } = this.#components.self;
     return this.demands.configured.map((host) => {
       const { desired, max, connected } = host.providers();
+      const term = host.pod?.queue && host.pod.term;
       return create(DemandSummarySchema, {
+        isReplicated: host.pod !== undefined,
+        ...(term && { queueId: term.queueId, primarySince: term.primarySince }),
         routeHash: routeHash(namespace, host.contract.work.request, host.contract.work.response),
         name: host.name,
         desiredProviders: desired,
@@ -336,7 +343,9 @@ export class Node {
 
 /** Combines the queues and pools of a node, and the queues of other pods, into one service. */
 export function createWorkService({ demands, capabilities, sharing }: Node): WorkService {
-  const { items, allQueues } = sharing;
+  const { items, allQueues, primaries } = sharing;
+  const byTicket = (ticket: string) => (demands.podOf(ticket) ? primaries : items);
+  const byName = (demand: string) => (demands.hosts.get(demand)?.pod ? primaries : allQueues);
   return {
     contractOf(kind, name) {
       const hosts = kind === "demand" ? demands.hosts : capabilities.hosts;
@@ -344,17 +353,18 @@ export function createWorkService({ demands, capabilities, sharing }: Node): Wor
     },
     demands: () => demands.demands(),
     demand: (name) => demands.demand(name),
+    describe: (own) => primaries.describe(own),
     add: (...args) => demands.add(...args),
-    item: (ticket) => items.item(ticket),
-    hasItem: (ticket) => demands.item(ticket).ok,
+    item: (ticket) => byTicket(ticket).item(ticket),
+    hasItem: (ticket) => demands.podOf(ticket)?.awaits(ticket) ?? demands.item(ticket).ok,
     addsMayWait: (demand) => demands.hosts.get(demand)?.queueLimits.overflow === "wait",
-    items: (...args) => allQueues.items(...args),
-    explain: (ticket) => items.explain(ticket),
-    waitForItem: (...args) => items.waitForItem(...args),
-    cancel: (ticket) => items.cancel(ticket),
-    redrive: (ticket) => items.redrive(ticket),
+    items: (...args) => byName(args[0]).items(...args),
+    explain: (ticket) => byTicket(ticket).explain(ticket),
+    waitForItem: (...args) => byTicket(args[0]).waitForItem(...args),
+    cancel: (ticket) => byTicket(ticket).cancel(ticket),
+    redrive: (ticket) => byTicket(ticket).redrive(ticket),
     deadItems: (demand, action, query, scope) =>
-      (scope === "pod" ? demands : allQueues).deadItems(demand, action, query),
+      (scope === "pod" ? demands : byName(demand)).deadItems(demand, action, query),
     subscribeOutcomes: (...args) => demands.subscribeOutcomes(...args),
     acknowledge: (...args) => demands.acknowledge(...args),
     countReader: (...args) => demands.countReader(...args),
@@ -382,6 +392,11 @@ function reportConnection(pool: CapabilityHost, { peer, rttMs }: PeerConnection)
   }
 }
 
+/** Of a replicated queue, only the primary takes workers. */
+function isOffered(demand: DemandSummary, route: bigint): boolean {
+  return demand.routeHash === route && (!demand.isReplicated || demand.primarySince > 0);
+}
+
 function candidateOf(
   { nodeId, incarnation }: { readonly nodeId: NodeId; readonly incarnation: number },
   demand: DemandSummary,
@@ -393,5 +408,6 @@ function candidateOf(
     desired: demand.desiredProviders,
     max: demand.maxProviders,
     connected: demand.connectedProviders,
+    ...(demand.isReplicated && { term: { queueId: demand.queueId, number: demand.primarySince } }),
   };
 }

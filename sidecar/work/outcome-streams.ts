@@ -13,6 +13,8 @@ export interface OutcomeStreamsComponents {
   readonly incarnation: number;
   readonly source: OutcomeSource;
   readonly viewOf: (item: ItemSnapshot) => ItemView;
+  /** See `OutcomeEvent`. @default false */
+  readonly isFromOtherPod?: () => boolean;
 }
 
 interface Subscriber {
@@ -92,7 +94,8 @@ export class OutcomeStreams {
 
   #eventOf({ number, item }: OutcomeEntry): OutcomeEvent {
     const id = `${this.#idPrefix}-${number.toString(36)}`;
-    return { id, item: this.#components.viewOf(item), submitter: item.submitter };
+    const event = { id, item: this.#components.viewOf(item), submitter: item.submitter };
+    return this.#components.isFromOtherPod?.() ? { ...event, isFromOtherPod: true } : event;
   }
 
   #numberOf(id: string): number {

@@ -280,6 +280,8 @@ export interface OutcomeEvent {
   readonly item: ItemView;
   /** The name of the sender that added the item. */
   readonly submitter?: string | undefined;
+  /** The queue is at another pod, so `countReader` does not slow its workers. */
+  readonly isFromOtherPod?: boolean;
 }
 
 /** Ends a subscription. Idempotent. */
@@ -289,6 +291,8 @@ export type Unsubscribe = () => void;
 export interface ProducerService {
   demands(): readonly DemandView[];
   demand(name: string): Result<DemandView>;
+  /** Completes a view of `demands` or `demand` with the numbers of its primary, if it has one. */
+  describe(own: DemandView): Promise<DemandView>;
   /**
    * Adds an item. With overflow `wait`, it resolves when the queue has capacity or `signal` aborts.
    * The caller must have checked `request` against the Demand's current contract.
@@ -309,7 +313,7 @@ export interface ProducerService {
    * UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
    */
   item(ticket: string): Promise<Result<ItemView>>;
-  /** Whether this pod's own queue has the item, so that `subscribeOutcomes` reports its outcome. */
+  /** Whether `subscribeOutcomes` at this pod will report the outcome of this unfinished item. */
   hasItem(ticket: string): boolean;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;

@@ -41,6 +41,11 @@ export class WorkerBackpressure {
     this.#memory = components.receiveBudget.open();
   }
 
+  /** The open channels of the queue's workers. */
+  get channels(): ReadonlySet<ChannelId> {
+    return this.#channels;
+  }
+
   channelOpened(channel: ChannelId): void {
     this.#channels.add(channel);
   }

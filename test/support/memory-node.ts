@@ -120,6 +120,10 @@ export class MemoryNode implements NodeService, WorkService {
     ];
   }
 
+  describe(own: DemandView): Promise<DemandView> {
+    return Promise.resolve(own);
+  }
+
   demand(name: string): Result<DemandView> {
     const [view] = this.demands();
     return name === this.#options.demand && view !== undefined

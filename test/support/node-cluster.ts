@@ -13,6 +13,7 @@ import { Node } from "../../sidecar/work/node.ts";
 import type { QueueRoster, WorkResources } from "../../sidecar/work/work-resource.ts";
 import { type Logger, silentLogger } from "../../runtime/index.ts";
 import { ConnectionManager } from "../../sidecar/peers/transport/index.ts";
+import { MemoryAuthority } from "./memory-authority.ts";
 import { MemoryNetwork } from "./memory-network.ts";
 import { compileProto } from "./compile-proto.ts";
 import { settingsOf } from "./engine-options.ts";
@@ -67,6 +68,8 @@ export interface ClusterNodeSpec {
     /** Outcomes kept. */
     readonly kept?: number;
     readonly durability?: "replicated" | "disk";
+    /** Further settings. */
+    readonly more?: object;
     /** As `spillway up` gives it. */
     readonly roster?: QueueRoster;
   })[];
@@ -86,6 +89,8 @@ export interface ClusterNodeSpec {
   readonly openStore?: () => QueueStore;
   /** That disk outlives the pod; taken at the start. */
   readonly isPersistent?: boolean;
+  /** It is the pod of a Job, and never primary or backup; taken at the start. */
+  readonly isJob?: boolean;
   /** Taken at the start. @default nobody reads its log */
   readonly logger?: Logger;
 }
@@ -126,6 +131,7 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
         paused,
         retention: { maxItems: kept },
         ...(durability && { queue: { durability } }),
+        ...it.more,
       };
       const settings = settingsOf(demandSettings, written);
       return { name, contract: contractOf(it), settings, roster: it.roster };
@@ -163,6 +169,12 @@ export class NodeCluster {
     certificateTtlMs: () => this.certificateTtlMs,
   });
   readonly random = new SeededRandom(1);
+  /** It learns that a node was killed only from `authority.end`. */
+  readonly authority = new MemoryAuthority({
+    nowMs: () => this.time.nowMs(),
+    nowEpochMs: () => this.nowEpochMs(),
+    after: (delayMs, callback) => this.time.after(delayMs, callback),
+  });
   /** What nodes were told of contracts that do not fit, in order. */
   readonly incompatible: (Incompatible & { readonly nodeId: string })[] = [];
   #starts = 0;
@@ -187,6 +199,7 @@ export class NodeCluster {
       self,
       neighbourhood: new Neighbourhood({ ...components, self, transport }),
       receiveBudget: transport.receiveBudget,
+      authority: this.authority.linkOf(nodeId, self.incarnation, { canKeep: !spec.isJob }),
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,

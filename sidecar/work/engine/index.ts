@@ -101,6 +101,7 @@ export type {
   OutcomeEntry,
   ProviderSnapshot,
   QueueExposure,
+  QueueTally,
 } from "./snapshot.ts";
 export {
   droppedOutcome,

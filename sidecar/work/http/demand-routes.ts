@@ -6,7 +6,7 @@ import { resultOf } from "../item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { paginate, type PageQuery } from "../../http/page.ts";
-import type { ItemState, ItemsPage } from "../work-service.ts";
+import type { ItemState, ItemsPage, QueueScope } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -73,6 +73,24 @@ const demandSchema = {
       required: ["nodeId", "items", "isWhole"],
       properties: { nodeId: text, items: number, isWhole: { type: "boolean" } },
     },
+    replication: {
+      type: "object",
+      description:
+        "Only with `durability: Replicated`: this pod's role, and the term with its primary and " +
+        "backup. `isRedundant`: the backup has every acknowledged change. `isStalled`: the " +
+        "primary waits for a silent backup. `countsFrom` names the primary that the numbers of " +
+        "this response are from. If it is absent, no primary responded and they mean nothing.",
+      required: ["role"],
+      properties: {
+        role: { type: "string", enum: ["primary", "backup", "forwarder"] },
+        term: { type: "integer" },
+        primary: text,
+        backup: text,
+        isRedundant: { type: "boolean" },
+        isStalled: { type: "boolean" },
+        countsFrom: text,
+      },
+    },
     isEnding: {
       type: "boolean",
       description: "The pod is shutting down, and another one will continue the queue.",
@@ -101,7 +119,12 @@ const demandSchema = {
 
 const demandParams = closedObject({ demand: nameSchema }, ["demand"]);
 
-export function listDemandsRoute(app: FastifyInstance, context: WorkContext): void {
+/** @param scope with `pod`, only its primary shows the numbers of a replicated queue. */
+export function listDemandsRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  scope: QueueScope = "pod",
+): void {
   app.route<{ Querystring: PageQuery }>({
     method: "GET",
     url: "/v1/demands",
@@ -125,7 +148,9 @@ export function listDemandsRoute(app: FastifyInstance, context: WorkContext): vo
         ({ name }) => name,
         request.query,
       );
-      return reply.send({ demands: entries, next });
+      if (scope === "pod") return reply.send({ demands: entries, next });
+      const demands = await Promise.all(entries.map((own) => context.node.work.describe(own)));
+      return reply.send({ demands, next });
     },
   });
 }
@@ -147,7 +172,8 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
     },
     handler: async (request, reply) => {
       const found = context.node.work.demand(request.params.demand);
-      return found.ok ? reply.send(found.value) : sendProblem(reply, found.refusal);
+      if (!found.ok) return sendProblem(reply, found.refusal);
+      return reply.send(await context.node.work.describe(found.value));
     },
   });
 }
@@ -277,7 +303,7 @@ function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
 }
 
 export function demandRoutes(app: FastifyInstance, context: StreamingContext): void {
-  listDemandsRoute(app, context);
+  listDemandsRoute(app, context, "demand");
   getDemandRoute(app, context);
   itemsRoute(app, context);
   outcomesRoute(app, context);

@@ -1,6 +1,7 @@
 /** Encodes, decodes and validates the messages between the queues of one Demand. */
 import { create, type JsonObject, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import {
+  type Described,
   type Explained,
   type FromQueue,
   FromQueueSchema,
@@ -22,7 +23,7 @@ import {
   countErrorChars,
 } from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
-import type { ExplanationView } from "../work-service.ts";
+import type { DemandView, ExplanationView } from "../work-service.ts";
 import { tryDecode } from "./try-decode.ts";
 import { decodeToQueue, encodeHotRecords } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
@@ -176,10 +177,25 @@ function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["fac
 }
 
 /** @returns undefined for an empty code, which means that the pod does not have the item. */
-export function refusalOf({ code, detail, retryAfterMs }: Refused): Refusal | undefined {
+export function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal | undefined {
   if (code === "") return undefined;
   const retry = retryAfterMs === undefined ? {} : { retryAfterMs };
-  return { code: isProblem(code) ? code : "INTERNAL", detail, ...retry };
+  return {
+    code: isProblem(code) ? code : "INTERNAL",
+    detail,
+    ...retry,
+    ...(fieldPath && { fieldPath }),
+  };
+}
+
+/** @returns undefined unless it is the view of a primary. The route's schema checks the rest. */
+export function describedView({ json }: Described): DemandView | undefined {
+  try {
+    const view = JSON.parse(json) as DemandView;
+    return view.replication?.role === "primary" ? view : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function isProblem(code: string): code is ProblemCode {

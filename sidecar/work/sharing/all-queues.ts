@@ -10,7 +10,8 @@ import type { Demands } from "../demands.ts";
 import { mergePages } from "../item-pages.ts";
 import { itemViewOfMessage } from "../messages/item-messages.ts";
 import type { DeadItemsQuery, DeadItemsResult, ItemsPage, ItemsQuery } from "../work-service.ts";
-import type { QueueClient } from "./queue-client.ts";
+import type { QueueRequest } from "../messages/queue-messages.ts";
+import type { CallResult, QueueClient } from "./queue-client.ts";
 import type { OtherQueue, QueueDirectory } from "./queue-directory.ts";
 
 export interface AllQueuesComponents {
@@ -89,25 +90,42 @@ export class AllQueues {
   async #pageOf(queue: OtherQueue, query: ItemsQuery): Promise<ItemsPage | undefined> {
     const { clientFor, wallClock } = this.#components;
     const response = await clientFor(queue).request({ case: "list", value: query });
-    if (response?.case !== "page") return undefined;
-    const nowEpochMs = wallClock.nowEpochMs();
-    const items = response.value.items.flatMap((message) => {
-      const item = itemViewOfMessage(message, queue.demand, nowEpochMs);
-      // Lists do not have the request and the attempts of an item.
-      return item === undefined ? [] : [{ ...item, request: undefined, lastAttempts: undefined }];
-    });
-    return { items, more: response.value.more };
+    return pageOf(response, queue.demand, wallClock.nowEpochMs());
   }
 
   async #deadItemsOf(
     queue: OtherQueue,
     action: Action,
-    { tickets = [], ...query }: DeadItemsQuery,
+    query: DeadItemsQuery,
   ): Promise<DeadItemsResult | undefined> {
-    const value = { ...query, tickets: [...tickets], discard: action === "discard" };
-    const response = await this.#components.clientFor(queue).request({ case: "deadItems", value });
+    const response = await this.#components
+      .clientFor(queue)
+      .request(deadItemsRequest(action, query));
     return response?.case === "deadItemsDone" ? response.value : undefined;
   }
+}
+
+/** @returns undefined if the response is not a page. */
+export function pageOf(
+  response: CallResult,
+  demand: string,
+  nowEpochMs: number,
+): ItemsPage | undefined {
+  if (response?.case !== "page") return undefined;
+  const items = response.value.items.flatMap((message) => {
+    const item = itemViewOfMessage(message, demand, nowEpochMs);
+    // Lists do not have the request and the attempts of an item.
+    return item === undefined ? [] : [{ ...item, request: undefined, lastAttempts: undefined }];
+  });
+  return { items, more: response.value.more };
+}
+
+export function deadItemsRequest(
+  action: Action,
+  { tickets = [], ...query }: DeadItemsQuery,
+): QueueRequest {
+  const value = { ...query, tickets: [...tickets], discard: action === "discard" };
+  return { case: "deadItems", value };
 }
 
 function unavailablePodsOf(nodeIds: readonly NodeId[]): Pick<ItemsPage, "unavailablePods"> {

@@ -1,7 +1,6 @@
 /** The reasons for `QUEUE_AWAY`, which means that an item was not found but may still exist. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Refusal } from "../../http/refusal.ts";
-import type { DemandHost } from "../demand-host.ts";
 import type { QueuesOfDemand } from "./queue-directory.ts";
 
 /** The maximum number of pods that one refusal lists. */
@@ -29,6 +28,16 @@ const onUnknownClaim = away(
     "had a claim, look for the event ItemsLost.",
 );
 
+/** @param primary of a replicated queue. Undefined if this pod knows of none. */
+export function primaryAway(primary: NodeId | undefined): Refusal {
+  const cause =
+    primary === undefined
+      ? "The Demand has no primary yet."
+      : `The Demand's primary ${primary} does not respond, waits for its backup, or was ` +
+        "replaced. A change may still have been made.";
+  return away(`${cause} Try again. If this lasts, run \`spillway status\`.`);
+}
+
 /** The refusal if these unreachable pods may have the item. */
 export function unavailableAt(nodeIds: readonly NodeId[]): Refusal {
   const more = nodeIds.length > maxListedPods ? ` and ${nodeIds.length - maxListedPods} more` : "";
@@ -42,7 +51,7 @@ export function unavailableAt(nodeIds: readonly NodeId[]): Refusal {
  * @returns why an item may exist although no present pod has it. Undefined if there is no doubt.
  */
 export function doubtOf(
-  host: Pick<DemandHost, "expectsItems" | "isOnDisk">,
+  host: { readonly expectsItems: boolean; readonly isOnDisk: boolean },
   { missing, hasRoster }: QueuesOfDemand,
 ): Refusal | undefined {
   if (host.expectsItems) return inTransit;

@@ -8,8 +8,15 @@ import {
 import type { Logger, WallClock } from "../../../runtime/index.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
+import type { DemandHost } from "../demand-host.ts";
 import type { Demands } from "../demands.ts";
-import { droppedOutcome, itemStates, parseTicket, type WorkPeer } from "../engine/index.ts";
+import {
+  droppedOutcome,
+  itemStates,
+  lostItem,
+  parseTicket,
+  type WorkPeer,
+} from "../engine/index.ts";
 import { itemMessageOf } from "../messages/item-messages.ts";
 import {
   encodeResponse,
@@ -76,7 +83,11 @@ export class QueueResponder implements ChannelHandler {
   /** Turns any error into a response, so that it cannot end the process. */
   async #respondSafely({ kind }: ToQueue): Promise<QueueResponse> {
     try {
-      return await this.#respond(kind);
+      const host = this.#demands.hosts.get(this.#demand);
+      if (kind.case === "describe") {
+        return host ? { case: "described", value: { json: JSON.stringify(host.view()) } } : notHere;
+      }
+      return await (host?.pod ? this.#respondAsPrimary(host, kind) : this.#respond(kind));
     } catch (error) {
       return this.#errorResponse(error);
     }
@@ -94,6 +105,19 @@ export class QueueResponder implements ChannelHandler {
     this.#components.logger.error({ err: error }, "a call of another pod failed");
     const detail = "The pod with the item had an error. The log of its sidecar says why.";
     return { case: "refused", value: { code: "INTERNAL", detail } };
+  }
+
+  /**
+   * The backup first confirms what was read. So a primary that was replaced says nothing, and no
+   * failover takes a response back.
+   */
+  async #respondAsPrimary(host: DemandHost, kind: ToQueue["kind"]): Promise<QueueResponse> {
+    const { queue, pod } = host;
+    const isServing = (): boolean => pod?.isServing === true && host.queue === queue;
+    if (!isServing()) return notHere;
+    const response = await this.#respond(kind);
+    if (!isServing() || !(await host.commit()) || host.queue !== queue) return notHere;
+    return response === notHere ? { case: "refused", value: { ...lostItem } } : response;
   }
 
   async #respond(kind: ToQueue["kind"]): Promise<QueueResponse> {
@@ -115,7 +139,7 @@ export class QueueResponder implements ChannelHandler {
     if (ticket?.demand !== this.#demand) return notHere;
     const response = await this.#execute(call);
     const host = this.#demands.hosts.get(this.#demand);
-    if (response !== notHere || host === undefined) return response;
+    if (response !== notHere || host === undefined || host.pod !== undefined) return response;
     // A takeover may have brought the item here since the lookup.
     if (this.#demands.item(call.ticket).ok) return refusalResponse(inTransit);
     if (host.hasDropped(ticket)) return refusalResponse(droppedOutcome());
@@ -185,8 +209,8 @@ function payloadBytesOf(response: QueueResponse): number {
   }, 0);
 }
 
-function refusalResponse({ code, detail, retryAfterMs }: Refusal): QueueResponse {
+function refusalResponse({ code, detail, retryAfterMs, fieldPath }: Refusal): QueueResponse {
   return code === "QUEUE_LOST"
     ? notHere
-    : { case: "refused", value: { code, detail, retryAfterMs } };
+    : { case: "refused", value: { code, detail, retryAfterMs, fieldPath } };
 }

@@ -14,6 +14,8 @@ import { QueueResponder } from "./queue-responder.ts";
 import { encodeResponse, type QueueResponse } from "../messages/queue-messages.ts";
 import { AllQueues } from "./all-queues.ts";
 import { ItemsByTicket } from "./items-by-ticket.ts";
+import { replicationService } from "./pod-channels.ts";
+import { PrimaryCalls } from "./primary-calls.ts";
 import { discoveryDelayMs, type OtherQueue, QueueDirectory } from "./queue-directory.ts";
 import { type CallResult, QueueClient, queuesService } from "./queue-client.ts";
 
@@ -43,10 +45,12 @@ const ending: QueueResponse = { case: "ending", value: {} };
 export class QueueSharing {
   readonly items: ItemsByTicket;
   readonly allQueues: AllQueues;
+  readonly primaries: PrimaryCalls;
   readonly directory: QueueDirectory;
   readonly #demands: Demands;
   readonly #components: QueueSharingComponents;
   readonly #served: NamedChannels;
+  readonly #servedToPods: NamedChannels;
   readonly #clients = new Map<
     string,
     { readonly queue: OtherQueue; readonly client: QueueClient }
@@ -71,11 +75,13 @@ export class QueueSharing {
       if (level === "critical" && excessBytes > 0) this.#dropReplicas();
     });
     this.#served = new NamedChannels(components.neighbourhood.channels, queuesService);
+    this.#servedToPods = new NamedChannels(components.neighbourhood.channels, replicationService);
     this.directory = new QueueDirectory(components.self.nodeId, components.queues);
     const clientFor = (queue: OtherQueue): QueueClient => this.#clientFor(queue);
     const withOthers = { ...components, directory: this.directory, clientFor };
     this.items = new ItemsByTicket(demands, withOthers);
     this.allQueues = new AllQueues(demands, withOthers);
+    this.primaries = new PrimaryCalls(demands, withOthers);
   }
 
   /** Call it when a queue of this pod or of another pod has appeared or disappeared. */
@@ -85,6 +91,7 @@ export class QueueSharing {
       if (queues.has(name)) continue;
       this.#pods.delete(name);
       this.#served.serve(name, undefined);
+      this.#servedToPods.serve(name, undefined);
     }
     for (const [name, pods] of queues) {
       if (isSamePods(this.#pods.get(name), pods)) continue;
@@ -149,6 +156,16 @@ export class QueueSharing {
     }
   }
 
+  /** Ends the calls that wait for an earlier primary, so that they go to the new one. */
+  primaryChanged(demand: string): void {
+    for (const [key, { client, queue }] of this.#clients) {
+      if (queue.demand !== demand) continue;
+      client.close();
+      this.#clients.delete(key);
+    }
+    this.#updateWanted();
+  }
+
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
     const connected = new Set(this.#channels.get(demand)?.values());
     for (const { nodeId } of staying) connected.delete(nodeId);
@@ -167,9 +184,17 @@ export class QueueSharing {
     const pods = this.#pods.get(name);
     if (pods === undefined) return;
     const leaving = [...this.#leaving.keys()].filter(({ demand }) => demand === name);
+    const others = new Set([...pods, ...leaving].map(({ nodeId }) => nodeId));
     this.#served.serve(name, {
-      from: new Set([...pods, ...leaving].map(({ nodeId }) => nodeId)),
+      from: new Set([...others, this.#components.self.nodeId]),
       accept: (channel, peer) => this.#accept(name, channel, peer),
+    });
+    this.#servedToPods.serve(name, {
+      from: others,
+      accept: (id, peer) => {
+        const close = (): void => this.#servedToPods.close(id);
+        return this.#demands.hosts.get(name)?.pod?.channels.accept(peer, { id, close });
+      },
     });
   }
 

@@ -118,8 +118,7 @@ export class OpenTickets {
     if (!this.#numbers.has(item.ticket)) {
       if (this.#unmatched.size === 0) setImmediate(() => this.#adoptUnmatched());
       this.#unmatched.set(item.ticket, event);
-    } else if (this.#components.stream.isFull && resultOf(item).length <= smallResultBytes) {
-      // Large results stay in the stream's queue, where they slow the workers down.
+    } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
       this.#toLookUp.add(item.ticket);
     } else this.#report(item.ticket, { ok: true, value: item });
   }
@@ -179,4 +178,9 @@ export class OpenTickets {
  */
 function isFinal({ code }: Refusal): boolean {
   return problemStatus[code] === 404 || problemStatus[code] === 410;
+}
+
+/** Large results stay in the stream's queue if they slow the workers down there. */
+function slowsWorkers({ item, isFromOtherPod = false }: OutcomeEvent): boolean {
+  return !isFromOtherPod && resultOf(item).length > smallResultBytes;
 }
