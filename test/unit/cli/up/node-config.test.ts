@@ -128,6 +128,7 @@ test("the configuration of a demand's sidecar, whole", () => {
         spec: …
         descriptorSet: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824
     ownProgramsOnly: true
+    authoritySocket: /run/x/terms
     "
   `);
   expect(specsOf(config)).toMatchObject([
