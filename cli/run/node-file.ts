@@ -87,6 +87,10 @@ export async function loadNode(
   });
   if (isSidecar)
     problems.push(...redisProblems(manifests, { name: node.name, labels: node.labels ?? {} }));
+  for (const { resource, document: manifest } of work.demands) {
+    if (resource.spec.queue.durability !== "Replicated") continue;
+    problems.push(fieldProblem(manifest, ["spec", "queue", "durability"], needsAuthority));
+  }
   if (problems.length > 0) throw invalid(...problems);
   const tiers = specs.flatMap((it) => tierResource(it, node, isSelected(it.spec.front.selector)));
   return {
@@ -96,6 +100,11 @@ export async function loadNode(
     sockets: isSidecar ? ["app", "redis", "ops"] : ["ops"],
   };
 }
+
+const needsAuthority = {
+  problem: "is Replicated, which needs the operator or spillway up to choose the primary",
+  remedy: "Write Memory or Disk.",
+};
 
 function tierResource(tier: SessionTier, { roles, zone }: NodeFile, front: boolean) {
   const { name } = tier.metadata;

@@ -28,8 +28,9 @@ export interface ProgramStatus {
     readonly pid: number | null;
     /**
      * A `front` runs beside a program. A `relief` node has no program and stores shared sessions.
+     * A `queue` node has no program either, and keeps the queue of one Demand.
      */
-    readonly role: "front" | "relief";
+    readonly role: "front" | "relief" | "queue";
     readonly socketPath: string;
     /** Null until the sidecar listens. */
     readonly adminUrl: string | null;
@@ -132,11 +133,13 @@ function programStatus({ recorded, programAlive, sidecarAlive }: ObservedProgram
   };
 }
 
+const purposes = { relief: "keeps sessions", queue: "keeps a queue" };
+
 /** The sections of the text output. */
 export function folderSections({ programs, ...work }: FolderStatus): StatusSections {
   const rows = programs.map(({ name, replica, pid, finished, port, sidecar }) => [
     `${name}-${replica}`,
-    sidecar.role === "relief" ? "keeps sessions" : formatProcess(pid, finished),
+    sidecar.role === "front" ? formatProcess(pid, finished) : purposes[sidecar.role],
     port === undefined ? "-" : `http://127.0.0.1:${port}`,
     sidecar.pid === null ? "sidecar not running" : `sidecar ${sidecar.pid}`,
     sidecar.socketPath,
@@ -167,8 +170,8 @@ function programProblems(one: ObservedProgram): Problem[] {
   const last = lastErrorLine === undefined ? "" : ` (its last error line: ${lastErrorLine})`;
   const end = lastEnd === undefined ? "" : `: it ended with ${lastEnd}${last}`;
   const problems: Problem[] = [];
-  if (recorded.role === "relief") {
-    // A relief node has no program that could fail.
+  if (recorded.role !== "front") {
+    // The node has no program that could fail.
   } else if (programAlive ? one.isCrashLooping : !recorded.isFinished) {
     const what = programAlive ? "keeps ending" : "is not running";
     problems.push(problem("STARTS_AGAIN", `${name} ${what}${end}. spillway up starts it again`));

@@ -34,6 +34,8 @@ export interface ReplicaSettings {
   readonly redisPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
+  /** The Demand whose queue it keeps. Such a node has no program and no other resource. */
+  readonly dedicatedTo?: string;
   /** Absolute paths of files and sockets. */
   readonly paths: ReplicaPaths;
 }
@@ -91,9 +93,11 @@ export function nodeConfigOf(
   run: RunSettings,
 ): NodeConfig {
   const { folder } = manifests;
-  const { paths, labels, isRelief } = replica;
-  const isSelectedBy = (selector: Selector): boolean => selects(selector, labels);
+  const { paths, labels, isRelief, dedicatedTo } = replica;
+  const isSelectedBy = (selector: Selector): boolean =>
+    dedicatedTo === undefined && selects(selector, labels);
   const { demands, resources, descriptorSets } = selectedWork(manifests, isSelectedBy, {
+    dedicatedTo,
     port: replica.port,
     rosters: run.rosters,
   });
@@ -105,7 +109,8 @@ export function nodeConfigOf(
     namespace: folder.namespace,
     nodeId: replica.nodeId,
     stateFolder:
-      demands.some(isOnDisk) || (isRelief && tiers.some(isAging))
+      demands.some(dedicatedTo === undefined ? isOnDisk : hasStorage) ||
+      (isRelief && tiers.some(isAging))
         ? paths.persistentFolder
         : paths.stateFolder,
     identity: {
@@ -152,15 +157,14 @@ function sharingOf(
   { sessionSeed, replicas }: RunSettings,
 ): MessageInitShape<typeof SharingSchema> | undefined {
   if (spec.relief === undefined) return undefined;
-  const [reliefs, programs] = [true, false].map((it) =>
-    replicas.filter(({ isRelief }) => isRelief === it),
-  );
+  const reliefs = replicas.filter(({ isRelief }) => isRelief);
+  const programs = replicas.filter(hasProgram);
   const random = createHash("sha256").update(`${sessionSeed} ${metadata.name}`).digest("hex");
   return {
     fronts: programs
-      ?.filter(({ labels }) => selects(spec.front.selector, labels))
+      .filter(({ labels }) => selects(spec.front.selector, labels))
       .map(({ nodeId }) => nodeId),
-    owners: reliefs?.map(({ nodeId }) => ({ name: nodeId, nodeId })),
+    owners: reliefs.map(({ nodeId }) => ({ name: nodeId, nodeId })),
     epoch: 1n,
     hashSeed: spec.table.hashSeed ?? random.slice(0, 16),
   };
@@ -178,10 +182,12 @@ export function nodeConfigYaml(config: NodeConfig): string {
 export function selectedWork(
   manifests: LoadedManifests,
   isSelectedBy: (selector: Selector) => boolean,
-  run: Partial<Pick<ReplicaSettings, "port"> & Pick<RunSettings, "rosters">> = {},
+  run: Partial<Pick<ReplicaSettings, "port" | "dedicatedTo"> & Pick<RunSettings, "rosters">> = {},
 ) {
   const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
-  const demands = manifests.demands.filter(isSelected);
+  const demands = manifests.demands.filter(
+    (it) => isSelected(it) || it.resource.metadata.name === run.dedicatedTo,
+  );
   const capabilities = manifests.capabilities.filter(isSelected);
   const sets = [...demands, ...capabilities].flatMap(({ descriptorSet }) => descriptorSet ?? []);
   const byHash = new Map(sets.map((set) => [set.hash, create(DescriptorSetSchema, set)]));
@@ -224,6 +230,23 @@ function atRedisPort(tier: SessionTier, port = 0): SessionTier {
 /** Whether the queue of a Demand is stored on the disk. */
 export function isOnDisk({ resource }: Resolved<Demand>): boolean {
   return resource.spec.queue.durability === "Disk";
+}
+
+/** Whether the dedicated nodes of a Demand store its queue on the disk. */
+export function hasStorage({ resource }: Resolved<Demand>): boolean {
+  return resource.spec.queue.dedicated?.storage !== undefined;
+}
+
+type Selectable = Pick<ReplicaSettings, "labels" | "isRelief" | "dedicatedTo">;
+
+/** Whether a Demand selects a replica's program, or the replica is dedicated to it. */
+export function hasDemand(replica: Selectable, { metadata, spec }: Demand): boolean {
+  if (replica.dedicatedTo === metadata.name) return true;
+  return hasProgram(replica) && selects(spec.selector, replica.labels);
+}
+
+function hasProgram({ isRelief, dedicatedTo }: Selectable): boolean {
+  return !isRelief && dedicatedTo === undefined;
 }
 
 function isAging({ resource }: Located<SessionTier>): boolean {

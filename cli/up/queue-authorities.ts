@@ -2,25 +2,39 @@
  * `spillway up` as the authority of replicated queues (runtime/pure/term-authority.ts). The other
  * end of its socket is sidecar/process/authority-socket.ts.
  */
+import { mkdirSync, readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import { selects } from "../../resources/index.ts";
-import type { DemandPod, Member, TermDecision } from "../../runtime/pure/queue-term.ts";
+import { dirname, join } from "node:path";
+import { create, fromJsonString, toJsonString } from "@bufbuild/protobuf";
 import {
-  type NoticeLine,
-  type StatusLine,
-  TermAuthority,
-} from "../../runtime/pure/term-authority.ts";
+  QueueStatusSchema,
+  TermNoticeSchema,
+} from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { MemberSchema, TermSchema } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { errorMessage } from "../../runtime/error-message.ts";
+import type { DemandPod, Member, Term, TermDecision } from "../../runtime/pure/queue-term.ts";
+import { TermAuthority } from "../../runtime/pure/term-authority.ts";
+import {
+  memberOf,
+  noticeToMessage,
+  statusFromMessage,
+  termFromMessage,
+} from "../../runtime/pure/term-messages.ts";
 import { LineSplitter } from "./line-splitter.ts";
 import type { LoadedManifests } from "./load-folder.ts";
+import { hasDemand, hasStorage } from "./node-config.ts";
 import type { Output } from "./output.ts";
 import type { ReplicaPlan } from "./replica.ts";
+import { replaceFile } from "./state-folder.ts";
 
-type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief">;
+type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief" | "dedicatedTo">;
 
 interface Queue {
   readonly authority: TermAuthority;
   /** The replicas that have the Demand. */
-  replicas: readonly Replica[];
+  readonly replicas: readonly Replica[];
+  /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
+  readonly file: string | undefined;
   /** The notice that each sidecar got last. */
   readonly sent: WeakMap<Socket, string>;
 }
@@ -36,12 +50,14 @@ const reviewPeriodMs = 250;
 
 export class QueueAuthorities {
   readonly #output: Pick<Output, "event">;
+  readonly #persistentFolder: string | undefined;
   readonly #queues = new Map<string, Queue>();
   readonly #sidecars = new Map<string, Sidecar>();
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(output: Pick<Output, "event">) {
+  constructor(output: Pick<Output, "event">, persistentFolder: string | undefined) {
+    this.#persistentFolder = persistentFolder;
     this.#output = output;
   }
 
@@ -54,13 +70,16 @@ export class QueueAuthorities {
   /** Call it before the sidecars get their configuration. */
   configure({ demands }: Pick<LoadedManifests, "demands">, replicas: readonly Replica[]): void {
     // A Demand that was removed keeps its term, because its sidecars keep the queue for a while.
-    for (const { resource } of demands) {
-      const { metadata, spec } = resource;
+    for (const demand of demands) {
+      const { metadata, spec } = demand.resource;
       if (spec.queue.durability !== "Replicated") continue;
-      const selected = replicas.filter((it) => !it.isRelief && selects(spec.selector, it.labels));
+      const folder = hasStorage(demand) ? this.#persistentFolder : undefined;
+      const file = folder && join(folder, `${metadata.name}.term`);
       const known = this.#queues.get(metadata.name);
-      const queue = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
-      this.#queues.set(metadata.name, { ...queue, replicas: selected });
+      const { authority, sent } = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
+      if (known === undefined && file !== undefined) authority.stored(readTerm(file));
+      const own = replicas.filter((it) => hasDemand(it, demand.resource));
+      this.#queues.set(metadata.name, { authority, sent, file, replicas: own });
     }
     this.#decide();
   }
@@ -73,12 +92,15 @@ export class QueueAuthorities {
   }
 
   #accept(socket: Socket): void {
+    let from: Member | undefined;
     const lines = new LineSplitter((text) => {
-      const { from, demand, status }: StatusLine = JSON.parse(text);
-      if (this.#sidecars.get(from.nodeId)?.socket !== socket) {
+      if (from === undefined) {
+        from = memberOf(fromJsonString(MemberSchema, text));
         this.#sidecars.set(from.nodeId, { ...from, socket, startedAtMs: Date.now() });
+        return;
       }
-      this.#queues.get(demand)?.authority.heard(from, status);
+      const status = fromJsonString(QueueStatusSchema, text);
+      this.#queues.get(status.demandUid)?.authority.heard(from, statusFromMessage(status));
       this.#decide();
     });
     socket.on("data", (chunk: Buffer) => lines.push(chunk));
@@ -89,16 +111,18 @@ export class QueueAuthorities {
   }
 
   #decide(): void {
-    for (const [demand, { authority, replicas, sent }] of this.#queues) {
-      authority.setPods(replicas.flatMap((it) => this.#podOf(it) ?? []));
+    for (const [demand, { authority, replicas, sent, file }] of this.#queues) {
+      const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
+      authority.setPods(replicas.flatMap((it) => this.#podOf(it, dedicatedTo) ?? []));
       const decision = authority.decide(performance.now(), Date.now());
       if (decision !== undefined) {
+        if (file !== undefined) this.#writeTerm(file, decision.term);
         authority.stored(decision.term);
         this.#report(demand, decision, replicas);
       }
       const notice = authority.notice();
       if (notice === undefined) continue;
-      const line = `${JSON.stringify({ demand, notice } satisfies NoticeLine)}\n`;
+      const line = `${toJsonString(TermNoticeSchema, noticeToMessage(demand, notice))}\n`;
       for (const { nodeId } of replicas) {
         const socket = this.#sidecars.get(nodeId)?.socket;
         if (socket?.writable !== true || sent.get(socket) === line) continue;
@@ -108,12 +132,29 @@ export class QueueAuthorities {
     }
   }
 
-  #podOf({ nodeId }: Replica): DemandPod | undefined {
+  /** The term counts even if it cannot be written, because nobody else grants any. */
+  #writeTerm(file: string, term: Term): void {
+    try {
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+      replaceFile(file, toJsonString(TermSchema, create(TermSchema, term)));
+    } catch (error) {
+      this.#output.event("warn", `cannot write ${file}: ${errorMessage(error)}`);
+    }
+  }
+
+  #podOf({ nodeId, dedicatedTo }: Replica, keepersOf: string | undefined): DemandPod | undefined {
     const sidecar = this.#sidecars.get(nodeId);
     if (sidecar === undefined) return undefined;
     const { incarnation, startedAtMs, socket } = sidecar;
     const state = socket.destroyed ? "ended" : "running";
-    return { nodeId, incarnation, startedAtMs, state, canKeep: true, host: "" };
+    return {
+      nodeId,
+      incarnation,
+      startedAtMs,
+      state,
+      canKeep: dedicatedTo === keepersOf,
+      host: "",
+    };
   }
 
   #report(demand: string, { term, cause }: TermDecision, replicas: readonly Replica[]): void {
@@ -122,5 +163,14 @@ export class QueueAuthorities {
     const how = cause === "empty" ? "an empty queue" : "an older replica, without the last changes";
     const text = `the Demand ${demand} lost its primary and backup. ${name} continues with ${how}`;
     this.#output.event("warn", text);
+  }
+}
+
+/** A file that is missing or damaged counts as a term that is gone. The pods' reports replace it. */
+function readTerm(file: string): Term | undefined {
+  try {
+    return termFromMessage(fromJsonString(TermSchema, readFileSync(file, "utf8")));
+  } catch {
+    return undefined;
   }
 }

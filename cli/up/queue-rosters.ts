@@ -8,15 +8,14 @@
 import { existsSync, readdirSync } from "node:fs";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { selects } from "../../resources/index.ts";
 import { readQueues } from "../../sidecar/store/write-ahead-log.ts";
 import { persistentStateFolder } from "./folder-name.ts";
 import type { LoadedManifests } from "./load-folder.ts";
-import { isOnDisk, type Roster } from "./node-config.ts";
+import { hasDemand, isOnDisk, type Roster } from "./node-config.ts";
 import type { ReplicaPlan } from "./replica.ts";
-import type { RunContext } from "./run-plan.ts";
+import { dedicatedSuffix, type RunContext } from "./run-plan.ts";
 
-type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief">;
+type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief" | "dedicatedTo">;
 type Manifests = Pick<LoadedManifests, "demands">;
 
 interface StrandedQueue {
@@ -42,14 +41,14 @@ export class QueueRosters {
     replicas: readonly Replica[],
     manifests: Manifests,
   ) {
-    this.#replicas = replicas.filter(({ isRelief }) => !isRelief);
+    this.#replicas = replicas;
     const names =
       persistentFolder !== undefined && existsSync(persistentFolder)
         ? readdirSync(persistentFolder)
         : [];
     this.#leftBehind = names.flatMap((replica) => {
       const path = persistentStateFolder(persistentFolder ?? "", replica);
-      if (!existsSync(path)) return [];
+      if (!existsSync(path) || replica.includes(dedicatedSuffix)) return [];
       const queues = readQueues(path, (demand) => !this.#isRead({ replica, demand }, manifests));
       return [...queues].flatMap(([demand, items]) => {
         if (items.size === 0) return [];
@@ -62,11 +61,12 @@ export class QueueRosters {
   /** Applies new manifests, and returns the roster of each Demand. */
   update(manifests: Manifests): ReadonlyMap<string, Roster> {
     const stranded = this.#stranded(manifests);
-    const rosters = manifests.demands.map(({ resource: { metadata, spec } }) => {
+    const rosters = manifests.demands.map(({ resource }) => {
+      const { metadata } = resource;
       const nodes = this.#nodes.get(metadata.name) ?? new Set<string>();
       this.#nodes.set(metadata.name, nodes);
-      for (const { labels, nodeId } of this.#replicas) {
-        if (selects(spec.selector, labels)) nodes.add(nodeId);
+      for (const replica of this.#replicas) {
+        if (hasDemand(replica, resource)) nodes.add(replica.nodeId);
       }
       const own = stranded.filter(({ demand }) => demand === metadata.name);
       const roster = { nodes: [...nodes], stranded: own.map(({ nodeId }) => nodeId) };
@@ -96,7 +96,7 @@ export class QueueRosters {
     const replica = this.#replicas.find(({ name }) => name === queue.replica);
     const demand = demands.find(({ resource }) => resource.metadata.name === queue.demand);
     if (replica === undefined || demand === undefined) return false;
-    return isOnDisk(demand) && selects(demand.resource.spec.selector, replica.labels);
+    return isOnDisk(demand) && hasDemand(replica, demand.resource);
   }
 }
 

@@ -30,8 +30,10 @@ export interface ReplicaPlan {
   readonly redisPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
+  /** The Demand whose queue it keeps. Such a node has no program. */
+  readonly dedicatedTo?: string;
   readonly paths: ReplicaPaths;
-  /** Undefined for a relief node. */
+  /** Undefined for a node without a program. */
   readonly programProcess: ProcessPlan | undefined;
   readonly sidecarProcess: ProcessPlan;
 }
@@ -133,7 +135,7 @@ export class Replica {
     const ready = this.#ready;
     return {
       name: plan.program,
-      role: plan.isRelief ? "relief" : "front",
+      role: plan.isRelief ? "relief" : plan.dedicatedTo === undefined ? "front" : "queue",
       replica: plan.replica,
       nodeId: plan.nodeId,
       process: program?.process,

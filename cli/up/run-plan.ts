@@ -1,11 +1,12 @@
 /** Plans a run before anything starts: the command, environment and paths of each process. */
 import { dirname, delimiter, isAbsolute, join, resolve } from "node:path";
 import { accessSync, constants, statSync } from "node:fs";
-import { type App, redisVariables } from "../../resources/index.ts";
+import { type App, dedicatedPodCount, redisVariables } from "../../resources/index.ts";
 import type { LocatedApp } from "./apps-file.ts";
 import type { DiscoveryPort } from "./discovery-port.ts";
 import type { FolderName } from "./folder-name.ts";
 import { bootId, runIdVariable } from "./leftovers.ts";
+import type { LoadedManifests } from "./load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
 import type { ReplicaPaths } from "./node-config.ts";
@@ -70,22 +71,46 @@ export function planReplicas(
  * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
  */
 export function planReliefs(count: number, context: RunContext): readonly ReplicaPlan[] {
-  return Array.from({ length: count }, (_, replica) => {
-    const name = `relief.${replica}`;
-    const paths = replicaPaths(context, name);
-    return {
-      program: "relief",
-      replica,
-      name,
-      nodeId: `${name}.${context.folder.hash8}`,
-      labels: {},
-      port: undefined,
-      isRelief: true,
-      paths,
-      programProcess: undefined,
-      sidecarProcess: sidecarProcess(paths, context),
-    };
+  return Array.from({ length: count }, (_, replica) => ({
+    ...planNode({ program: "relief", replica, name: `relief.${replica}` }, context),
+    isRelief: true,
+  }));
+}
+
+/** The names of a Demand's dedicated nodes are the Demand's, this, a dash and a number. */
+export const dedicatedSuffix = ".queue";
+
+/**
+ * Plans the nodes of Demands with `queue.dedicated`.
+ * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
+ */
+export function planDedicated({ demands }: LoadedManifests, context: RunContext): ReplicaPlan[] {
+  return demands.flatMap(({ resource: { metadata, spec } }) => {
+    const program = `${metadata.name}${dedicatedSuffix}`;
+    const length = spec.queue.dedicated === undefined ? 0 : dedicatedPodCount;
+    return Array.from({ length }, (_, replica) => ({
+      ...planNode({ program, replica, name: `${program}-${replica}` }, context),
+      dedicatedTo: metadata.name,
+    }));
   });
+}
+
+/** Plans a sidecar that has no program. */
+function planNode(
+  names: Pick<ReplicaPlan, "program" | "replica" | "name">,
+  context: RunContext,
+): ReplicaPlan {
+  const paths = replicaPaths(context, names.name);
+  return {
+    ...names,
+    nodeId: `${names.name}.${context.folder.hash8}`,
+    labels: {},
+    port: undefined,
+    isRelief: false,
+    paths,
+    programProcess: undefined,
+    sidecarProcess: sidecarProcess(paths, context),
+  };
 }
 
 function sidecarProcess({ configFile }: ReplicaPaths, context: RunContext): ProcessPlan {

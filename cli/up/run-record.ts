@@ -28,7 +28,7 @@ const sidecarSchema = z.object({
 const programSchema = z.object({
   name: z.string(),
   /** A `relief` node has no program and stores shared sessions. */
-  role: z.enum(["front", "relief"]).default("front"),
+  role: z.enum(["front", "relief", "queue"]).default("front"),
   replica: z.int(),
   nodeId: z.string(),
   /** Absent while the program waits for a restart, and after it has finished. */

@@ -14,7 +14,7 @@ import {
 } from "./load-folder.ts";
 import { redisTiersOf } from "./redis-tiers.ts";
 import { LocalError } from "./local-error.ts";
-import { drainGraceMs, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
+import { drainGraceMs, hasStorage, isOnDisk, nodeConfigOf, nodeConfigYaml } from "./node-config.ts";
 import type { Output, ReadySummary } from "./output.ts";
 import { isPortFree } from "./port-plan.ts";
 import { QueueAuthorities } from "./queue-authorities.ts";
@@ -75,7 +75,7 @@ export class RunningFolder {
     this.#context = context;
     this.#output = output;
     this.#manifests = loaded;
-    this.#authorities = new QueueAuthorities(output);
+    this.#authorities = new QueueAuthorities(output, context.persistentFolder);
     this.#recordReliefs(loaded);
     this.#warnings = loaded.warnings;
   }
@@ -115,7 +115,7 @@ export class RunningFolder {
    * @param ownCommand How the user invokes this command.
    */
   async summary(ownCommand: string): Promise<ReadySummary> {
-    const fronts = this.#replicas.filter(({ plan }) => !plan.isRelief);
+    const fronts = this.#replicas.filter(({ plan }) => plan.programProcess !== undefined);
     const programs = fronts.map(async ({ plan }) => {
       const late = plan.port !== undefined && (await isPortFree(plan.port));
       const { redisPort, paths } = plan;
@@ -145,7 +145,9 @@ export class RunningFolder {
   /** Where state outlives the run. Nothing is shown for a project that has none and no name. */
   #storedState(): Pick<ReadySummary, "state"> {
     const { folder, persistentFolder: path } = this.#context;
-    const hasState = this.#manifests.demands.some(isOnDisk) || outlivesRun(this.#manifests);
+    const { demands } = this.#manifests;
+    const hasState =
+      demands.some(isOnDisk) || demands.some(hasStorage) || outlivesRun(this.#manifests);
     const isNamed = folder.name !== undefined;
     return path !== undefined && (hasState || isNamed) ? { state: { path, isNamed } } : {};
   }
@@ -229,9 +231,10 @@ export class RunningFolder {
     const { folder, environment } = this.#context;
     try {
       const manifests = await loadManifests(folder, environment);
-      const change = this.#changedRelief(manifests) ?? this.#changedRedis(manifests);
+      const ofTier = this.#changedRelief(manifests) ?? this.#changedRedis(manifests);
+      const change = ofTier ? `a SessionTier now has ${ofTier}` : this.#changedDedicated(manifests);
       if (change !== undefined) {
-        const text = `a SessionTier now has ${change}. Restart spillway up to use it.`;
+        const text = `${change}. Restart spillway up to use it.`;
         this.#reportNotApplied("resources", "info", `${text} The old version still runs.`);
         return;
       }
@@ -269,6 +272,18 @@ export class RunningFolder {
     if (changed !== undefined) return hasRelief(changed.resource) ? "`relief`" : "no `relief`";
     // Relief nodes are started only at the beginning of a run.
     return needsRelief(manifests) && !needsRelief(this.#loaded) ? "`relief`" : undefined;
+  }
+
+  /** Dedicated nodes are started, and get their folders, only at the beginning of a run. */
+  #changedDedicated({ demands }: LoadedManifests): string | undefined {
+    const formOf = (it: (typeof demands)[number] | undefined): string | undefined =>
+      it?.resource.spec.queue.dedicated && (hasStorage(it) ? "disk" : "memory");
+    const name = demands.find((now) => {
+      const { name } = now.resource.metadata;
+      const atStart = this.#loaded.demands.find((it) => it.resource.metadata.name === name);
+      return formOf(now) !== formOf(atStart);
+    })?.resource.metadata.name;
+    return name && `the Demand ${name} now has another \`queue.dedicated\``;
   }
 
   /** Ports and the programs' variables are set at the beginning of a run. */

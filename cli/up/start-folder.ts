@@ -6,8 +6,8 @@
  * - Read and validate apps.yaml, the manifests and the .proto files (`load-folder.ts`).
  * - Claim the project's state folder (`state-folder.ts`). If another `up` runs there, refuse. If
  *   one was killed, clean up its processes (`leftovers.ts`).
- * - Plan the ports, commands and paths of all replicas (`run-plan.ts`), and of relief nodes if a
- *   tier shares its sessions.
+ * - Plan the ports, commands and paths of all replicas (`run-plan.ts`), of relief nodes if a
+ *   tier shares its sessions, and of the nodes of Demands with `queue.dedicated`.
  * - Create a CA for this run. Write a certificate and a configuration (`node-config.ts`) for each
  *   sidecar.
  * - Start all sidecars and wait for their ready files, and then for the relief nodes to be ready.
@@ -18,7 +18,8 @@
  * While it runs (`running-folder.ts`), processes that exit are restarted with backoff
  * (`supervised-process.ts`). A change of a manifest or a .proto file rewrites the configurations.
  * An invalid change, or one that needs other processes, is reported and not applied. `run.json`
- * tells the other commands where the sidecars are.
+ * tells the other commands where the sidecars are. `up` also grants the terms of replicated queues
+ * (`queue-authorities.ts`).
  *
  * The stop takes at most 9.1 s, so that Ctrl-C finishes within 10 s. All sidecars drain at once:
  * they accept nothing new, and leased items have 4 s to finish. Then the programs' process groups
@@ -45,7 +46,7 @@ import { isPortFree, planPorts, planRedisPorts } from "./port-plan.ts";
 import { Replica, type ReplicaPlan } from "./replica.ts";
 import { awaitReadiness } from "./sidecar-client.ts";
 import type { CompilerEnvironment } from "./proto-files.ts";
-import { planReliefs, planReplicas, recordOf, type RunContext } from "./run-plan.ts";
+import { planDedicated, planReliefs, planReplicas, recordOf, type RunContext } from "./run-plan.ts";
 import { readRunRecord, writeRunRecord } from "./run-record.ts";
 import { RunningFolder } from "./running-folder.ts";
 import {
@@ -132,6 +133,7 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     const plans = [
       ...planReplicas(loaded.apps, ports, context, redisPorts),
       ...planReliefs(needsRelief(loaded) ? options.reliefs : 0, context),
+      ...planDedicated(loaded, context),
     ];
     await makeReplicaFolders(context, plans, options.nowEpochMs());
     await startAll(running, plans, options);

@@ -15,7 +15,8 @@
  *
  * The persistent folder, spillway/NAME/ or spillway/HASH8/ under $XDG_STATE_HOME, outlives the run.
  * It has PROGRAM-REPLICA/ for queues with durability Disk, and relief.REPLICA/ for the sessions of
- * tiers with `aging`.
+ * tiers with `aging`. A Demand with `queue.dedicated.storage` has DEMAND.queue-REPLICA/, and its
+ * term in DEMAND.term.
  *
  * The memory folder in /dev/shm has the session tables, in PROGRAM-REPLICA/, and its own run.json
  * that identifies their owner. If it is unavailable, memory/ in the state folder is used instead.

@@ -33,18 +33,6 @@ export interface TermNotice {
   readonly pods: readonly DemandPod[];
 }
 
-/** The lines on the socket of `spillway up`: from a sidecar, and to it. */
-export interface StatusLine {
-  readonly from: Member;
-  readonly demand: string;
-  readonly status: PodStatus;
-}
-
-export interface NoticeLine {
-  readonly demand: string;
-  readonly notice: TermNotice;
-}
-
 /** A sidecar's link to the authority of its replicated queues. */
 export interface AuthorityLink {
   /**

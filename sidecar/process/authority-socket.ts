@@ -1,25 +1,28 @@
 /**
  * A sidecar's link to `spillway up`, which grants the terms of replicated queues. Both write lines
- * of JSON. The socket is in a folder that only their user can open, so they trust each other.
+ * of protobuf JSON: the sidecar its `Member` and then each `QueueStatus`, and `up` each
+ * `TermNotice`. A Demand's name stands for its uid. The socket is in a folder that only their user
+ * can open, so they trust each other.
  *
  * `up` takes the end of the connection as proof that the sidecar has ended. So only the end of the
  * process closes it, and it is never made again: without `up`, the sidecar stops anyway.
  */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { create, fromJsonString, toJsonString } from "@bufbuild/protobuf";
+import {
+  QueueStatusSchema,
+  TermNoticeSchema,
+} from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { MemberSchema } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member } from "../../runtime/pure/queue-term.ts";
-import type {
-  AuthorityLink,
-  NoticeLine,
-  PodStatus,
-  StatusLine,
-  TermNotice,
-} from "../../runtime/pure/term-authority.ts";
+import type { AuthorityLink, PodStatus, TermNotice } from "../../runtime/pure/term-authority.ts";
+import { noticeFromMessage, statusToMessage } from "../../runtime/pure/term-messages.ts";
 
 export class AuthoritySocket implements AuthorityLink {
   readonly #path: string;
   readonly #listeners = new Map<string, (notice: TermNotice) => void>();
-  readonly #notices = new Map<string, TermNotice>();
+  readonly #notices = new Map<string, TermNotice | undefined>();
   readonly #unsent = new Map<string, PodStatus>();
   #self: Member | undefined;
   #socket: Socket | undefined;
@@ -40,9 +43,8 @@ export class AuthoritySocket implements AuthorityLink {
       this.#unsent.set(demand, status);
       return;
     }
-    const line: StatusLine = { from: this.#self, demand, status };
-    this.#socket ??= this.#connect();
-    this.#socket.write(`${JSON.stringify(line)}\n`);
+    this.#socket ??= this.#connect(this.#self);
+    this.#socket.write(`${toJsonString(QueueStatusSchema, statusToMessage(demand, status))}\n`);
   }
 
   watch(demand: string, listener: (notice: TermNotice) => void): () => void {
@@ -55,13 +57,14 @@ export class AuthoritySocket implements AuthorityLink {
     };
   }
 
-  #connect(): Socket {
+  #connect(self: Member): Socket {
     const socket = connect(this.#path).unref();
+    socket.write(`${toJsonString(MemberSchema, create(MemberSchema, self))}\n`);
     createInterface({ input: socket })
       .on("line", (text) => {
-        const { demand, notice }: NoticeLine = JSON.parse(text);
-        this.#notices.set(demand, notice);
-        this.#notify(demand);
+        const message = fromJsonString(TermNoticeSchema, text);
+        this.#notices.set(message.demandUid, noticeFromMessage(message));
+        this.#notify(message.demandUid);
       })
       .on("error", () => {
         // `up` has ended. The parent pipe reports that, and the sidecar stops.

@@ -27,12 +27,15 @@ export function resolveDemandSettings<Req, Res>({
   name: _name,
   ...given
 }: DemandOptions<Req, Res>): DemandSettings {
-  const manifestOnly = ["maxRunning", "rateLimit", "schedules"].find((name) => name in given);
+  const manifestOnly =
+    given.queue?.durability === "replicated"
+      ? 'queue.durability "replicated"'
+      : ["maxRunning", "rateLimit", "schedules"].find((name) => name in given);
   if (manifestOnly === undefined) return resolveSettings(demandSettings, given);
   throw new SdkError(
     "INVALID_OPTION",
     `${manifestOnly} is not an option of a program. Write it in the Demand's manifest, with ` +
-      "queue.durability: Replicated.",
+      "queue.durability: Replicated, and run it with the operator or spillway up.",
   );
 }
 

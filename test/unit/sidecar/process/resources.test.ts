@@ -127,6 +127,13 @@ describe("resources of a sidecar", () => {
     expect(messages[0]).toMatch(/^deliver\.port is 17080, .* for operations\./);
   });
 
+  it("with a replicated queue are refused by name where nobody grants terms", () => {
+    const told = [{ uid: "a", spec: { queue: { durability: "Replicated" } } }, { uid: "b" }];
+    const { names, messages } = take(new Resources("", new Map(), { hasAuthority: false }), told);
+    expect(names).toEqual(["b"]);
+    expect(messages[0]).toMatch(/^queue\.durability is Replicated/);
+  });
+
   it("that ask the sidecar itself for sessions are refused, by the port's number", () => {
     const resources = new Resources("/dev/shm/spillway", new Map([[17_080, "operations"]]));
     const asking = (uid: string, host: string) => {

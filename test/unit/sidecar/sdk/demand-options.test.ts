@@ -17,6 +17,7 @@ describe("resolveDemandSettings", () => {
     [{ lease: { progressTimeoutMs: Number.NaN } }, /^lease.progressTimeoutMs is NaN; .* 1000 to/],
     [{ queue: { overflow: "drop" as never } }, /^queue.overflow is "drop"; .* refuse or wait\.$/],
     [{ lease: { duration: "5s" } as never }, /^lease\.duration /],
+    [{ queue: { durability: "replicated" as const } }, /^queue.durability "replicated" /],
   ])("refuses %j", (options, message) => {
     const resolve = () => resolveDemandSettings({ ...contract, ...options });
     expect(resolve).toThrow(SdkError);
