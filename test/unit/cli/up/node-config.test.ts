@@ -169,7 +169,7 @@ test("what the author wrote stands in the configuration, not the default", () =>
     retry: { maxAttempts: 8, backoff: { initial: "1s", max: "2s", factor: 1.5 } },
     queue: { maxItems: 7, maxBytes: "1Mi", overflow: "Wait", durability: "Disk" },
     deadLetter: { maxItems: 3, maxAge: "2h" },
-    retention: { maxItems: 4, maxBytes: "2Ki", maxAge: "3m" },
+    retention: { maxItems: 4, maxBytes: "2Ki", maxAge: "3m", keys: { maxItems: 3, maxAge: "4m" } },
     paused: true,
   };
   const demand = demandManifest((it) => Object.assign(it.spec, written));
