@@ -144,7 +144,9 @@ export class Capability<Req = unknown, Res = unknown> {
       this.#host.warn({ code: "ATTEMPT_FAILED", message, cause: thrown });
     }
     const delayMs = isExpected ? clampToUint32(thrown.delayMs) : undefined;
-    return { case: "fail", value: { $typeName: "spillway.app.v1.Fail", error, delayMs } };
+    const holdKeyMs = isExpected ? clampToUint32(thrown.holdKeyMs) : undefined;
+    const value = { $typeName: "spillway.app.v1.Fail", error, delayMs, holdKeyMs } as const;
+    return { case: "fail", value };
   }
 }
 

@@ -204,6 +204,8 @@ export class Producer<Item> {
       confirmedThrough: BigInt(this.#confirmedThrough),
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,
+      fairnessKey: options.fairnessKey,
+      uniqueKey: options.uniqueKey,
       priority: options.priority,
       delayMs: ceilMs(options.delayMs),
       deadlineMs: ceilMs(options.deadlineMs),
@@ -319,6 +321,8 @@ function validateAdd(request: Uint8Array, options: WorkItemOptions): SystemError
   const message =
     validateKey("idempotencyKey", options.idempotencyKey) ??
     validateKey("orderingKey", options.orderingKey) ??
+    validateKey("fairnessKey", options.fairnessKey) ??
+    validateKey("uniqueKey", options.uniqueKey) ??
     validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
     validateUint32("delayMs", ceilMs(options.delayMs), "0 to 7 days") ??
     validateUint32("deadlineMs", ceilMs(options.deadlineMs), "1 ms to 7 days");

@@ -41,6 +41,12 @@ export class RetryableError extends Error {
   readonly details: unknown;
   /** Delay before the next attempt, in ms. @default `retry.backoff` of the Demand */
   readonly delayMs: number | undefined;
+  /**
+   * No item with this item's fairness key starts for this long, in ms, and the attempt is not
+   * counted. Use it for a 429 of another API. Items without a fairness key share one. Without
+   * `durability: Replicated`, only the item's own queue holds the key. @default none
+   */
+  readonly holdKeyMs: number | undefined;
 
   /**
    * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.
@@ -49,12 +55,13 @@ export class RetryableError extends Error {
   constructor(
     code: string,
     message: string,
-    options?: WorkErrorOptions & { readonly delayMs?: number },
+    options?: WorkErrorOptions & { readonly delayMs?: number; readonly holdKeyMs?: number },
   ) {
     super(message, options);
     this.code = code;
     this.details = options?.details;
     this.delayMs = options?.delayMs;
+    this.holdKeyMs = options?.holdKeyMs;
   }
 }
 

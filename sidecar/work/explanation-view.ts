@@ -7,6 +7,8 @@ import { type Explanation, oneLine, type Reason } from "./engine/index.ts";
 /** An application's text is truncated to this length in the message. The facts have all of it. */
 const maxDetailLength = 300;
 
+const scopeNames = { demand: "the Demand", perKey: "its fairness key" } as const;
+
 type ReasonView = ExplanationView["reasons"][number];
 
 /** @param nowEpochMs the wall-clock time at which the explanation was made. */
@@ -37,6 +39,21 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       const message = `provider ${provider} has it, but is not connected. Its lease ends at ${until}`;
       return { code, message, facts: { provider, until } };
     }
+    case "KEY_HELD": {
+      const until = dateAfter(reason.remainingMs, nowEpochMs);
+      const message = `a worker has put its fairness key on hold until ${until}`;
+      return { code: reason.code, message, facts: { until } };
+    }
+    case "RATE_LIMITED": {
+      const { code, scope, remainingMs } = reason;
+      const allows = `rateLimit.${scope} allows the next item of ${scopeNames[scope]}`;
+      if (remainingMs === Infinity) {
+        const message = `${allows} after the backup has confirmed the last ones`;
+        return { code, message, facts: { scope } };
+      }
+      const until = dateAfter(remainingMs, nowEpochMs);
+      return { code, message: `${allows} at ${until}`, facts: { scope, until } };
+    }
     case "LEASED":
       return leasedView(reason);
     default: {
@@ -66,12 +83,28 @@ function leasedView(reason: Extract<Reason, { readonly code: "LEASED" }>): Reaso
 function messageOf(
   reason: Exclude<
     Reason,
-    { readonly code: "DELAYED" | "DEMAND_REMOVED" | "PROVIDER_LOST" | "LEASED" }
+    {
+      readonly code:
+        | "DELAYED"
+        | "DEMAND_REMOVED"
+        | "PROVIDER_LOST"
+        | "LEASED"
+        | "KEY_HELD"
+        | "RATE_LIMITED";
+    }
   >,
 ): string {
   switch (reason.code) {
     case "ORDERING_KEY_BLOCKED":
       return `it waits for ${reason.ticket}, which has the same ordering key and is ${reason.state}`;
+    case "UNIQUE_KEY_BLOCKED":
+      return `it waits for ${reason.ticket}, which has the same unique key`;
+    case "MAX_RUNNING":
+      return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "item")} at once`;
+    case "TAKING_TURNS":
+      return `its fairness key takes turns with ${formatCount(reason.otherKeys, "other key")}`;
+    case "SCHEDULED":
+      return `the schedule ${reason.schedule} has added it, and adds no other until it has ended`;
     case "PAUSED":
       return "the Demand is paused. Set spec.paused to false to continue";
     case "DRAINING":

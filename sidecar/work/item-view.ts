@@ -1,5 +1,11 @@
 /** Converts the snapshots of the engines into the views of the API. */
-import type { CapabilityView, DemandView, ItemView, ProgressView } from "./work-service.ts";
+import type {
+  CapabilityView,
+  DemandView,
+  ItemView,
+  ProgressView,
+  ScheduleView,
+} from "./work-service.ts";
 import {
   type Attempt,
   type CapabilitySnapshot,
@@ -8,6 +14,7 @@ import {
   type LastDead,
   type ProgressAge,
   progressAge,
+  type ScheduleStatus,
 } from "./engine/index.ts";
 import type { WorkContract } from "../contract/work-contract.ts";
 
@@ -49,6 +56,11 @@ function lastDeadViewOf({ ticket, code, ageMs }: LastDead): NonNullable<DemandVi
   return { ticket, code, ageSeconds: ageMs / 1_000 };
 }
 
+function scheduleViewOf({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus): ScheduleView {
+  const [last, next] = [lastEpochMs, nextEpochMs].map((ms) => new Date(ms).toJSON() ?? undefined);
+  return { ...status, last: status.added + status.skipped > 0 ? last : undefined, next };
+}
+
 export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): DemandView {
   const { counts, progress, lastDead, deadDropped, droppedInMs } = snapshot;
   return {
@@ -79,6 +91,8 @@ export function demandViewOf(snapshot: DemandSnapshot, contract: WorkContract): 
     ...(lastDead === undefined ? {} : { lastDead: lastDeadViewOf(lastDead) }),
     deadDropped,
     ...(droppedInMs === undefined ? {} : { droppedInSeconds: droppedInMs / 1_000 }),
+    limited: snapshot.limited,
+    ...(snapshot.schedules && { schedules: snapshot.schedules.map(scheduleViewOf) }),
     usesKeys: snapshot.usesKeys,
     paused: snapshot.paused,
   };

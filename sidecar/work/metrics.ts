@@ -47,6 +47,24 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "1 while the Demand is paused, else 0.",
     labels: demand,
   },
+  limited: {
+    kind: "gauge",
+    name: "spillway_demand_limited_items",
+    help: "Ready items that maxRunning, rateLimit or a held fairness key stops now.",
+    labels: demand,
+  },
+  scheduleTimes: {
+    kind: "gauge",
+    name: "spillway_schedule_times",
+    help: "Times of a schedule so far, by result: added or skipped. Only the primary has it, and the next one continues it.",
+    labels: ["demand", "schedule", "result"],
+  },
+  scheduleNext: {
+    kind: "gauge",
+    name: "spillway_schedule_next_timestamp_seconds",
+    help: "The next time of a schedule, in seconds since 1970. Only the primary has it.",
+    labels: ["demand", "schedule"],
+  },
   oldestReady: {
     kind: "gauge",
     name: "spillway_demand_oldest_ready_seconds",
@@ -211,6 +229,7 @@ const demandGauges = [
   "pendingBytes",
   "maxPendingBytes",
   "paused",
+  "limited",
   "oldestReady",
   "providers",
   "deficit",
@@ -234,6 +253,8 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
   const previousTotals = new Map<string, DemandTotals>();
   metrics.onCollect(() => {
     handles.items.reset();
+    handles.scheduleTimes.reset();
+    handles.scheduleNext.reset();
     for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
     for (const [name, host] of node.demands.hosts) {
       const snapshot = host.snapshot();
@@ -245,6 +266,7 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
       }
+      setSchedules(handles, snapshot);
       const gauges = gaugesOf(snapshot, host.queueLimits);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
     }
@@ -267,6 +289,15 @@ function setReplication(handles: NodeHandles, name: string, view: ReplicationVie
   if (view.isRedundant !== undefined) handles.redundant.set(labels, Number(view.isRedundant));
 }
 
+function setSchedules(handles: NodeHandles, { name, schedules = [] }: DemandSnapshot): void {
+  for (const { name: schedule, added, skipped, nextEpochMs } of schedules) {
+    const labels = { demand: name, schedule };
+    handles.scheduleTimes.set({ ...labels, result: "added" }, added);
+    handles.scheduleTimes.set({ ...labels, result: "skipped" }, skipped);
+    if (Number.isFinite(nextEpochMs)) handles.scheduleNext.set(labels, nextEpochMs / 1_000);
+  }
+}
+
 function gaugesOf(
   snapshot: DemandSnapshot,
   limits: { readonly maxItems: number; readonly maxBytes: number },
@@ -277,6 +308,7 @@ function gaugesOf(
     pendingBytes: snapshot.pendingBytes,
     maxPendingBytes: limits.maxBytes,
     paused: snapshot.paused ? 1 : 0,
+    limited: snapshot.limited?.items ?? 0,
     oldestReady: snapshot.oldestReadyMs / 1_000,
     providers: snapshot.providers.length,
     deficit: snapshot.deficit,

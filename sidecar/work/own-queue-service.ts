@@ -24,6 +24,8 @@ export interface ItemRow {
   readonly attemptCount: number;
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
+  readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
   readonly worker: string | undefined;
   readonly code: string | undefined;
   readonly message: string | undefined;

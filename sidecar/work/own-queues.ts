@@ -137,6 +137,8 @@ export class OwnQueues implements OwnQueueService {
       attemptCount: item.acquired,
       idempotencyKey: details.idempotencyKey,
       orderingKey: details.orderingKey,
+      fairnessKey: details.fairnessKey,
+      uniqueKey: details.uniqueKey,
       worker: details.attempts.at(-1)?.worker || undefined,
       code: details.failure?.code,
       message: details.failure?.message.slice(0, maxMessageLength),

@@ -8,6 +8,7 @@ import type {
   Attempt,
   ItemCounts,
   ItemState,
+  LimitedItems,
   NotReadyReason,
   RecentActivity,
 } from "./engine/index.ts";
@@ -16,7 +17,10 @@ import type { Result } from "../http/refusal.ts";
 
 export type { ItemState, NotReadyReason } from "./engine/index.ts";
 
-/** The options of one item. Durations count from the add. */
+/**
+ * The options of one item. Durations count from the add. Each key works within one queue: that of
+ * the whole Demand with `durability: Replicated`, otherwise that of this pod.
+ */
 export interface AddOptions {
   /** Adds with the same key get the same ticket. 1 to 256 characters. @default none */
   readonly idempotencyKey?: string;
@@ -31,6 +35,16 @@ export interface AddOptions {
   readonly deadlineMs?: number;
   /** Items with the same key run one at a time, in order. 1 to 256 characters. @default none */
   readonly orderingKey?: string;
+  /**
+   * Within a priority, keys such as tenants take turns. The Demand's limits `perKey` count for
+   * each. 1 to 256 characters. @default items without one share a key
+   */
+  readonly fairnessKey?: string;
+  /**
+   * If an item with this key has not started, the add replaces its request and its delay, and gets
+   * its ticket. If it runs, one more may wait behind it. 1 to 256 characters. @default none
+   */
+  readonly uniqueKey?: string;
   /** The W3C trace context that is passed on to the worker. @default none */
   readonly traceparent?: string;
   /** The name of the sender. An outcome stream can be filtered by it. */
@@ -172,6 +186,23 @@ export interface ReplicationView {
   readonly countsFrom?: string;
 }
 
+/** A schedule of a Demand. Its counts survive a change of the primary. */
+export interface ScheduleView {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  /** The times that added an item. */
+  readonly added: number;
+  /** The times that added none. After more than 100 missed times this is a lower bound. */
+  readonly skipped: number;
+  /** The last time that was added or skipped, or a later change of the expression. RFC 3339. */
+  readonly last?: string;
+  /** RFC 3339. Absent if no time follows. */
+  readonly next?: string;
+  /** The ticket of its latest item. */
+  readonly ticket?: string;
+}
+
 /** A Demand of this node. */
 export interface DemandView {
   readonly name: string;
@@ -207,7 +238,11 @@ export interface DemandView {
   readonly replication?: ReplicationView;
   /** The pod is shutting down, and will hand its queue over to another pod. */
   readonly isEnding?: boolean;
-  /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
+  /** The ready items that limits or held keys stop now, if there are any. */
+  readonly limited?: LimitedItems;
+  /** Absent if there are none. */
+  readonly schedules?: readonly ScheduleView[];
+  /** Items with an idempotency, ordering or unique key were added in the last 5 minutes. */
   readonly usesKeys?: boolean;
   readonly recent?: RecentActivity;
   readonly paused: boolean;
@@ -256,7 +291,13 @@ export interface PulledItem {
 /** One of the four ways to end a lease, or a heartbeat, which renews it. */
 export type Settlement =
   | { readonly kind: "complete"; readonly result: Uint8Array }
-  | { readonly kind: "fail"; readonly error: ApplicationErrorView; readonly delayMs?: number }
+  | {
+      readonly kind: "fail";
+      readonly error: ApplicationErrorView;
+      readonly delayMs?: number;
+      /** Stops the grants of the item's fairness key for this long, and counts no attempt. */
+      readonly holdKeyMs?: number;
+    }
   | { readonly kind: "reject"; readonly error: ApplicationErrorView }
   | {
       readonly kind: "release";

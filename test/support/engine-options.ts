@@ -27,7 +27,10 @@ function merged<T>(usually: T, over: Partly<T>): T {
   const entries = Object.entries({ ...usually, ...over } as object).map(([name, value]) => {
     const before: unknown = (usually as Record<string, unknown>)[name];
     const isGroup = typeof value === "object" && value !== null && typeof before === "object";
-    return [name, isGroup ? merged(before, value as object) : (value ?? before)] as const;
+    return [
+      name,
+      isGroup && !Array.isArray(value) ? merged(before, value as object) : (value ?? before),
+    ] as const;
   });
   return Object.fromEntries(entries) as T;
 }

@@ -234,6 +234,11 @@ const pushAnswers = [
     "408, 425, 429, 5xx, or a connection lost after the request was sent",
     "The attempt failed. The item is tried again after `Retry-After`, or after the backoff",
   ],
+  [
+    "one of these statuses with a header such as `Spillway-Hold-Key: 30s`",
+    "As `fail` with `holdKey`: no item of this fairness key starts for that long, and no attempt " +
+      "is counted. A value that is no duration is ignored",
+  ],
   ["any other status", "The item is given up. Its state is `dead`"],
   [
     "no connection",

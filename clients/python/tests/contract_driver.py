@@ -35,6 +35,9 @@ def work(task: Any) -> Any:
     report("started", attempt.ticket, attempt=attempt.number, traceparent=attempt.traceparent)
     if attempt.number <= task.get("failures", 0):
         raise spillway.RetryableError("NOT_YET", "Try again.")
+    if "holdKeyMs" in task:
+        seconds = task["holdKeyMs"] / 1000
+        raise spillway.RetryableError("TOO_FAST", "Wait.", hold_key_seconds=seconds)
     if "reject" in task:
         raise spillway.RejectError(**task["reject"])
     if "hang" in task:
@@ -60,6 +63,8 @@ async def add(name: str, task: Any, options: dict[str, Any]) -> Any:
             task,
             idempotency_key=options.get("idempotencyKey"),
             ordering_key=options.get("orderingKey"),
+            fairness_key=options.get("fairnessKey"),
+            unique_key=options.get("uniqueKey"),
             priority=options.get("priority"),
             delay_seconds=options["delayMs"] / 1000 if "delayMs" in options else None,
             deadline_seconds=options["deadlineMs"] / 1000 if "deadlineMs" in options else None,

@@ -256,7 +256,7 @@ export class DemandCalls {
       this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
     }
     this.#state.counters.added += 1;
-    const key = options.idempotencyKey ?? options.orderingKey;
+    const key = options.idempotencyKey ?? options.orderingKey ?? options.uniqueKey;
     if (key !== undefined) this.#state.lastKeyedMs = nowMs;
     this.#replyAdded(add, item, true);
     return item;

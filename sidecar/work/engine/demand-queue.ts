@@ -297,10 +297,10 @@ export class DemandQueue {
     return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
   }
 
-  /** The memory used by the requests of open items, and by outcomes and dead items. */
+  /** The memory of open requests and fairness keys, and of ended items and retained keys. */
   get bytes(): { readonly open: number; readonly ended: number } {
-    const { pendingBytes, endedBytes } = this.#state.store;
-    return { open: pendingBytes, ended: endedBytes };
+    const { pendingBytes, endedBytes, limiter } = this.#state.store;
+    return { open: pendingBytes + limiter.sizeBytes, ended: endedBytes };
   }
 
   /** The sequence of the item that was adopted with this ticket, while it is retained. */
@@ -519,10 +519,13 @@ export class DemandQueue {
   details(sequence: number, nowMs: number): ItemDetails | undefined {
     const item = this.#state.store.get(sequence);
     if (item === undefined) return undefined;
+    const whole = item instanceof Item ? item : undefined;
     return {
       idempotencyKey: item.idempotencyKey,
       orderingKey: item.orderingKey,
-      request: item instanceof Item ? item.request : undefined,
+      fairnessKey: whole?.fairnessKey,
+      uniqueKey: whole?.uniqueKey,
+      request: whole?.request,
       attempts: lastAttempts(item, nowMs),
       failure: failureOf(item),
     };

@@ -23,6 +23,8 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
   const fullRefusals = formatFullRefusals(state, nowMs);
   const lastDead = lastDeadOf(store, nowMs);
   const deadDropped = formatDeadDropped(store, nowMs);
+  const limited = store.limiter.limited(nowMs);
+  const schedules = state.schedules.statuses();
   return {
     name: state.name,
     counts: store.counts(),
@@ -30,6 +32,8 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     pendingBytes: store.pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
     blockedItems: store.counts().ready - (state.paused ? 0 : store.limiter.runnableItems(nowMs)),
+    ...(limited !== undefined && { limited }),
+    ...(schedules.length > 0 && { schedules }),
     waiters,
     oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),
     desiredProviders: options.desiredProviders,

@@ -13,6 +13,7 @@ const maxReasonsPerKind = 10;
 
 /** One thing that blocks an item, or that is happening to it. */
 export type Reason =
+  | LimitReason
   /** The item waits for its delay, or for the backoff after a failed attempt. */
   | {
       readonly code: "DELAYED";
@@ -86,8 +87,6 @@ export type Reason =
 export interface Explanation {
   readonly state: ItemState;
   readonly reasons: readonly Reason[];
-  /** Absent if there are none. They are apart from `reasons`, whose codes are those of the API. */
-  readonly limits?: readonly LimitReason[];
 }
 
 /** The item's state and the reasons for it. For a ready item, this scans all providers. */
@@ -95,7 +94,10 @@ export function explainItem(state: DemandState, item: KnownItem, nowMs: number):
   const reasons = reasonsOf(state, item, nowMs);
   const isOpen = item instanceof Item && item.outcome === undefined;
   const limits = isOpen ? limitReasons(state, item, nowMs) : [];
-  return { state: item.state, reasons, ...(limits.length > 0 && { limits }) };
+  // These two describe the item and do not stop it, so they come last.
+  const isNote = ({ code }: Reason): boolean => code === "TAKING_TURNS" || code === "SCHEDULED";
+  const stopping = limits.filter((reason) => !isNote(reason));
+  return { state: item.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
 }
 
 function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[] {

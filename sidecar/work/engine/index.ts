@@ -122,3 +122,5 @@ export { adoptionDeliveryGap } from "./item-record.ts";
 export { validateItem } from "./item-validation.ts";
 export { storeRecords, type ReplicatedItem } from "./replica-store.ts";
 export { UncommittedEffects } from "./uncommitted-effects.ts";
+export { type LimitedItems, limitNames } from "./limiter.ts";
+export type { ScheduleStatus } from "./schedules.ts";

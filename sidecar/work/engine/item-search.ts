@@ -15,7 +15,7 @@ const maxScannedItems = 10_000;
 /** An item is found if it matches all given fields. */
 export interface ItemSearch {
   readonly state?: ItemState | undefined;
-  /** An idempotency key or an ordering key. */
+  /** Any key. An item in a final state has only its idempotency key and ordering key. */
   readonly key?: string | undefined;
   /** The code of its failure. */
   readonly code?: string | undefined;
@@ -86,6 +86,7 @@ function matches(item: KnownItem, { key, code, worker, search }: ItemSearch): bo
   );
 }
 
-function hasKey({ idempotencyKey, orderingKey }: KnownItem, key: string): boolean {
-  return idempotencyKey === key || orderingKey === key;
+function hasKey(item: KnownItem, key: string): boolean {
+  if (item.idempotencyKey === key || item.orderingKey === key) return true;
+  return "fairnessKey" in item && (item.fairnessKey === key || item.uniqueKey === key);
 }

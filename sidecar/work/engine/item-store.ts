@@ -107,7 +107,7 @@ export class ItemStore {
   }
 
   get endedBytes(): number {
-    return this.#outcomes.sizeBytes + this.#dead.sizeBytes;
+    return this.#outcomes.sizeBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
   }
 
   /** The number of the last outcome, or 0. */
@@ -380,9 +380,13 @@ export class ItemStore {
     this.retainedKeys.trim(options, nowMs);
   }
 
-  /** Evicts the oldest outcomes, or the oldest dead items if those use more memory. */
+  /** Evicts the oldest outcomes, dead items or retained keys: whichever use the most memory. */
   evictEnded(dropBytes: number, nowMs: number): void {
     const log = this.#dead.sizeBytes > this.#outcomes.sizeBytes ? this.#dead : this.#outcomes;
+    if (this.retainedKeys.sizeBytes > log.sizeBytes) {
+      this.retainedKeys.evict(dropBytes);
+      return;
+    }
     const maxBytes = log.sizeBytes - dropBytes;
     for (const item of log.trim({ maxBytes, maxItems: Infinity, maxAgeMs: Infinity }, nowMs)) {
       this.#remove(item);

@@ -69,7 +69,9 @@ export interface Attempt extends AttemptError {
 export interface ItemDetails {
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
-  /** Undefined once the item is in a final state. */
+  /** This field and the next two are undefined once the item is in a final state. */
+  readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
   readonly request: Uint8Array | undefined;
   /** The last attempts of all runs, oldest first. */
   readonly attempts: readonly Attempt[];

@@ -41,6 +41,24 @@ export type ReachedLimit =
   | { readonly code: "RATE_LIMITED"; readonly scope: Scope; readonly remainingMs: number }
   | { readonly code: "KEY_HELD"; readonly remainingMs: number };
 
+/** The limits, by the names that users write. */
+export const limitNames = [
+  "maxRunning.demand",
+  "maxRunning.perKey",
+  "rateLimit.demand",
+  "rateLimit.perKey",
+  "holdKey",
+] as const;
+
+/** The ready items that limits stop now. */
+export interface LimitedItems {
+  readonly items: number;
+  readonly by: readonly (typeof limitNames)[number][];
+}
+
+/** The memory of a key with one lane, besides its name. A test compares it with the heap. */
+const keyOverheadBytes = 768;
+
 const byDueTime: HeapAccess<Key> = {
   before: (left, right) => left.dueMs < right.dueMs,
   indexOf: (key) => key.timerIndex,
@@ -65,6 +83,7 @@ export class Limiter {
   readonly #unsent: { readonly number: number; readonly key: Key }[] = [];
   #maxRunning: NonNullable<DemandOptions["maxRunning"]> = {};
   #rateLimit: NonNullable<DemandOptions["rateLimit"]> = {};
+  #nameLengths = 0;
   /** The bucket of a key that is not known. */
   #newKeyFullAtMs = -Infinity;
   /** The time of the current tick. */
@@ -82,6 +101,11 @@ export class Limiter {
     const { running } = this.#demand;
     if (running >= (this.#maxRunning.demand ?? Infinity)) return false;
     return tokenAtMs(this.#demand, this.#rateLimit.demand) <= this.#nowMs;
+  }
+
+  /** The memory of the keys, with or without items. */
+  get sizeBytes(): number {
+    return this.#named.size * keyOverheadBytes + 2 * this.#nameLengths;
   }
 
   /** Applies options. Scans all keys if a limit for keys has changed. */
@@ -192,13 +216,30 @@ export class Limiter {
     if (key.heldUntilMs > nowMs) {
       limits.push({ code: "KEY_HELD", remainingMs: key.heldUntilMs - nowMs });
     }
-    for (const scope of ["perKey", "demand"] as const) {
-      const usage = scope === "demand" ? this.#demand : key;
-      const limit = this.#maxRunning[scope] ?? Infinity;
-      if (usage.running >= limit) limits.push({ code: "MAX_RUNNING", scope, limit });
-      const remainingMs = tokenAtMs(usage, this.#rateLimit[scope]) - nowMs;
-      if (remainingMs > 0) limits.push({ code: "RATE_LIMITED", scope, remainingMs });
+    limits.push(...this.#reachedIn("perKey", key, nowMs));
+    return [...limits, ...this.#reachedIn("demand", this.#demand, nowMs)];
+  }
+
+  /** Undefined if no limit stops a ready item. Scans the keys if one of them may be blocked. */
+  limited(nowMs: number): LimitedItems | undefined {
+    const names = new Set(this.#reachedIn("demand", this.#demand, nowMs).map(nameOf));
+    let items = names.size > 0 ? this.#ready.grantable : 0;
+    const mayBeBlocked = this.#waking.size > 0 || this.#maxRunning.perKey !== undefined;
+    for (const key of mayBeBlocked ? this.#keys() : []) {
+      if (!key.isBlocked || key.queuedItems === 0) continue;
+      const reached = this.reached(key, nowMs);
+      if (reached.length > 0) items += key.queuedItems;
+      for (const limit of reached) names.add(nameOf(limit));
     }
+    return items === 0 ? undefined : { items, by: limitNames.filter((name) => names.has(name)) };
+  }
+
+  #reachedIn(scope: Scope, usage: Usage, nowMs: number): ReachedLimit[] {
+    const limits: ReachedLimit[] = [];
+    const limit = this.#maxRunning[scope] ?? Infinity;
+    if (usage.running >= limit) limits.push({ code: "MAX_RUNNING", scope, limit });
+    const remainingMs = tokenAtMs(usage, this.#rateLimit[scope]) - nowMs;
+    if (remainingMs > 0) limits.push({ code: "RATE_LIMITED", scope, remainingMs });
     return limits;
   }
 
@@ -264,7 +305,9 @@ export class Limiter {
     this.#records.remove(key.holdSequence);
     key.holdSequence = undefined;
     // A scan may reach a key again that it has forced out, and its name may be in use by then.
-    if (this.#named.get(key.name) === key) this.#named.delete(key.name);
+    if (this.#named.get(key.name) !== key) return;
+    this.#named.delete(key.name);
+    this.#nameLengths -= key.name.length;
   }
 
   #useTokens(key: Key, nowMs: number): void {
@@ -294,8 +337,14 @@ export class Limiter {
     const key: Key = new FairnessKey(name);
     key.fullAtMs = this.#newKeyFullAtMs;
     this.#named.set(name, key);
+    this.#nameLengths += name.length;
     return key;
   }
+}
+
+function nameOf(limit: ReachedLimit): LimitedItems["by"][number] {
+  if (limit.code === "KEY_HELD") return "holdKey";
+  return `${limit.code === "MAX_RUNNING" ? "maxRunning" : "rateLimit"}.${limit.scope}`;
 }
 
 function holdRecord(key: Key): Recorded {

@@ -19,6 +19,9 @@ export interface KeyedAdd {
 /** Expired keys are removed this much later, so that they need few ticks of their own. */
 const sweepDelayMs = 1_000;
 
+/** The memory of an entry besides the key itself. A test compares it with the heap. */
+const entryOverheadBytes = 512;
+
 class RetainedKey implements KeyedAdd, Recorded {
   readonly key: string;
   readonly digest: string;
@@ -50,9 +53,14 @@ export class RetainedKeys {
       entry.heapIndex = index;
     },
   });
+  #sizeBytes = 0;
 
   constructor(records: StateRecords) {
     this.#records = records;
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
   }
 
   get(key: string): KeyedAdd | undefined {
@@ -66,6 +74,7 @@ export class RetainedKeys {
     entry.sequence = adopted ? this.#records.adopt(entry, adopted) : this.#records.put(entry);
     this.#byKey.set(entry.key, entry);
     this.#byAge.put(entry);
+    this.#sizeBytes += sizeOf(entry);
   }
 
   adopt(adopted: AdoptedRecord): void {
@@ -80,9 +89,15 @@ export class RetainedKeys {
     const { maxItems, maxAgeMs } = retention.keys;
     for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
       if (this.#byAge.size <= maxItems && oldest.addedAtMs + maxAgeMs > nowMs) return;
-      this.#byAge.remove(oldest);
-      this.#byKey.delete(oldest.key);
-      this.#records.remove(oldest.sequence);
+      this.#remove(oldest);
+    }
+  }
+
+  /** Evicts the oldest keys, because memory is short. */
+  evict(dropBytes: number): void {
+    const maxBytes = this.#sizeBytes - dropBytes;
+    for (let it = this.#byAge.peek(); it && this.#sizeBytes > maxBytes; it = this.#byAge.peek()) {
+      this.#remove(it);
     }
   }
 
@@ -91,4 +106,15 @@ export class RetainedKeys {
     if (oldest === undefined) return Infinity;
     return oldest.addedAtMs + retention.keys.maxAgeMs + sweepDelayMs;
   }
+
+  #remove(entry: RetainedKey): void {
+    this.#byAge.remove(entry);
+    this.#byKey.delete(entry.key);
+    this.#records.remove(entry.sequence);
+    this.#sizeBytes -= sizeOf(entry);
+  }
+}
+
+function sizeOf({ key }: KeyedAdd): number {
+  return entryOverheadBytes + 2 * key.length;
 }

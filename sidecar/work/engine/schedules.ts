@@ -20,12 +20,13 @@ const maxSleepMs = 60_000;
 const maxCountedTimes = 100;
 
 /** A schedule as status shows it. */
-export interface ScheduleStatus {
-  readonly name: string;
+export interface ScheduleStatus extends Omit<Schedule, "request"> {
   /** The last time that was handled. Before the first one, when the schedule began. */
   readonly lastEpochMs: number;
   /** Infinity if no time follows. */
   readonly nextEpochMs: number;
+  /** The times that added an item. */
+  readonly added: number;
   /** The times that added no item. After a long outage this is a lower bound. */
   readonly skipped: number;
   /** The ticket of its latest item. */
@@ -39,13 +40,14 @@ export interface ScheduledQueue {
   add(schedule: Schedule, nowMs: number): string;
 }
 
-class Progress implements ScheduleStatus, Recorded {
+class Progress implements Recorded {
   readonly name: string;
   /** The expression and time zone that `lastEpochMs` belongs to. */
   rule = "";
   lastEpochMs = -Infinity;
   /** NaN until it is computed. */
   nextEpochMs = NaN;
+  added = 0;
   skipped = 0;
   ticket: string | undefined;
   sequence: number | undefined;
@@ -60,6 +62,7 @@ class Progress implements ScheduleStatus, Recorded {
       schedule: this.name,
       digest: this.rule,
       scheduleEpochMs: this.lastEpochMs,
+      addedTimes: this.added,
       skippedTimes: this.skipped,
       receiptFor: this.ticket ?? "",
     };
@@ -90,8 +93,11 @@ export class Schedules {
   }
 
   statuses(): ScheduleStatus[] {
-    return [...this.#byName.values()].map(({ name, lastEpochMs, nextEpochMs, skipped, ticket }) => {
-      return { name, lastEpochMs, nextEpochMs, skipped, ticket };
+    return this.#schedules.flatMap(({ name, cron, timeZone }) => {
+      const progress = this.#byName.get(name);
+      if (progress === undefined) return [];
+      const { lastEpochMs, nextEpochMs, added, skipped, ticket } = progress;
+      return { name, cron, timeZone, lastEpochMs, nextEpochMs, added, skipped, ticket };
     });
   }
 
@@ -105,6 +111,7 @@ export class Schedules {
     const progress = new Progress(name);
     progress.rule = record.digest;
     progress.lastEpochMs = scheduleEpochMs;
+    progress.added = record.addedTimes ?? 0;
     progress.skipped = skippedTimes;
     progress.ticket = record.receiptFor || undefined;
     progress.sequence = this.#records.adopt(progress, adopted);
@@ -129,8 +136,9 @@ export class Schedules {
       if (Number.isNaN(progress.nextEpochMs)) progress.nextEpochMs = next(progress.lastEpochMs);
       if (progress.nextEpochMs <= nowEpochMs) {
         passDueTimes(progress, next, nowEpochMs);
-        if (progress.ticket !== undefined && queue.isOpen(progress.ticket)) progress.skipped += 1;
-        else progress.ticket = queue.add(schedule, nowMs);
+        const isOpen = progress.ticket !== undefined && queue.isOpen(progress.ticket);
+        if (!isOpen) progress.ticket = queue.add(schedule, nowMs);
+        progress[isOpen ? "skipped" : "added"] += 1;
         this.#records.put(progress, progress.sequence);
       }
       const sleepMs = Math.min(Math.ceil(progress.nextEpochMs - nowEpochMs), maxSleepMs);

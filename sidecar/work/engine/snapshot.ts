@@ -1,7 +1,9 @@
 /** Read-only views of the engines. They are plain values, built on request and not cached. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { ItemSnapshot, ItemState } from "./item.ts";
+import type { LimitedItems } from "./limiter.ts";
 import type { ProgressAge } from "./progress.ts";
+import type { ScheduleStatus } from "./schedules.ts";
 
 /** A connected provider as its demand sees it. */
 export interface ProviderSnapshot {
@@ -68,6 +70,10 @@ export interface DemandSnapshot {
   readonly fillPermille: number;
   /** Ready items that cannot be leased now: a pause, a busy key or a limit stops them. */
   readonly blockedItems: number;
+  /** Absent if no limit stops a ready item. */
+  readonly limited?: LimitedItems;
+  /** Absent if there are none. */
+  readonly schedules?: readonly ScheduleStatus[];
   /** The number of adds that wait for capacity. */
   readonly waiters: number;
   /** How long the oldest ready item has been ready. 0 if there is none. */
@@ -87,7 +93,7 @@ export interface DemandSnapshot {
   readonly deadDropped?: string;
   /** Set if the demand was removed from the configuration: the time until its items are dropped. */
   readonly droppedInMs?: number;
-  /** Items with an idempotency key or ordering key were added in the last 5 minutes. */
+  /** Items with an idempotency, ordering or unique key were added in the last 5 minutes. */
   readonly usesKeys?: boolean;
   readonly paused: boolean;
   readonly draining: boolean;

@@ -12,11 +12,13 @@ import type { AddOptions } from "../work-service.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const duration = { type: "string", maxLength: 64 } as const;
+/** Says where a key holds. */
+const ofQueue = "With `durability: Replicated` the key holds for the whole Demand. Otherwise";
 const idempotency = {
   ...key,
   description:
-    "A call with the same key at the same pod returns the same ticket and adds nothing, while " +
-    "the outcome is kept. Each pod has its own queue: at another pod the key adds a second item.",
+    "A call with the same key returns the same ticket and adds nothing, while the key is kept " +
+    `(\`retention.keys\`). ${ofQueue} it adds a second item at another pod.`,
 } as const;
 const delay = {
   ...duration,
@@ -30,8 +32,21 @@ const deadline = {
 const ordering = {
   ...key,
   description:
-    "Items with the same key that were added at the same pod are done one after the other, in " +
-    "the order in which they were added. Items of different pods may run at the same time.",
+    "Items with the same key are done one after the other, in the order in which they were " +
+    `added. ${ofQueue} items of different pods may run at the same time.`,
+} as const;
+const fairness = {
+  ...key,
+  description:
+    "Within a priority, keys such as tenants take turns. The Demand's limits `perKey` count for " +
+    `each. Items without one share a key. ${ofQueue} keys take turns in the queue of each pod.`,
+} as const;
+const unique = {
+  ...key,
+  description:
+    "If an item with this key has not started, the call replaces its request and its delay, and " +
+    "returns its ticket. If it runs, one more may wait behind it. With a delay this debounces: " +
+    `the item starts after ten delays at the latest. ${ofQueue} each pod may have such an item.`,
 } as const;
 const submitter = {
   ...key,
@@ -64,6 +79,8 @@ export const addHeadersSchema = {
     "spillway-delay": delay,
     "spillway-deadline": deadline,
     "spillway-ordering-key": keyHeader(ordering),
+    "spillway-fairness-key": keyHeader(fairness),
+    "spillway-unique-key": keyHeader(unique),
     "spillway-submitter": keyHeader(submitter),
     traceparent,
     prefer: {
@@ -84,6 +101,8 @@ export const addOptionsSchema = {
     delay,
     deadline,
     orderingKey: ordering,
+    fairnessKey: fairness,
+    uniqueKey: unique,
     submitter,
     traceparent,
   },
@@ -96,6 +115,8 @@ export interface AddOptionsInput {
   readonly delay?: string | undefined;
   readonly deadline?: string | undefined;
   readonly orderingKey?: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
   readonly submitter?: string | undefined;
   readonly traceparent?: string | undefined;
 }
@@ -107,6 +128,8 @@ export interface AddHeaders {
   readonly "spillway-delay"?: string;
   readonly "spillway-deadline"?: string;
   readonly "spillway-ordering-key"?: string;
+  readonly "spillway-fairness-key"?: string;
+  readonly "spillway-unique-key"?: string;
   readonly "spillway-submitter"?: string;
   readonly traceparent?: string;
   readonly prefer?: string;
@@ -123,6 +146,8 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
     delay: headers["spillway-delay"],
     deadline: headers["spillway-deadline"],
     orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
+    fairnessKey: decodeKeyHeader(headers["spillway-fairness-key"]),
+    uniqueKey: decodeKeyHeader(headers["spillway-unique-key"]),
     submitter: decodeKeyHeader(headers["spillway-submitter"]),
     traceparent: headers.traceparent,
   };
@@ -135,6 +160,8 @@ const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
   delay: "Spillway-Delay",
   deadline: "Spillway-Deadline",
   orderingKey: "Spillway-Ordering-Key",
+  fairnessKey: "Spillway-Fairness-Key",
+  uniqueKey: "Spillway-Unique-Key",
   submitter: "Spillway-Submitter",
   traceparent: "traceparent",
 };
@@ -154,8 +181,16 @@ export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<Add
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }
 
+const keyFields = [
+  "idempotencyKey",
+  "orderingKey",
+  "fairnessKey",
+  "uniqueKey",
+  "submitter",
+] as const;
+
 function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
-  for (const field of ["idempotencyKey", "orderingKey", "submitter"] as const) {
+  for (const field of keyFields) {
     if (input[field] === undefined) continue;
     const fieldPath = pathOf(field);
     const detail = validateKey(fieldPath, input[field]);
@@ -175,6 +210,8 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     delayMs: delayMs.value,
     deadlineMs: deadlineMs.value,
     orderingKey: input.orderingKey,
+    fairnessKey: input.fairnessKey,
+    uniqueKey: input.uniqueKey,
     submitter: input.submitter,
     traceparent: validTraceparent(input.traceparent),
   };

@@ -2,6 +2,7 @@
 import type { FastifyInstance } from "fastify";
 import type { StreamingContext, WorkContext } from "./work-context.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
+import { limitNames } from "../engine/index.ts";
 import { resultOf } from "../item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
@@ -17,6 +18,31 @@ import { itemSchema, itemStateSchema, unavailablePodsSchema } from "./item-schem
 const tag = { tags: ["Work, producer side"] } as const;
 const number = { type: "number" } as const;
 const text = { type: "string" } as const;
+
+const time = { ...text, format: "date-time" } as const;
+
+const scheduleSchema = {
+  type: "object",
+  required: ["name", "cron", "timeZone", "added", "skipped"],
+  properties: {
+    name: text,
+    cron: text,
+    timeZone: text,
+    added: { ...number, description: "The times that added an item." },
+    skipped: {
+      ...number,
+      description:
+        "The times that added none, because the item before was unfinished or a later time was " +
+        "due too. After more than 100 missed times in a row, this is a lower bound.",
+    },
+    last: {
+      ...time,
+      description: "The last time that was added or skipped, or a later change of the expression.",
+    },
+    next: time,
+    ticket: { ...text, description: "The ticket of its latest item." },
+  },
+} as const;
 
 const demandSchema = {
   type: "object",
@@ -95,10 +121,17 @@ const demandSchema = {
       type: "boolean",
       description: "The pod is shutting down, and another one will continue the queue.",
     },
+    limited: {
+      type: "object",
+      description: "The ready items that limits or held keys stop now, and which ones do.",
+      required: ["items", "by"],
+      properties: { items: number, by: { type: "array", items: { ...text, enum: limitNames } } },
+    },
+    schedules: { type: "array", items: scheduleSchema },
     usesKeys: {
       type: "boolean",
       description:
-        "Items with an idempotency key or ordering key were added in the last 5 minutes.",
+        "Items with an idempotency, ordering or unique key were added in the last 5 minutes.",
     },
     recent: {
       type: "object",

@@ -43,6 +43,8 @@ export type PushResponse =
       readonly contentType: string;
       /** `Retry-After` as it was sent. */
       readonly retryAfter: string | undefined;
+      /** `Spillway-Hold-Key` as it was sent. */
+      readonly holdKey?: string | undefined;
       readonly body: Uint8Array;
     }
   /** No connection was made: the application cannot have seen the request. */
@@ -141,7 +143,8 @@ async function readResponse(
     const body = await readBody(response, { holder, limitBytes });
     if (body === undefined) return { kind: "tooLarge", status };
     const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
-    return { kind: "answered", status, contentType, retryAfter, body };
+    const holdKey = response.headers["spillway-hold-key"]?.toString();
+    return { kind: "answered", status, contentType, retryAfter, holdKey, body };
   } catch (error) {
     return { kind: "lost", reason: errorMessage(error) };
   }

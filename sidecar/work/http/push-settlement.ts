@@ -1,11 +1,13 @@
 /**
  * Maps the application's response to a pushed item to a settlement.
  * - 2xx completes the item.
- * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried.
+ * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
+ *   `Spillway-Hold-Key`, it also holds the item's fairness key.
  * - Every other status rejects the item.
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
 import type { PayloadCodec } from "../../contract/contract.ts";
+import { parseDuration } from "../../../runtime/index.ts";
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../http/media-type.ts";
@@ -77,7 +79,13 @@ function settlementOfStatus(
   }
   const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
   const error = errorOfBody(response, true);
-  return { kind: "fail", error, ...(delayMs === undefined ? {} : { delayMs }) };
+  const hold = response.holdKey === undefined ? undefined : parseDuration(response.holdKey);
+  return {
+    kind: "fail",
+    error,
+    ...(delayMs !== undefined && { delayMs }),
+    ...(hold?.ok === true && { holdKeyMs: hold.valueMs }),
+  };
 }
 
 /** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */

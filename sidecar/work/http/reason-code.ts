@@ -4,6 +4,18 @@ export const reasonCodes = [
   "DELAYED",
   /** An earlier item with the same ordering key has not ended yet. */
   "ORDERING_KEY_BLOCKED",
+  /** An earlier item with the same unique key has not ended yet. */
+  "UNIQUE_KEY_BLOCKED",
+  /** A worker has failed an item with `holdKey`, so no item of that fairness key starts. */
+  "KEY_HELD",
+  /** As many items run as `maxRunning` allows, for the Demand or for the item's fairness key. */
+  "MAX_RUNNING",
+  /** `rateLimit` allows no item yet, for the Demand or for the item's fairness key. */
+  "RATE_LIMITED",
+  /** Other fairness keys have waiting items too. Each key gets one item in a round. */
+  "TAKING_TURNS",
+  /** A schedule has added the item. It skips its times until the item has ended. */
+  "SCHEDULED",
   /** The Demand was removed, or no longer selects the program. Its items are deleted later. */
   "DEMAND_REMOVED",
   /** The Demand is paused, so providers get no items. */

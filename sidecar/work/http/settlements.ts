@@ -43,6 +43,14 @@ export const settlementSchemas = {
       description:
         "Delay before the next attempt, such as 30s. Default: `retry.backoff` of the Demand.",
     },
+    holdKey: {
+      type: "string",
+      maxLength: 64,
+      description:
+        "No item with this item's fairness key starts for this long, such as 30s, and a " +
+        "retryable attempt is not counted. Use it for a 429 of another API. Items without a " +
+        "fairness key share one. Without `durability: Replicated`, only the item's queue holds it.",
+    },
     error: applicationErrorSchema,
   }),
   reject: closedObject({ error: applicationErrorSchema }),
@@ -64,6 +72,7 @@ export type SettlementName = keyof typeof settlementSchemas;
 export interface SettlementBody {
   readonly retryable?: boolean;
   readonly delay?: string;
+  readonly holdKey?: string;
   readonly error?: {
     readonly code?: string;
     readonly message?: string;
@@ -229,7 +238,10 @@ function parseSettlement(
   if (kind === "reject") return { ok: true, value: { kind, error: error.value } };
   const delayMs = parseDurationField(body.delay, `${at}delay`);
   if (!delayMs.ok) return delayMs;
-  return { ok: true, value: { kind, error: error.value, delayMs: delayMs.value } };
+  const holdKeyMs = parseDurationField(body.holdKey, `${at}holdKey`);
+  if (!holdKeyMs.ok) return holdKeyMs;
+  const durations = { delayMs: delayMs.value, holdKeyMs: holdKeyMs.value };
+  return { ok: true, value: { kind, error: error.value, ...durations } };
 }
 
 /** The limit of an error's details as JSON, in characters. */

@@ -124,6 +124,7 @@ function isValidItem(item: Item): boolean {
     counts.every((it) => it < maxCount) &&
     isTime(item.scheduleEpochMs ?? 0) &&
     Number.isSafeInteger(item.skippedTimes ?? 0) &&
+    Number.isSafeInteger(item.addedTimes ?? 0) &&
     Number.isSafeInteger(item.position) &&
     Number.isSafeInteger(item.addNumber);
   return areNumbersValid && canBeForwarded(item);

@@ -131,7 +131,7 @@ export function encodeHotRecords({ call, kind }: ToQueue): Uint8Array | undefine
 
 /** @returns NaN if the item needs the generated codec. */
 function itemSize(item: Item): number {
-  const ofSchedule = item.schedule ?? item.scheduleEpochMs ?? item.skippedTimes;
+  const ofSchedule = item.schedule ?? item.scheduleEpochMs ?? item.skippedTimes ?? item.addedTimes;
   const rare = item.provider ?? item.progress ?? item.deadlineInMs ?? item.lifetimeMs ?? ofSchedule;
   const { ticket, submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey } = item;
   const texts = [ticket, submitter, orderingKey, idempotencyKey, fairnessKey, uniqueKey];

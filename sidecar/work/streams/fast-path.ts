@@ -50,6 +50,8 @@ const tag = {
     delayMs: 0x40,
     deadlineMs: 0x48,
     traceparent: 0x52,
+    fairnessKey: 0x5a,
+    uniqueKey: 0x62,
   },
   added: { number: 0x08, ticket: 0x12 },
   outcome: { number: 0x08, ticket: 0x12, run: 0x18, provider: 0x22, result: 0x2a },
@@ -119,6 +121,8 @@ export const produceCommands: EntryCodec<ProduceCommand> = {
     if (add.delayMs !== undefined) writer.head(tag.add.delayMs, add.delayMs);
     if (add.deadlineMs !== undefined) writer.head(tag.add.deadlineMs, add.deadlineMs);
     writer.ascii(tag.add.traceparent, add.traceparent ?? "");
+    writer.ascii(tag.add.fairnessKey, add.fairnessKey ?? "");
+    writer.ascii(tag.add.uniqueKey, add.uniqueKey ?? "");
   },
   read(reader) {
     if (!reader.chunk(tag.command.add)) return undefined;
@@ -134,6 +138,8 @@ export const produceCommands: EntryCodec<ProduceCommand> = {
       delayMs: reader.optionalNumber(tag.add.delayMs),
       deadlineMs: reader.optionalNumber(tag.add.deadlineMs),
       traceparent: reader.ascii(tag.add.traceparent) || undefined,
+      fairnessKey: reader.ascii(tag.add.fairnessKey) || undefined,
+      uniqueKey: reader.ascii(tag.add.uniqueKey) || undefined,
     };
     return { $typeName: "spillway.app.v1.ProduceCommand", kind: { case: "add", value } };
   },
@@ -150,7 +156,9 @@ function addSize(add: Add): number {
     optionalNumberSize(add.priority) +
     optionalNumberSize(add.delayMs) +
     optionalNumberSize(add.deadlineMs) +
-    optionalTextSize(add.traceparent)
+    optionalTextSize(add.traceparent) +
+    optionalTextSize(add.fairnessKey) +
+    optionalTextSize(add.uniqueKey)
   );
 }
 

@@ -240,6 +240,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return {
       idempotencyKey: add.idempotencyKey,
       orderingKey: add.orderingKey,
+      fairnessKey: add.fairnessKey,
+      uniqueKey: add.uniqueKey,
       priority: add.priority,
       delayMs: add.delayMs,
       deadlineMs: add.deadlineMs,

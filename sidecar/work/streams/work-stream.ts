@@ -272,8 +272,9 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     else if (kind.case === "reject") {
       this.#submit(delivery, { kind: "reject", error: errorOf(kind.value, false) });
     } else {
-      const { error, delayMs } = kind.value;
-      this.#submit(delivery, { kind: "fail", error: errorOf(error, error?.retryable), delayMs });
+      const { error, delayMs, holdKeyMs } = kind.value;
+      const failure = { error: errorOf(error, error?.retryable), delayMs, holdKeyMs };
+      this.#submit(delivery, { kind: "fail", ...failure });
     }
     return undefined;
   }

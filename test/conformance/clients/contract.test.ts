@@ -12,6 +12,7 @@ import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { hasPython, needsPython } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
+import { socketCall } from "../../support/socket-client.ts";
 import type { Driver, DriverEvent, ItemOptions, Task } from "./driver.ts";
 import { startHttpDriver } from "./http-driver.ts";
 import { startPythonDriver } from "./python-driver.ts";
@@ -51,6 +52,13 @@ afterAll(async () => {
   await sidecars?.close();
   rmSync(stateHome, { recursive: true, force: true });
 });
+
+async function read(path: string): Promise<Json> {
+  return JSON.parse((await socketCall(sidecars?.socketPaths[0] ?? "", { path })).text);
+}
+
+const reasonOf = async (ticket: string): Promise<string | undefined> =>
+  (await read(`/v1/items/${ticket}/explain`)).reasons[0]?.code;
 
 for (const { name, start, suite } of clients) {
   suite(name, () => {
@@ -142,6 +150,24 @@ for (const { name, start, suite } of clients) {
       expect(started).toEqual([first, second, second, second, third]);
     });
 
+    test("a unique key replaces the request and the delay of an item that waits", async () => {
+      const ticket = await add({ result: "old" }, { uniqueKey: "report", delayMs: hourMs });
+      expect(await add({ result: "new" }, { uniqueKey: "report" })).toBe(ticket);
+      expect(await driver.outcome(ticket)).toEqual({ result: "new" });
+      expect(eventsOf("started", ticket)).toHaveLength(1);
+    });
+
+    test("holdKey stops one fairness key and no other, and counts no attempt", async () => {
+      const first = await add({ holdKeyMs: hourMs }, { fairnessKey: "held" });
+      await eventually(async () => (await reasonOf(first)) === "KEY_HELD", { what: "the hold" });
+      const second = await add({}, { fairnessKey: "held" });
+      await driver.outcome(await add({}, { fairnessKey: "free" }));
+      expect(await reasonOf(second)).toBe("KEY_HELD");
+      expect((await read(`/v1/items/${first}`)).attempts).toMatchObject({ failed: 0 });
+      expect((await read(`/v1/demands/${name}`)).limited).toEqual({ items: 2, by: ["holdKey"] });
+      await Promise.all([first, second].map((ticket) => driver.cancel(ticket)));
+    });
+
     test("an item expires at its deadline", async () => {
       const ticket = await add({ hang: true }, { deadlineMs: 200 });
       expect(await driver.outcome(ticket)).toEqual({ system: "DEADLINE_EXCEEDED" });
@@ -178,6 +204,8 @@ for (const { name, start, suite } of clients) {
       ["a negative priority", { priority: -1 }],
       ["an empty key", { idempotencyKey: "" }],
       ["a key that is too long", { orderingKey: "k".repeat(257) }],
+      ["an empty fairness key", { fairnessKey: "" }],
+      ["a unique key that is too long", { uniqueKey: "k".repeat(257) }],
       ["a delay of 8 days", { delayMs: 8 * 24 * hourMs }],
       ["a deadline before the delay", { delayMs: 2_000, deadlineMs: 1_000 }],
     ])("an invalid option is refused: %s", async (_what, options) => {

@@ -7,6 +7,8 @@
 export interface Task {
   /** The attempts up to this number fail. @default 0 */
   readonly failures?: number;
+  /** The attempt fails, and holds the fairness key for this long. */
+  readonly holdKeyMs?: number;
   /** The worker rejects the item with this error. */
   readonly reject?: { readonly code: string; readonly message: string; readonly details: unknown };
   /** The worker waits until it hears that the item was cancelled. */
@@ -19,6 +21,8 @@ export interface Task {
 export interface ItemOptions {
   readonly idempotencyKey?: string;
   readonly orderingKey?: string;
+  readonly fairnessKey?: string;
+  readonly uniqueKey?: string;
   readonly priority?: number;
   readonly delayMs?: number;
   readonly deadlineMs?: number;

@@ -49,11 +49,12 @@ async function startWorker(setup: DriverSetup): Promise<() => Promise<void>> {
   });
   const headers = { "spillway-presence": await presence.promise };
   const work = async ({ ticket, lease, attempt, traceparent, request }: Json): Promise<void> => {
-    const { failures = 0, reject, hang, result = null } = request as Task;
+    const { failures = 0, holdKeyMs, reject, hang, result = null } = request as Task;
     const settle = (verb: string, body: unknown): Promise<void> =>
       call(socket, post(`/v1/leases/${lease}/${verb}`, body));
     report({ type: "started", ticket, attempt, traceparent });
     if (attempt <= failures) return settle("fail", { error: { code: "NOT_YET" } });
+    if (holdKeyMs) return settle("fail", { holdKey: `${holdKeyMs}ms` });
     if (reject) return settle("reject", { error: reject });
     if (!hang) return settle("complete", result);
     await endOf(lease).promise;
@@ -80,6 +81,8 @@ function headersOf(options: ItemOptions): Record<string, string> {
     "spillway-submitter": "suite",
     "idempotency-key": options.idempotencyKey,
     "spillway-ordering-key": options.orderingKey,
+    "spillway-fairness-key": options.fairnessKey,
+    "spillway-unique-key": options.uniqueKey,
     "spillway-priority": options.priority,
     "spillway-delay": delayMs && `${delayMs}ms`,
     "spillway-deadline": deadlineMs && `${deadlineMs}ms`,

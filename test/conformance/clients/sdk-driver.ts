@@ -49,12 +49,13 @@ export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
 }
 
 async function work(
-  { failures = 0, reject, hang, result = null }: Task,
+  { failures = 0, holdKeyMs, reject, hang, result = null }: Task,
   { ticket, attempt, traceparent, signal }: WorkContext,
   report: DriverSetup["report"],
 ): Promise<unknown> {
   report({ type: "started", ticket, attempt, traceparent });
   if (attempt <= failures) throw new RetryableError("NOT_YET", "Try again.");
+  if (holdKeyMs) throw new RetryableError("TOO_FAST", "Wait.", { holdKeyMs });
   if (reject) throw new RejectError(reject.code, reject.message, { details: reject.details });
   if (hang) {
     if (!signal.aborted) await once(signal, "abort");

@@ -19,12 +19,21 @@ from spillway.app.v1 import work_pb2 as pb
 
 
 class AddOptions(TypedDict, total=False):
-    """The keyword arguments of `add` and `add_many`. None is the same as leaving one out."""
+    """The keyword arguments of `add` and `add_many`. None is the same as leaving one out.
+
+    Each key works within one queue: that of the whole Demand with `durability: Replicated`,
+    otherwise that of this pod.
+    """
 
     idempotency_key: str | None
     """Adds with the same key and request are one item. At most 256 characters."""
     ordering_key: str | None
     """Items with the same key run one at a time, in order. At most 256 characters."""
+    fairness_key: str | None
+    """Within a priority, keys such as tenants take turns. At most 256 characters."""
+    unique_key: str | None
+    """Replaces the request and delay of an item with this key that has not started, and gets its
+    ticket. If that item runs, one more may wait behind it. At most 256 characters."""
     priority: int | None
     """From 0 to 9, and 9 is the most urgent. Default: 4."""
     delay_seconds: float | None
@@ -269,6 +278,8 @@ class _Demand(Generic[Request, Result]):
                 request=payload,
                 idempotency_key=options.get("idempotency_key"),
                 ordering_key=options.get("ordering_key"),
+                fairness_key=options.get("fairness_key"),
+                unique_key=options.get("unique_key"),
                 priority=options.get("priority"),
                 delay_ms=None if delay is None else to_ms("delay_seconds", delay),
                 deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline),

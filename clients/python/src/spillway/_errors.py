@@ -73,14 +73,26 @@ class RetryableError(_CodedError):
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
+        hold_key_seconds: No item with this item's fairness key starts for this long, and the
+            attempt is not counted. Use it for a 429 of another API. Items without a fairness key
+            share one.
     """
 
     def __init__(
-        self, code: str, message: str, *, details: Any = None, delay_seconds: float | None = None
+        self,
+        code: str,
+        message: str,
+        *,
+        details: Any = None,
+        delay_seconds: float | None = None,
+        hold_key_seconds: float | None = None,
     ) -> None:
         super().__init__(code, message)
         self.details = details
         self.delay_ms = None if delay_seconds is None else to_ms("delay_seconds", delay_seconds)
+        self.hold_key_ms = (
+            None if hold_key_seconds is None else to_ms("hold_key_seconds", hold_key_seconds)
+        )
 
 
 def to_ms(name: str, seconds: float) -> int:

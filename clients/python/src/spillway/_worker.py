@@ -243,7 +243,12 @@ class _WorkStream(Stream):
             elif isinstance(error, RejectError):
                 settle = pb.Settle(reject=encode_error(error))
             elif isinstance(error, RetryableError):
-                settle = pb.Settle(fail=pb.Fail(error=encode_error(error), delay_ms=error.delay_ms))
+                fail = pb.Fail(
+                    error=encode_error(error),
+                    delay_ms=error.delay_ms,
+                    hold_key_ms=error.hold_key_ms,
+                )
+                settle = pb.Settle(fail=fail)
             else:
                 message = "Attempt %d at item %s of the %s failed."
                 log.exception(message, attempt.number, attempt.ticket, self.title)

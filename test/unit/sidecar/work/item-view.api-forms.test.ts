@@ -25,15 +25,12 @@ import type {
   LeaseAction,
 } from "../../../../sidecar/work/engine/index.ts";
 
-/** Leaves out the fields that only the engines have. */
-type InApi<T> = T extends object ? Omit<T, "fairnessKey" | "uniqueKey" | "holdKeyMs"> : never;
-
 describe("the API's form is the engines' form", () => {
   // Equal, not only assignable to each other: a field that may be absent could be in one alone.
   test("of states, verbs, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
-    expectTypeOf<Settlement>().toEqualTypeOf<InApi<LeaseAction>>();
-    expectTypeOf<AddOptions>().toEqualTypeOf<InApi<AddItemOptions>>();
+    expectTypeOf<Settlement>().toEqualTypeOf<LeaseAction>();
+    expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
     expectTypeOf<ApplicationErrorView>().toEqualTypeOf<ApplicationErrorInfo>();
     expectTypeOf<PulledItem>().toEqualTypeOf<PulledWork>();
   });

@@ -31,3 +31,40 @@ test("keys that have come and gone leave only those that retention allows", () =
   expect((heapBytesAfter(10_000, items) - beforeBytes) / (items - 10_000)).toBeLessThan(25);
   expect(rig.queue.grantCount).toBeGreaterThan(items - 1_001);
 });
+
+function heapBytes(): number {
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
+
+/** Keys that are strings of their own, as those from a socket are. */
+const keyOf = (count: number): string => Buffer.from(String(count).padEnd(36, "-")).toString();
+
+test("with default limits, distinct keys stay below 140 MiB, and all of it is counted", () => {
+  const perKey = { perSecond: 0.001, burst: 1 };
+  const rig = new DemandRig({ retention: { maxItems: 0 }, rateLimit: { perKey } });
+  const beforeBytes = heapBytes();
+  for (let count = 0; count < items; count++) {
+    const key = keyOf(count);
+    rig.effects.length = 0;
+    rig.cancel(rig.add({ fairnessKey: key, uniqueKey: key, idempotencyKey: key }));
+  }
+  const usedBytes = heapBytes() - beforeBytes;
+  const { open, ended } = rig.queue.bytes;
+  expect(usedBytes).toBeLessThan(open + ended);
+  expect(usedBytes).toBeGreaterThan((open + ended) / 2);
+  // No more than 100,000 keys of each kind are kept.
+  expect((open + ended) * Math.max(1, 100_000 / items)).toBeLessThan(140 * 1_048_576);
+});
+
+test("when memory is short, the oldest retained keys go", () => {
+  const rig = new DemandRig({ retention: { maxItems: 0 } });
+  for (const idempotencyKey of "abcd") {
+    rig.cancel(rig.add({ idempotencyKey }));
+    rig.pass(1);
+  }
+  const dropBytes = rig.queue.bytes.ended / 2;
+  rig.queue.handle({ type: "memory", isShort: true, dropBytes }, rig.nowMs);
+  const created = [..."abcd"].map((idempotencyKey) => rig.tryAdd({ idempotencyKey }));
+  expect(created).toMatchObject([true, true, false, false].map((it) => ({ created: it })));
+});

@@ -43,7 +43,8 @@ test("a small tenant's item is the second grant behind 10,000 of another", () =>
   const rig = new DemandRig({ queue: { maxItems: 20_000 } });
   for (let count = 0; count < 10_000; count++) rig.add({ fairnessKey: "large" });
   const small = rig.add({ fairnessKey: "small" });
-  expect(rig.queue.explain(small, rig.nowMs)?.limits).toEqual([
+  expect(rig.queue.explain(small, rig.nowMs)?.reasons).toEqual([
+    { code: "NO_PROVIDER" },
     { code: "TAKING_TURNS", otherKeys: 1 },
   ]);
   const granted = rig.provider("worker-0", 4).deliveries();

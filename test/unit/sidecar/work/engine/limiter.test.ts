@@ -172,7 +172,7 @@ test("an explanation names each limit that stops the item", () => {
   rig.add();
   const second = rig.add();
   rig.pass(1_400);
-  expect(rig.queue.explain(second, rig.nowMs)?.limits).toEqual([
+  expect(rig.queue.explain(second, rig.nowMs)?.reasons).toEqual([
     { code: "MAX_RUNNING", scope: "perKey", limit: 1 },
     { code: "RATE_LIMITED", scope: "demand", remainingMs: 600 },
   ]);
@@ -193,7 +193,9 @@ describe("fail with holdKey", () => {
     expect(worker.fail(worker.lease(), { holdKeyMs: 10_000 }).status).toBe(SettledStatus.ACCEPTED);
     worker.credit(9);
     rig.pass(9_999);
-    expect(rig.queue.explain(2, rig.nowMs)?.limits).toEqual([{ code: "KEY_HELD", remainingMs: 1 }]);
+    expect(rig.queue.explain(2, rig.nowMs)?.reasons).toEqual([
+      { code: "KEY_HELD", remainingMs: 1 },
+    ]);
     rig.pass(1);
     const granted = worker
       .deliveries()
@@ -231,5 +233,22 @@ describe("fail with holdKey", () => {
     expect(next.item(later).state).toBe("ready");
     next.pass(1);
     expect(next.item(later).state).toBe("leased");
+  });
+});
+
+test("the snapshot counts the items that limits stop, and names only limits that are reached", () => {
+  const rig = new DemandRig({ maxRunning: { demand: 2, perKey: 1 } });
+  const snapshot = () => rig.queue.snapshot(rig.nowMs);
+  for (const fairnessKey of "aaa") rig.add({ fairnessKey });
+  expect(snapshot().limited).toBeUndefined();
+  rig.provider("worker-0", 10);
+  expect(snapshot()).toMatchObject({
+    blockedItems: 2,
+    limited: { items: 2, by: ["maxRunning.perKey"] },
+  });
+  for (const fairnessKey of "bc") rig.add({ fairnessKey });
+  expect(snapshot()).toMatchObject({
+    blockedItems: 3,
+    limited: { items: 3, by: ["maxRunning.demand", "maxRunning.perKey"] },
   });
 });

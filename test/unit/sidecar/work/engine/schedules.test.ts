@@ -59,6 +59,7 @@ test("through outages and wrong clocks, each time adds one item or is counted as
       }
       expect(earlierItems + added(rig)).toBe(model.items);
       expect(rig.queue.schedules()[0]?.skipped).toBe(model.lastMinute - model.items);
+      expect(rig.queue.schedules()[0]?.added).toBe(model.items);
     }
   });
   fc.assert(property, { numRuns: 200 });
@@ -77,7 +78,7 @@ test("the last time changes in the tick that adds its item, even to a full queue
     { state: "schedule", scheduleEpochMs: minuteMs, receiptFor: records[0]?.ticket },
   ]);
   rig.pass(minuteMs);
-  expect(rig.queue.explain(3, rig.nowMs)?.limits).toEqual([
+  expect(rig.queue.explain(3, rig.nowMs)?.reasons.slice(-1)).toEqual([
     { code: "SCHEDULED", schedule: "tick", skipped: 1 },
   ]);
 });

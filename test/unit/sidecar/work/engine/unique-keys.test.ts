@@ -106,7 +106,7 @@ test("the item behind a running one says so, and a redrive does not pass them", 
   const dead = rig.add({ uniqueKey: "x" });
   worker.reject();
   const { ticket } = rig.item(rig.add({ uniqueKey: "x" }));
-  expect(rig.queue.explain(rig.add({ uniqueKey: "x" }), rig.nowMs)?.limits).toEqual([
+  expect(rig.queue.explain(rig.add({ uniqueKey: "x" }), rig.nowMs)?.reasons.slice(0, 1)).toEqual([
     { code: "UNIQUE_KEY_BLOCKED", ticket },
   ]);
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });

@@ -13,13 +13,14 @@ interface Answered {
   readonly status: number;
   readonly contentType?: string;
   readonly retryAfter?: string;
+  readonly holdKey?: string;
   readonly body?: string | Uint8Array;
 }
 
-function verbOf({ status, contentType = "", retryAfter, body = "" }: Answered) {
+function verbOf({ status, contentType = "", retryAfter, holdKey, body = "" }: Answered) {
   const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
   return settlementOfResponse(
-    { kind: "answered", status, contentType, retryAfter, body: bytes },
+    { kind: "answered", status, contentType, retryAfter, holdKey, body: bytes },
     codec,
     nowEpochMs,
   );
@@ -160,4 +161,9 @@ test("an error whose details are nested thousands deep is told without them", ()
     kind: "reject",
     error: { code: "HTTP_400", details: "" },
   });
+});
+
+test("only a duration in Spillway-Hold-Key holds the key, and Retry-After does not", () => {
+  expect(verbOf({ status: 429, holdKey: "30s" })).toMatchObject({ holdKeyMs: 30_000 });
+  expect(verbOf({ status: 429, holdKey: "soon", retryAfter: "5" })).not.toHaveProperty("holdKeyMs");
 });

@@ -55,7 +55,7 @@ const rare = [
   ...[{ errors: [{}] }, { outcome: {} }, { outcome: { kind: { case: "error", value: {} } } }],
   ...[{ ticket: "" }, { submitter: "" }, { orderingKey: "" }, { idempotencyKey: "" }],
   ...[{ fairnessKey: "" }, { uniqueKey: "" }],
-  ...[{ schedule: "nightly" }, { scheduleEpochMs: 0 }, { skippedTimes: 0 }],
+  ...[{ schedule: "nightly" }, { scheduleEpochMs: 0 }, { skippedTimes: 0 }, { addedTimes: 0 }],
   ...[{ lease: {} }, { outcomeNumber: 1 }, { endedMsAgo: 0 }],
   { submitter: "Zoë" },
 ] as object[];

@@ -39,7 +39,7 @@ const kind = (name: string, value: fc.Arbitrary<unknown>) =>
 /** For each message, its common entries, and those that only the generated codec knows. */
 function messages({ number, text }: typeof common) {
   const options = { priority: uint32, delayMs: uint32, deadlineMs: uint32, traceparent: text };
-  const keys = { idempotencyKey: text, orderingKey: text };
+  const keys = { idempotencyKey: text, orderingKey: text, fairnessKey: text, uniqueKey: text };
   const add = { number, request: bytes, confirmedThrough: number, ...keys, ...options };
   const outcome = { number, ticket: text, run: uint32, provider: text };
   const item = { delivery: number, ticket: text, attempt: uint32, request: bytes };

@@ -64,7 +64,7 @@ class OpenProducer(_message.Message):
     def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
-    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent")
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPEAT_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +75,8 @@ class Add(_message.Message):
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
+    UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
     number: int
     request: bytes
     repeat: bool
@@ -85,7 +87,9 @@ class Add(_message.Message):
     delay_ms: int
     deadline_ms: int
     traceparent: str
-    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    fairness_key: str
+    unique_key: str
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ("number", "ticket")
@@ -198,12 +202,14 @@ class Settle(_message.Message):
     def __init__(self, delivery: _Optional[int] = ..., complete: _Optional[bytes] = ..., fail: _Optional[_Union[Fail, _Mapping]] = ..., reject: _Optional[_Union[ApplicationError, _Mapping]] = ..., release: _Optional[str] = ...) -> None: ...
 
 class Fail(_message.Message):
-    __slots__ = ("error", "delay_ms")
+    __slots__ = ("error", "delay_ms", "hold_key_ms")
     ERROR_FIELD_NUMBER: _ClassVar[int]
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    HOLD_KEY_MS_FIELD_NUMBER: _ClassVar[int]
     error: ApplicationError
     delay_ms: int
-    def __init__(self, error: _Optional[_Union[ApplicationError, _Mapping]] = ..., delay_ms: _Optional[int] = ...) -> None: ...
+    hold_key_ms: int
+    def __init__(self, error: _Optional[_Union[ApplicationError, _Mapping]] = ..., delay_ms: _Optional[int] = ..., hold_key_ms: _Optional[int] = ...) -> None: ...
 
 class Heartbeat(_message.Message):
     __slots__ = ("delivery", "progress")
