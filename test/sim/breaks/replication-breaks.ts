@@ -113,6 +113,13 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: 'if (phase.name === "named") tick',
   },
   {
+    name: "proposed-backup-does-not-take-over",
+    checker: "needless-loss",
+    file: `${folder}queue-pod.ts`,
+    from: "changes.proposedIn === term.number",
+    to: "false",
+  },
+  {
     name: "no-witness-needed",
     checker: "wait",
     firstSeed: 8,
@@ -167,6 +174,20 @@ export const replicationBreaks: readonly SourceBreak[] = [
     file: `${engine}lease-renewal.ts`,
     from: "if (lease.autoRenewed && sentAtMs === undefined) {",
     to: "if (lease.autoRenewed) {",
+  },
+  {
+    name: "pause-counts-as-an-attempt",
+    checker: "pause-is-no-attempt",
+    file: `${engine}settlement.ts`,
+    from: "if (isRenewedSinceStall) {",
+    to: "if (true) {",
+  },
+  {
+    name: "old-replica-is-dropped",
+    checker: "old-replica",
+    file: `${folder}queue-pod.ts`,
+    from: "if (pair.every((it) => it && !this.#witnesses.hasEnded(it))) this.#replica.drop();",
+    to: "this.#replica.drop();",
   },
   {
     name: "last-time-is-no-record",

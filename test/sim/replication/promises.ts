@@ -1,5 +1,10 @@
 /** The checkers. They see only what programs and workers see. */
-import type { DemandOptions, DemandReply, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type {
+  DemandOptions,
+  DemandReply,
+  ItemSnapshot,
+  PulledWork,
+} from "../../../sidecar/work/engine/index.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
 
@@ -15,6 +20,8 @@ export interface Job {
   ticket: string | undefined;
   /** The attempt number that the next run must have at least. */
   minAttempt: number;
+  /** How often a worker has failed it. */
+  failures: number;
   isDone: boolean;
 }
 
@@ -39,6 +46,8 @@ export class Promises {
   maxWaitMs = Infinity;
   /** Whether a worker may lose a lease. */
   mayInterrupt = true;
+  /** Whether a lease may run out while the queue works, which counts as an attempt. */
+  mayCountLapses = true;
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #times = new Map<number, Job>();
@@ -55,7 +64,13 @@ export class Promises {
   }
 
   newJob(keys: Pick<Job, "idempotencyKey" | "orderingKey" | "producerId">): Job {
-    const state = { acknowledgedAtMs: Infinity, ticket: undefined, minAttempt: 1, isDone: false };
+    const state = {
+      acknowledgedAtMs: Infinity,
+      ticket: undefined,
+      minAttempt: 1,
+      failures: 0,
+      isDone: false,
+    };
     const job = { number: this.jobs.length, ...keys, beganAtMs: this.#world.nowMs, ...state };
     this.jobs.push(job);
     return job;
@@ -107,13 +122,16 @@ export class Promises {
     this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(reply.ticket));
   }
 
-  outcomeArrived(caller: Caller, ticket: string, state: string | undefined): void {
+  outcomeArrived(caller: Caller, ticket: string, item: ItemSnapshot | undefined): void {
     this.#awaited.get(caller)?.delete(ticket);
     const job = this.jobs.findLast((it) => it.ticket === ticket);
     if (job === undefined) return;
     // Retention may have dropped the outcome of a job that is done.
     this.#expect(job.isDone, "item-lost", job, "has ended, but no worker did it");
-    this.#expect((state ?? "done") === "done", "outcome", job, `ended as ${String(state)}`);
+    const { state = "done", failed = 0 } = item ?? {};
+    this.#expect(state === "done", "outcome", job, `ended as ${state}`);
+    const isExplained = this.mayCountLapses || failed <= job.failures;
+    this.#expect(isExplained, "pause-is-no-attempt", job, `has ${String(failed)} failed attempts`);
   }
 
   runBegan(job: Job, { ticket, lease, attempt }: PulledWork): void {
@@ -141,6 +159,7 @@ export class Promises {
     if (job === undefined) return;
     this.#running.delete(lease);
     job.isDone ||= how === "complete";
+    if (how === "fail") job.failures += 1;
     if (how !== "interrupted") return;
     this.counts.interrupted += 1;
     this.#expect(this.mayInterrupt, "work-goes-on", job, "lost its lease");

@@ -41,6 +41,7 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
   const promises = new Promises(world, options);
   promises.maxWaitMs = maxWaitsMs[weather];
   promises.mayInterrupt = weather !== "rollouts";
+  promises.mayCountLapses = weather === "many";
   const dependencies: Dependencies = {
     ...{ world, random, promises, options },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),

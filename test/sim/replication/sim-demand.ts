@@ -1,5 +1,10 @@
 /** The pods of the Demand, and what Kubernetes and bad luck do to them. */
-import type { Term, TermDecision } from "../../../runtime/pure/queue-term.ts";
+import {
+  isSameMember,
+  type Member,
+  type Term,
+  type TermDecision,
+} from "../../../runtime/pure/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import type { Cut } from "./cut-network.ts";
 import { operatorId, SimOperator } from "./sim-operator.ts";
@@ -11,6 +16,7 @@ import type { Dependencies } from "./dependencies.ts";
 export type Weather = "rollouts" | "one" | "many";
 
 const graceMs = 30_000;
+const reportMs = 1_000;
 /** The API server declares the pods of a lost node ended after this time. */
 const lostNodeMs = 70_000;
 
@@ -25,6 +31,8 @@ export class SimDemand {
   /** The pods that ended although they were still needed, because their grace period was over. */
   readonly #forced = new Set<string>();
   #term: Term | undefined;
+  /** The members of the last term that had a backup. */
+  #lastPair: readonly Member[] = [];
   /** The next fault strikes when the term changes. */
   #isAimed = false;
   #allHurtUntilMs = 0;
@@ -36,9 +44,7 @@ export class SimDemand {
     const { network, random, world } = dependencies;
     this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
     for (const worker of this.#workers) network.add(worker);
-    this.#operator = new SimOperator(dependencies, this.#workers, (...args) =>
-      this.#onTerm(...args),
-    );
+    this.#operator = new SimOperator(dependencies, this.#workers, (it) => this.#onTerm(it));
     for (let count = random.integer(2, 6); count > 0; count--) this.#start();
     world.after(5_000, () => this.#rollOut([], 1));
     if (weather !== "rollouts") this.#planFault(10_000);
@@ -52,7 +58,7 @@ export class SimDemand {
   #start(nodeId = `p${String(this.#pods.size + 1)}`, incarnation = 1): void {
     const operator = this.#operator;
     const pod = new SimPod({ nodeId, incarnation }, this.#dependencies, {
-      requestTerm: (from, request) => operator.request(from, request),
+      requestTerm: (from, request) => operator.report(from, request),
       reportChanged: (from) => operator.report(from),
       canEnd: (from) => this.#end(from, 500),
     });
@@ -97,7 +103,7 @@ export class SimDemand {
     world.after(pauseMs, () => this.#rollOut(old, step));
   }
 
-  #onTerm(term: Term, cause: TermDecision["cause"] | "request"): void {
+  #onTerm({ term, cause }: TermDecision): void {
     const { number, primary, backup } = term;
     const { promises, world } = this.#dependencies;
     const members = `${primary.nodeId}, ${backup?.nodeId ?? "alone"}`;
@@ -113,10 +119,27 @@ export class SimDemand {
       if (this.#weather === "rollouts" || (this.#weather === "one" && !isForced)) {
         throw new Violation("queue-lost", `the queue was lost in term ${String(before.number)}`);
       }
+      this.#checkLoss(before, cause);
       this.counts.losses += 1;
       promises.queueLost();
     }
+    if (backup !== undefined) this.#lastPair = [primary, backup];
     if (this.#isAimed) this.#fault();
+  }
+
+  /** A loss must be no greater than necessary, given the pods that the operator has heard. */
+  #checkLoss(last: Term, cause: TermDecision["cause"]): void {
+    for (const pod of this.#pods.values()) {
+      if (!pod.isAlive || !this.#operator.hasHeard(pod, last)) continue;
+      // The pod's report that it was proposed takes a moment.
+      const { term, atMs } = pod.proposed;
+      if (term === last.number && this.#dependencies.world.nowMs > atMs + reportMs) {
+        throw new Violation("needless-loss", `${pod.id} was proposed, and had the whole queue`);
+      }
+      if (cause === "empty" && this.#lastPair.some((it) => isSameMember(it, pod.self))) {
+        throw new Violation("old-replica", `the queue is empty, although ${pod.id} once had it`);
+      }
+    }
   }
 
   #planFault(afterMs: number): void {
@@ -141,6 +164,8 @@ export class SimDemand {
     const [name, strike] = random.pick(this.#faults(pod, backup.nodeId, forMs));
     world.note(() => `fault at ${id} for ${String(forMs)} ms: ${name}`);
     this.counts.faults += 1;
+    // A worker that is cut off alone loses its leases while the queue works.
+    if (name.endsWith(" cut off")) this.#dependencies.promises.mayCountLapses = true;
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.

@@ -1,14 +1,13 @@
-/** The term's authority, with the API server's list of pods. It decides with the real functions. */
+/** The real `TermAuthority`, with the API server's list of pods and the ways to and from them. */
 import {
   type DemandPod,
-  grantTerm,
-  needsReview,
+  isLaterTerm,
   type PodReport,
-  reviewTerm,
   type Term,
   type TermDecision,
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
+import { TermAuthority } from "../../../runtime/pure/term-authority.ts";
 import type { SimPod } from "./sim-pod.ts";
 import type { SimWorker } from "./sim-worker.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -21,34 +20,34 @@ const retryMs = 500;
 interface Listed {
   readonly pod: SimPod;
   entry: DemandPod;
+  /** Its last report that has arrived. */
   report: PodReport | undefined;
   isReportDue: boolean;
 }
 
 export class SimOperator {
-  term: Term | undefined;
   awayUntilMs = 0;
   readonly #dependencies: Dependencies;
   readonly #workers: readonly SimWorker[];
-  readonly #onTerm: (term: Term, cause: TermDecision["cause"] | "request") => void;
+  readonly #onTerm: (decision: TermDecision) => void;
   readonly #pods = new Map<string, Listed>();
   /** Those that have the latest news. */
   readonly #told = new Set<SimPod | SimWorker>();
   /** The arrival of the last message on each way, so that none overtakes another. */
   readonly #arrivalsMs = new Map<string, number>();
-  #reviewSinceMs: number | undefined;
+  #authority = new TermAuthority();
 
   constructor(
     dependencies: Dependencies,
     workers: readonly SimWorker[],
-    onTerm: (term: Term, cause: TermDecision["cause"] | "request") => void,
+    onTerm: (decision: TermDecision) => void,
   ) {
     this.#dependencies = dependencies;
     this.#workers = workers;
     this.#onTerm = onTerm;
     const repeat = (): void => {
       for (const { pod, isReportDue } of this.#pods.values()) if (isReportDue) this.report(pod);
-      this.#review();
+      this.#decide();
       this.#tell();
       dependencies.world.after(retryMs, repeat);
     };
@@ -59,98 +58,92 @@ export class SimOperator {
     return this.#dependencies.world.nowMs < this.awayUntilMs;
   }
 
-  /** The API server learns the state of a pod. */
+  /** Whether the pod's report of this term has arrived. */
+  hasHeard(pod: SimPod, term: Term): boolean {
+    const listed = this.#pods.get(pod.id);
+    return listed?.pod === pod && !isLaterTerm(term, listed.report?.term);
+  }
+
+  /** The API server learns the state of a pod, and deletes one that has ended. */
   list(pod: SimPod, state: DemandPod["state"]): void {
     const known = this.#pods.get(pod.id);
     if (known?.pod === pod) {
       known.entry = { ...known.entry, state };
+      if (state === "ended") this.#pods.delete(pod.id);
     } else if (state === "running") {
       const { nowMs: startedAtMs } = this.#dependencies.world;
       const host = `host-${String(this.#dependencies.random.integer(1, 3))}`;
       const entry = { ...pod.self, state, canKeep: true, startedAtMs, host };
       this.#pods.set(pod.id, { pod, entry, report: undefined, isReportDue: true });
     }
+    this.#setPods();
     this.#told.clear();
     this.#tell();
   }
 
   /** The Demand's status is deleted while the operator restarts. */
   loseStatus(): void {
-    this.term = undefined;
+    this.#authority = new TermAuthority();
+    this.#setPods();
     for (const it of this.#pods.values())
       Object.assign(it, { report: undefined, isReportDue: true });
   }
 
-  request(pod: SimPod, request: TermRequest): void {
-    this.#carry(pod.id, operatorId, () => {
-      const term = this.term && grantTerm(this.term, request, pod.self);
-      if (term !== undefined) this.#store(term, "request");
-    });
-  }
-
-  report(pod: SimPod): void {
+  /** A pod sends its status. A report that is lost is sent again, and a request is not. */
+  report(pod: SimPod, request?: TermRequest): void {
     const listed = this.#pods.get(pod.id);
     if (listed?.pod !== pod || !pod.isAlive) return;
     const report = pod.engine.report();
     const receive = (): void => {
-      listed.report = report;
       listed.isReportDue ||= this.isAway;
+      if (this.isAway || this.#pods.get(pod.id) !== listed) return;
+      // The notice says which pods have reported, and which are stopping.
+      if (listed.report?.isStopping !== report.isStopping) this.#told.clear();
+      listed.report = report;
+      this.#authority.heard(pod.self, { report, request });
+      this.#decide();
+      this.#tell();
     };
-    listed.isReportDue = pod.isFrozen || !this.#carry(pod.id, operatorId, receive, true);
+    listed.isReportDue = pod.isFrozen || !this.#carry(pod.id, operatorId, receive);
   }
 
-  #review(): void {
+  #setPods(): void {
+    this.#authority.setPods([...this.#pods.values()].map(({ entry }) => entry));
+  }
+
+  #decide(): void {
     const { nowMs } = this.#dependencies.world;
-    const { term: current } = this;
-    const pods = [...this.#pods.values()].map(({ entry, report }) => ({ ...entry, report }));
-    if (this.isAway || !needsReview({ current, pods })) {
-      this.#reviewSinceMs = undefined;
-      return;
-    }
-    this.#reviewSinceMs ??= nowMs;
-    const waitedMs = nowMs - this.#reviewSinceMs;
-    const decision = reviewTerm({ current, pods, waitedMs, newQueueId: Math.round(nowMs) });
-    if (decision !== undefined) this.#store(decision.term, decision.cause);
-  }
-
-  #store(term: Term, cause: TermDecision["cause"] | "request"): void {
-    this.term = term;
-    this.#reviewSinceMs = undefined;
-    this.#onTerm(term, cause);
+    const decision = this.isAway ? undefined : this.#authority.decide(nowMs, nowMs);
+    if (decision === undefined) return;
+    this.#authority.stored(decision.term);
+    this.#onTerm(decision);
     this.#told.clear();
-    this.#tell();
   }
 
   #tell(): void {
-    const { term } = this;
-    if (term === undefined) return;
-    const listed = [...this.#pods.values()];
-    const pods = listed.map(({ entry }) => entry);
-    for (const { pod } of listed) {
+    if (this.#told.size === this.#pods.size + this.#workers.length) return;
+    const notice = this.#authority.notice();
+    if (notice === undefined) return;
+    for (const { pod } of this.#pods.values()) {
       if (this.#told.has(pod) || !pod.isAlive) continue;
-      const tell = (): void => pod.run(() => pod.handle({ type: "authority", term, pods }));
-      if (this.#carry(operatorId, pod.id, tell, true)) this.#told.add(pod);
+      const tell = (): void => pod.run(() => pod.handle({ type: "authority", ...notice }));
+      if (this.#carry(operatorId, pod.id, tell)) this.#told.add(pod);
     }
     for (const worker of this.#workers) {
       if (this.#told.has(worker)) continue;
-      if (this.#carry(operatorId, worker.id, () => worker.learn(term), true))
+      if (this.#carry(operatorId, worker.id, () => worker.learn(notice.term)))
         this.#told.add(worker);
     }
   }
 
-  /**
-   * @param isCertain it arrives even if the operator goes away meanwhile.
-   * @returns false if the message is lost.
-   */
-  #carry(from: string, to: string, arrive: () => void, isCertain = false): boolean {
+  /** @returns false if the message is lost. */
+  #carry(from: string, to: string, arrive: () => void): boolean {
     const { network, world } = this.#dependencies;
     if (this.isAway || network.isCut(from, to)) return false;
     const way = `${from} ${to}`;
     const atMs = Math.max(this.#arrivalsMs.get(way) ?? 0, world.nowMs + 2 * network.delayMs());
     this.#arrivalsMs.set(way, atMs);
-    world.at(atMs, () => {
-      if (isCertain || !this.isAway) arrive();
-    });
+    world.at(atMs, arrive);
     return true;
   }
 }

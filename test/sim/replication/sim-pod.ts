@@ -1,5 +1,4 @@
 /** A pod of the Demand: a `QueuePod`, its program, and what a host does with its effects. */
-import { PodMessageSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import {
   type ToDemand,
   type ToProvider,
@@ -12,6 +11,7 @@ import {
   type QueuePodEffect,
   type QueuePodInput,
 } from "../../../sidecar/work/replication/index.ts";
+import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/messages/pod-codec.ts";
 import { SimProcess } from "./cut-network.ts";
 import type { Call, Job } from "./promises.ts";
 import {
@@ -60,6 +60,8 @@ export class SimPod extends SimProcess {
   readonly engine: QueuePod;
   isStopping = false;
   hurtUntilMs = 0;
+  /** The last term in which a primary has told this pod that it is proposed, and since when. */
+  proposed = { term: 0, atMs: 0 };
   readonly #dependencies: Dependencies;
   readonly #listener: PodListener;
   readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
@@ -93,6 +95,10 @@ export class SimPod extends SimProcess {
   }
 
   handle(input: QueuePodInput): void {
+    const kind = input.type === "podMessage" ? input.message.kind : undefined;
+    if (kind?.case === "changes" && kind.value.proposedIn > this.proposed.term) {
+      this.proposed = { term: kind.value.proposedIn, atMs: this.world.nowMs };
+    }
     this.#ticker.handle(input);
   }
 
@@ -147,7 +153,11 @@ export class SimPod extends SimProcess {
   #perform(effect: QueuePodEffect): void {
     const { network, promises } = this.#dependencies;
     if (effect.type === "sendToPod") {
-      const message = carried(this.#dependencies, PodMessageSchema, effect.message);
+      const { isEncoded } = this.#dependencies;
+      const message = isEncoded
+        ? decodePodMessage(encodePodMessage(effect.message))
+        : effect.message;
+      if (message === undefined) throw new Error("a pod has sent a message that others refuse");
       network.send(this, effect.to, (pod) => {
         if (pod instanceof SimPod) pod.handle({ type: "podMessage", from: this.self, message });
       });
@@ -167,7 +177,7 @@ export class SimPod extends SimProcess {
       this.#calls.delete(effect.call);
       if (call !== undefined) promises.addEnded(call, effect.reply);
     } else if (effect.type === "addedItemEnded") {
-      promises.outcomeArrived(this, effect.ticket, effect.item?.state);
+      promises.outcomeArrived(this, effect.ticket, effect.item);
     } else if (effect.type === "requestTerm") {
       this.#listener.requestTerm(this, effect.request);
     } else if (effect.type === "reportChanged") {
