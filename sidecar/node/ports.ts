@@ -74,8 +74,6 @@ export interface NodeStatus {
   readonly openConnections: number;
   readonly roundTrip: LatencyStatus;
   readonly draining: boolean;
-  /** Unreachable nodes whose queues have replicas on this node. */
-  readonly lostNodes?: readonly string[];
   /** Nodes that may have items of this node's Demands, and are not known to have terminated. */
   readonly missingNodes?: readonly string[];
   /** When the current certificate expires, in ms since 1970. 0 if there is none. */

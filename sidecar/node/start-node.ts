@@ -86,12 +86,8 @@ export interface RunningNode {
   configure(resources: NodeResources, config: NodeConfig): void;
   /** Replaces the list of peers from the operator. */
   configureControlPeers(peers: readonly NamedPeer[]): void;
-  /**
-   * Reports nodes that have certainly ended, so that this node takes over the queues of theirs that
-   * it has replicas of.
-   * @param terminated Those of `NodeStatus.missingNodes` that can never run again.
-   */
-  nodesEnded(nodeIds: readonly string[], terminated: readonly string[]): void;
+  /** Reports those of `NodeStatus.missingNodes` that can never run again. */
+  nodesEnded(terminated: readonly string[]): void;
   /** Stops these capabilities from taking new items, and resumes all others. */
   quiesce(capabilities: ReadonlySet<string>): void;
   /**
@@ -223,7 +219,7 @@ async function assembleNode(
       void (rings ?? tiers).configure(changed.tiers);
     },
     configureControlPeers: (peers) => node.configureControlPeers(peers),
-    nodesEnded: (_nodeIds, terminated) => {
+    nodesEnded: (terminated) => {
       node.sharing.directory.confirmTerminated(terminated);
     },
     quiesce: (capabilities) => node.capabilities.quiesce(capabilities),

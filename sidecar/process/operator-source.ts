@@ -203,7 +203,7 @@ class OperatorSource implements ConfigSource, ControlledNode {
   }
 
   nodesEnded(terminated: readonly string[]): void {
-    this.#sidecar.node?.nodesEnded([], terminated);
+    this.#sidecar.node?.nodesEnded(terminated);
   }
 
   setKubeNode(kubeNode: string): void {

@@ -399,6 +399,7 @@ export class DemandQueue {
    */
   restore(items: readonly AdoptableItem[], numbers: QueueNumbers, nowMs: number): void {
     this.#state.tickets.skip(numbers.lastSequence);
+    for (const { sequence = 0 } of items) this.#state.tickets.skip(sequence);
     this.adopt(inRestoreOrder(items), nowMs);
     this.#state.store.skipOutcomes(numbers.lastOutcome);
     this.markStalled(nowMs);

@@ -1,7 +1,6 @@
 import type { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { readVarint, varintSize } from "../../peers/transport/frames/frame.ts";
 
-const double = new DataView(new ArrayBuffer(8));
 const noBytes = new Uint8Array(0);
 
 /**
@@ -60,14 +59,6 @@ export class FieldReader {
   /** A field with explicit presence. */
   optionalNumber(tag: number): number | undefined {
     return this.next === tag ? this.number(tag, 0) : undefined;
-  }
-
-  double(tag: number): number {
-    const start = this.at + varintSize(tag);
-    if (this.next !== tag || start + 8 > this.end) return 0;
-    for (let at = 0; at < 8; at += 1) double.setUint8(at, this.#bytes[start + at] ?? 0);
-    this.at = start + 8;
-    return double.getFloat64(0, true);
   }
 
   payload(tag: number): Uint8Array {

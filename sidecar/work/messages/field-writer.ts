@@ -3,8 +3,6 @@
  */
 import { varintSize, writeVarint } from "../../peers/transport/frames/frame.ts";
 
-const double = new DataView(new ArrayBuffer(8));
-
 /** Writes a message of a known size. Fields with their default value are omitted, as in proto3. */
 export class FieldWriter {
   readonly bytes: Uint8Array;
@@ -21,14 +19,6 @@ export class FieldWriter {
 
   number(tag: number, value: number): void {
     if (value !== 0) this.head(tag, value);
-  }
-
-  double(tag: number, value: number): void {
-    if (value === 0) return;
-    double.setFloat64(0, value, true);
-    let at = writeVarint(this.bytes, this.#at, tag);
-    for (let index = 0; index < 8; index += 1) this.bytes[at++] = double.getUint8(index);
-    this.#at = at;
   }
 
   chunk(tag: number, value: Uint8Array): void {

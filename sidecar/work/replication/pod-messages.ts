@@ -1,29 +1,16 @@
-/** Converts terms to and from their messages, and splits long lists into messages. */
+/** Converts terms to their messages, and splits long lists into messages. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Term as TermMessage,
   TermSchema,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { Member, Term } from "../../../runtime/pure/queue-term.ts";
+import type { Term } from "../../../runtime/pure/queue-term.ts";
 
 /** The limits of one message. A single larger entry gets a message of its own. */
 const messageLimits = { entries: 500, bytes: 262_144 } as const;
 
 export function termToMessage(term: Term): TermMessage {
   return create(TermSchema, term);
-}
-
-/** @returns undefined if the message is not a valid term. */
-export function termFromMessage(message: TermMessage): Term | undefined {
-  const { number, queueId, primary, primarySince, backup } = message;
-  const isValid = [number, queueId, primarySince].every((it) => Number.isSafeInteger(it) && it > 0);
-  if (!isValid || primary === undefined) return undefined;
-  const members = { primary: memberOf(primary), backup: backup && memberOf(backup) };
-  return { number, queueId, primarySince, ...members };
-}
-
-export function memberOf({ nodeId, incarnation }: Member): Member {
-  return { nodeId, incarnation };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

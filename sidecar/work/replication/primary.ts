@@ -8,11 +8,11 @@ import {
   type QueueVersion,
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
+import { memberOf } from "../../../runtime/pure/term-messages.ts";
 import { type DemandEffect, type DemandQueue, UncommittedEffects } from "../engine/index.ts";
 import { BackupStream } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
-import { memberOf } from "./pod-messages.ts";
 import { patience, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */

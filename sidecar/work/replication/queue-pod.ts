@@ -60,10 +60,11 @@ import {
   type Term,
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
+import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
 import type { DemandQueue } from "../engine/index.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 import type { PodMessageKind, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
-import { termFromMessage, termToMessage } from "./pod-messages.ts";
+import { termToMessage } from "./pod-messages.ts";
 import { Primary, type PrimaryEffect } from "./primary.ts";
 import { Replica } from "./replica.ts";
 import { patience, Witnesses } from "./witnesses.ts";

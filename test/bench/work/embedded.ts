@@ -35,25 +35,24 @@ const proto =
   'syntax = "proto3"; package bench.v1; message Ask { bytes body = 1; } ' +
   "message Answer { bytes body = 1; }";
 
-type Durability = "Memory" | "Copy" | "Disk";
+type Durability = "Memory" | "Disk";
 
 /**
  * Two nodes as two sidecars have them: mutual TLS, queue, leases, credit, results checked against
  * their contract and recorded before the provider is told. The application's side calls the node's
- * service directly, so this is the cost of the engine alone, without the SDK or a socket. With
- * `Copy` a third node keeps a copy of the queue.
+ * service directly, so this is the cost of the engine alone, without the SDK or a socket.
  */
 export const embeddedSystem = (durability: Durability): WorkSystem => ({
   missing: () => undefined,
   async prepare() {
     const cluster = await createTestCluster();
     const nodes: Record<string, { certificate: string; privateKey: string }> = {};
-    for (const nodeId of ["producer", "provider", "keeper"]) {
+    for (const nodeId of ["producer", "provider"]) {
       const leaf = await cluster.leaf(nodeId);
       nodes[nodeId] = { certificate: leaf.certificatePem, privateKey: leaf.privateKeyPem };
     }
     const descriptorSet = Buffer.from(compileProto({ "bench.proto": proto })).toString("base64");
-    const ports = { producer: await freePort(), keeper: await freePort() };
+    const ports = { producer: await freePort() };
     const authority = cluster.authority.certificatePem;
     const detail: Detail = { nodes, authority, descriptorSet, ports };
     return { setup: { detail: JSON.stringify(detail) }, pids: [], close: () => undefined };
@@ -76,14 +75,9 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
       onResult: (listener) => {
         onResult = listener;
       },
-      ready: () => provided(work, durability),
+      ready: () => provided(work),
     };
   },
-  ...(durability === "Copy" && {
-    async assist(setup: Setup): Promise<void> {
-      await start("keeper", setup, { demands: [demandOf(setup, durability)] });
-    },
-  }),
   async provide(setup, _address, result) {
     const settings = settingsOf(capabilitySettings, { concurrency });
     const provider = await start("provider", setup, {
@@ -160,12 +154,8 @@ function detailOf({ detail = "" }: Setup): Detail {
   return JSON.parse(detail) as Detail;
 }
 
-async function provided(work: WorkService, durability: Durability): Promise<void> {
-  const isReady = (): boolean => {
-    const { providers, copy } = valueOf(work.demand(name));
-    return providers.length > 0 && (durability !== "Copy" || copy?.isWhole === true);
-  };
-  while (!isReady()) await delay(10);
+async function provided(work: WorkService): Promise<void> {
+  while (valueOf(work.demand(name)).providers.length === 0) await delay(10);
 }
 
 function valueOf<T>(result: Result<T>): T {

@@ -32,7 +32,7 @@ import { durableSystems, systems } from "./systems.ts";
 const script = fileURLToPath(new URL("./process.ts", import.meta.url));
 const depthScript = fileURLToPath(new URL("./depth-process.ts", import.meta.url));
 const flights = [1, 64, 256];
-/** With more in flight, waits for another pod or a file take no time from others. */
+/** With more in flight, waits for a file take no time from others. */
 const durableFlights = [...flights, 1_024];
 const handOvers = 3;
 
@@ -79,10 +79,10 @@ export const runBench: BenchRun = async (size, progress) => {
   const large = await measureLarge(size, names, progress);
   rows.push(...large.rows);
   ratios.push(...large.ratios);
-  const durable = [embedded, ...namesOf(durableSystems, progress)];
+  const durable = namesOf(durableSystems, progress);
   const plan = { size, placement: "free", names: durable, flights: durableFlights } as const;
   const lasting = await measure(plan, progress);
-  rows.push(...lasting.filter(({ system }) => system !== embedded));
+  rows.push(...lasting);
   ratios.push(...durableRatios(lasting));
   if (size === "small") return { rows, ratios };
   const tookMs: number[] = [];
@@ -229,7 +229,6 @@ async function startSystem(
   try {
     const setup = JSON.stringify({ ...prepared.setup, sizeBytes });
     const [producer, address] = await start("produce", setup);
-    if ("assist" in system) await start("assist", setup, JSON.stringify(address));
     await start("provide", setup, JSON.stringify(address));
     producer.send("ready");
     await nextMessage(producer, name);
@@ -301,14 +300,9 @@ function embeddedRatios(rows: readonly BenchRow[], placement: Placement) {
 function durableRatios(rows: readonly BenchRow[]) {
   const highest = (system: string): number =>
     Math.max(...durableFlights.map((it) => rateOf(rows, caseName(it, "free"), system)));
-  const copy = highest(`${embedded}, Copy`) / highest(embedded);
   const disk = highest(`${embedded}, Disk`) / highest("nats jetstream, file");
-  return [
-    ratio("embedded Copy ÷ Memory, highest rates", copy, ">= 0.4"),
-    ...(Number.isNaN(disk)
-      ? []
-      : [ratio("embedded Disk ÷ nats jetstream, file, highest rates", disk, ">= 2")]),
-  ];
+  const name = "embedded Disk ÷ nats jetstream, file, highest rates";
+  return Number.isNaN(disk) ? [] : [ratio(name, disk, ">= 2")];
 }
 
 function rateOf(rows: readonly BenchRow[], name: string, system: string): number {

@@ -1,7 +1,7 @@
 /**
- * One side of one system, in a process of its own: `process.ts SYSTEM produce SETUP`,
- * `… provide SETUP ADDRESS` or `… assist SETUP ADDRESS`. The parent asks the producer for a run by
- * a message and gets its figures back.
+ * One side of one system, in a process of its own: `process.ts SYSTEM produce SETUP` or
+ * `… provide SETUP ADDRESS`. The parent asks the producer for a run by a message and gets its figures
+ * back.
  */
 import { payloadBytes as usualBytes, type Producer, type Setup } from "./system.ts";
 import { durableSystems, systems } from "./systems.ts";
@@ -35,8 +35,7 @@ const { sizeBytes: payloadBytes = usualBytes } = JSON.parse(setup) as Setup;
 process.on("disconnect", () => process.exit(0));
 if (role !== "produce") {
   const [shared, where] = [JSON.parse(setup) as Setup, JSON.parse(address) as Setup];
-  if (role === "assist") await system.assist?.(shared, where);
-  else await system.provide(shared, where, payload(payloadBytes));
+  await system.provide(shared, where, payload(payloadBytes));
   process.send?.({});
 } else {
   const producer = await system.produce(JSON.parse(setup) as Setup);

@@ -41,8 +41,6 @@ export interface WorkSystem {
   prepare(spawn: Spawn): Promise<Prepared>;
   /** Runs in the producer's process. */
   produce(setup: Setup): Promise<Producer>;
-  /** Runs in a third process, where there is one: keeps what the producer may lose. */
-  assist?(setup: Setup, address: Setup): Promise<void>;
   /**
    * Runs in the provider's process: answers each item with `result` as long as the process lives.
    */

@@ -15,7 +15,6 @@ export const systems: Readonly<Record<string, WorkSystem>> = {
 
 /** Those whose items outlive a process. */
 export const durableSystems: Readonly<Record<string, WorkSystem>> = {
-  "spillway, embedded, Copy": embeddedSystem("Copy"),
   "spillway, embedded, Disk": embeddedSystem("Disk"),
   "nats jetstream, file": natsSystem("File"),
 };

@@ -38,6 +38,8 @@ export class PodsRig {
   isAuthorityAway = false;
   /** The messages for which this is true wait until `release`. */
   isHeld: (from: string, to: string, message: PodMessage) => boolean = () => false;
+  /** What arrives in place of a message. */
+  carry: (message: PodMessage) => PodMessage | undefined = (message) => message;
   readonly effects: (QueuePodEffect & { readonly at: string })[] = [];
   readonly #pods = new Map<string, { readonly engine: QueuePod; entry: DemandPod }>();
   readonly #inputs = new Map<string, QueuePodInput[]>();
@@ -172,7 +174,7 @@ export class PodsRig {
   #settle(): void {
     for (const [nodeId, inputs] of this.#inputs) {
       this.#inputs.delete(nodeId);
-      if (this.#pods.get(nodeId)?.entry.state === "ended") continue;
+      if ((this.#pods.get(nodeId)?.entry.state ?? "ended") === "ended") continue;
       const engine = this.pod(nodeId);
       engine.begin(this.nowMs);
       for (const input of inputs) engine.take(input, this.nowMs);
@@ -184,7 +186,9 @@ export class PodsRig {
     this.effects.push({ ...effect, at });
     const from = { nodeId: at, incarnation: 1 };
     if (effect.type === "sendToPod") {
-      const input = { type: "podMessage", from, message: effect.message } as const;
+      const message = this.carry(effect.message);
+      if (message === undefined) return;
+      const input = { type: "podMessage", from, message } as const;
       if (this.isHeld(at, effect.to, effect.message)) this.#held.push([effect.to, input]);
       else this.#post(effect.to, input);
     } else if (effect.type === "requestTerm" && !this.isAuthorityAway) {
