@@ -111,9 +111,9 @@ const queue = z
       "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
       { min: "1s", max: "168h" },
     ).optional(),
-    durability: z.enum(["Memory", "Copy", "Replicated", "Disk"]).default("Memory").meta({
+    durability: z.enum(["Memory", "Replicated", "Disk"]).default("Memory").meta({
       description:
-        "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
+        "What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
     }),
     dedicated: dedicatedField.optional(),
   })

@@ -4,7 +4,7 @@
  * 1. An acknowledged add has one outcome. Its program got it once, unless the program was killed
  *    first. If a queue still has the item, it has the same outcome.
  * 2. That outcome is the result for this payload. With `Memory` it may be `QUEUE_LOST`, if the
- *    producer's sidecar was killed after the add. `Disk` and `Copy` lose nothing.
+ *    producer's sidecar was killed after the add. `Disk` and `Replicated` lose nothing.
  * 3. No payload has two tickets. If a queue was lost before it could acknowledge an add, the repeat
  *    rightly makes a new item, so with `Memory` a lost ticket does not count.
  */

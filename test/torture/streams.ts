@@ -2,7 +2,7 @@
  * Kills the programs and sidecars of `spillway up` while the SDK adds and works through its
  * streams. Two producers and two workers share one Demand of each durability. Each of the eight
  * processes is killed on a schedule of its own, so a kill also meets the recovery from another.
- * Producers are killed only under load, and their sidecars only while `Copy` has complete backups.
+ * Producers are killed only under load, and their sidecars only while `Replicated` is redundant.
  * streams-check.ts says what must hold.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -36,7 +36,7 @@ export interface StreamsReport extends Findings {
   readonly folder: string;
 }
 
-const durabilities = { disk: "Disk", memory: "Memory", copy: "Copy" } as const;
+const durabilities = { disk: "Disk", memory: "Memory", replicated: "Replicated" } as const;
 const demands = Object.keys(durabilities);
 
 /** Runs a campaign. */
@@ -141,7 +141,7 @@ class Campaign {
     }
   }
 
-  /** @returns false while the producer is idle, or `Copy` would not survive the kill. */
+  /** @returns false while the producer is idle, or `Replicated` would not survive the kill. */
   async #prepareKill(
     { process: program, sidecar }: RecordedProgram,
     part: string,
@@ -158,10 +158,11 @@ class Campaign {
       return !this.#sidecarKills.some((it) => it.socketPath === own && it.atMs > sinceMs);
     }
     const sentAtMs = Date.now();
-    for (const socketPath of this.#producerSockets()) {
-      const demand = await get(socketPath, "/v1/demands/copy").catch(() => undefined);
-      if (demand?.copy?.isWhole !== true) return false;
-    }
+    const sockets = this.#producerSockets();
+    const views = sockets.map((it) => get(it, "/v1/demands/replicated").catch(() => undefined));
+    const roles = (await Promise.all(views)).map((it) => it?.replication);
+    const isPrimary = (it: Json): boolean => it?.role === "primary" && it.isRedundant === true;
+    if (!roles.some(isPrimary) || !roles.some((it) => it?.role === "backup")) return false;
     // While one sidecar stalls, the other may give up the backup that it has just reported.
     if (Date.now() - sentAtMs > 300) return false;
     // See `startProxy` in streams-program.ts.

@@ -42,8 +42,8 @@ export interface DemandSettings {
     readonly overflow: "refuse" | "wait";
     /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
-    /** What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
-    readonly durability: "memory" | "copy" | "replicated" | "disk";
+    /** What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
+    readonly durability: "memory" | "replicated" | "disk";
     /** Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later. */
     readonly dedicated?: {
       /** Size of the disk of each of these pods, on which it also keeps the queue. The queue then survives the loss of both. The cluster's default storage class provides the disks. It cannot be added, changed or removed later. bytes, 134,217,728 to 1,099,511,627,776. */
@@ -176,7 +176,7 @@ export const demandSettings: Settings<DemandSettings> = {
         {
           name: "durability",
           is: "choice",
-          of: ["memory", "copy", "replicated", "disk"],
+          of: ["memory", "replicated", "disk"],
           otherwise: "memory",
         },
         {

@@ -373,11 +373,10 @@ spec:
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('168h'))"
                           message: is out of range. Write a duration from 1s to 168h.
                     durability:
-                      description: "What the queue survives. Memory: a planned stop, if another pod takes over. Copy: also a crash or the loss of the pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`."
+                      description: "What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`."
                       type: string
                       enum:
                         - Memory
-                        - Copy
                         - Replicated
                         - Disk
                       default: Memory
