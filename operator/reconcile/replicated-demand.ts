@@ -6,7 +6,7 @@ import type { ObservedTerm, QueueReport, SelectedPod } from "./observed.ts";
 import type { ReconcileEvent } from "./outcome.ts";
 import { isFresh } from "./survey.ts";
 
-export interface ReplicatedQueue {
+export interface HandOverQueue {
   /** The primary, once it has reported in this role. Only its counts mean anything. */
   readonly primary: SelectedPod<QueueReport> | undefined;
   /** Why nothing can be added or done. */
@@ -19,7 +19,7 @@ export function replicatedQueueOf(
   observed: ObservedTerm,
   pods: readonly SelectedPod<QueueReport>[],
   nowMs: number,
-): ReplicatedQueue {
+): HandOverQueue {
   const { term, ended, eligiblePods } = observed;
   const selected = pods.find(({ pod }) => pod.uid === term?.primary.uid);
   const report = ended.includes("primary") ? undefined : selected?.report;

@@ -13,8 +13,8 @@ import type {
 import { assertNever, type NodeId } from "../../runtime/pure/ports.ts";
 import {
   contractTagOf,
-  type ReplicationResponse,
-  type ReplicationRequest,
+  type HandOverResponse,
+  type HandOverRequest,
   type BackupState,
   type DeadSelection,
   type DemandComponents,
@@ -24,9 +24,9 @@ import {
   isTicket,
   type ItemSnapshot,
   type KnownPods,
-  type ReplicatedQueueEffect,
-  type ReplicatedQueueInput,
-  ReplicatedQueue,
+  type HandOverEffect,
+  type HandOverInput,
+  HandOverQueue,
   type OtherPod,
   type QueueExposure,
   QueueHistory,
@@ -66,7 +66,7 @@ export interface DemandHostEvents {
   /** A replicated queue has another primary, or its first. */
   primaryChanged(): void;
   /** Sends a request to another pod's queue. @returns undefined if it does not respond in time. */
-  requestPod(to: NodeId, request: ReplicationRequest): Promise<ReplicationResponse | undefined>;
+  requestPod(to: NodeId, request: HandOverRequest): Promise<HandOverResponse | undefined>;
   /** Notifies the pods that have a replica here that this pod is shutting down. */
   announceShutdown(): void;
   /** The pods that may have the item of a repeated add. */
@@ -89,16 +89,16 @@ export class DemandHost implements ChannelHandler {
   readonly pod: ReplicatedPod | undefined;
   readonly #components: HostComponents;
   readonly #events: DemandHostEvents;
-  /** With `durability: Replicated` it stays empty, and `#replicated` gets no input. */
+  /** With `durability: Replicated` it stays empty, and `#handOver` gets no input. */
   readonly #queue: DemandQueue;
-  readonly #replicated: ReplicatedQueue;
+  readonly #handOver: HandOverQueue;
   /** One of the two pumps exists. `#pump` is that one, for the inputs that both engines take. */
-  readonly #ownPump: BatchPump<ReplicatedQueueInput, ReplicatedQueueEffect> | undefined;
+  readonly #ownPump: BatchPump<HandOverInput, HandOverEffect> | undefined;
   readonly #podPump: BatchPump<PodInput, QueuePodEffect> | undefined;
-  readonly #pump: Pump<Extract<ReplicatedQueueInput, PodInput>>;
+  readonly #pump: Pump<Extract<HandOverInput, PodInput>>;
   readonly #slabs = new SlabAllocator();
   readonly #calls = new PendingCalls<DemandReply>();
-  readonly #podCalls = new PendingCalls<ReplicationResponse>();
+  readonly #podCalls = new PendingCalls<HandOverResponse>();
   readonly #drained = Promise.withResolvers<void>();
   #prepared: PreparedDemand;
   #onDisk: QueueOnDisk | undefined;
@@ -113,7 +113,7 @@ export class DemandHost implements ChannelHandler {
     this.#prepared = prepared;
     const isReplicated = prepared.options.queue.durability === "replicated";
     this.#queue = this.#createQueue({ tickets: this.tickets });
-    this.#replicated = new ReplicatedQueue(this.#queue, {
+    this.#handOver = new HandOverQueue(this.#queue, {
       ...components,
       pods: () => events.knownPods(),
     });
@@ -125,13 +125,13 @@ export class DemandHost implements ChannelHandler {
       viewOf: (item) => this.viewOf(item),
       isFromOtherPod: () => pod !== undefined && pod.queue === undefined,
     });
-    const engine = pod ?? this.#replicated;
+    const engine = pod ?? this.#handOver;
     this.backpressure = new WorkerBackpressure(components, () => engine.uncommittedBytes);
     this.history = new QueueHistory(components.wallClock.nowEpochMs());
     const handlers = { onFailure: this.#onFailure.bind(this), onRan: this.#onRan.bind(this) };
     if (pod === undefined) {
       const perform = this.#perform.bind(this);
-      this.#ownPump = createHostPump(this.#replicated, components, { ...handlers, perform });
+      this.#ownPump = createHostPump(this.#handOver, components, { ...handlers, perform });
       this.#pump = this.#ownPump;
     } else {
       const perform = pod.perform.bind(pod);
@@ -264,7 +264,7 @@ export class DemandHost implements ChannelHandler {
   /** The queue as the API shows it. */
   view(): DemandView {
     const snapshot = this.snapshot();
-    const { backup, isStopping } = this.#replicated;
+    const { backup, isStopping } = this.#handOver;
     return {
       ...demandViewOf(snapshot, this.contract.work),
       recent: this.history.recent(this.#components.wallClock.nowEpochMs()),
@@ -341,17 +341,17 @@ export class DemandHost implements ChannelHandler {
 
   /** Whether another pod has the items now. */
   get isHandedOver(): boolean {
-    return this.#replicated.isHandedOver;
+    return this.#handOver.isHandedOver;
   }
 
   /** Whether items that this queue does not know may be at another pod. */
   get hasLostItems(): boolean {
-    return this.#replicated.hasLostItems;
+    return this.#handOver.hasLostItems;
   }
 
-  /** See `ReplicatedQueue.expectsItems`. */
+  /** See `HandOverQueue.expectsItems`. */
   get expectsItems(): boolean {
-    return this.#replicated.expectsItems;
+    return this.#handOver.expectsItems;
   }
 
   /** Whether the Demand has `durability: Disk`. */
@@ -368,20 +368,20 @@ export class DemandHost implements ChannelHandler {
 
   /** The replica of the queue at another pod, if there is one. */
   get backup(): BackupState | undefined {
-    return (this.pod ?? this.#replicated).backup;
+    return (this.pod ?? this.#handOver).backup;
   }
 
   /** What would be lost if this process or its pod ended now. */
   get exposure(): QueueExposure {
-    const { predecessors } = this.#replicated;
-    const unsavedItems = this.pod?.queue?.openItems ?? this.#replicated.unsavedItems;
+    const { predecessors } = this.#handOver;
+    const unsavedItems = this.pod?.queue?.openItems ?? this.#handOver.unsavedItems;
     const takenOver = predecessors.map(({ nodeId, incarnation }) => `${nodeId}/${incarnation}`);
     return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
   }
 
   /** The pods that have a replica of the queue. */
   get backupPods(): readonly NodeId[] {
-    return this.#replicated.backupPods;
+    return this.#handOver.backupPods;
   }
 
   /** The sequence of an item that came with this ticket from another pod or an earlier process. */
@@ -412,7 +412,7 @@ export class DemandHost implements ChannelHandler {
 
   /** Drops the replicas of other pods' queues. @returns whether there were any. */
   dropReplicas(): boolean {
-    const { hasReplicas } = this.#replicated;
+    const { hasReplicas } = this.#handOver;
     if (hasReplicas) this.#ownPump?.handle({ type: "dropReplicas" });
     return hasReplicas;
   }
@@ -434,8 +434,8 @@ export class DemandHost implements ChannelHandler {
   /** Handles a request of another pod's queue. @returns undefined if this queue is closed. */
   handlePodRequest(
     peer: WorkPeer,
-    request: ReplicationRequest,
-  ): Promise<ReplicationResponse | undefined> {
+    request: HandOverRequest,
+  ): Promise<HandOverResponse | undefined> {
     if (this.#ownPump === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       const call = this.#podCalls.open((response) => {
@@ -460,13 +460,13 @@ export class DemandHost implements ChannelHandler {
     this.#pump.handle({ type: "drain" });
     this.#ownPump?.handle({ type: "handOver" });
     return this.#drained.promise.finally(
-      scheduleLossWarning(this.name, this.pod ?? this.#replicated, this.#components),
+      scheduleLossWarning(this.name, this.pod ?? this.#handOver, this.#components),
     );
   }
 
   /** Ends every pending item with `code`, and closes the host. */
   close(code: SystemCode, reason: string): void {
-    if (code === "SHUTDOWN") logLoss(this.name, this.pod ?? this.#replicated, this.#components);
+    if (code === "SHUTDOWN") logLoss(this.name, this.pod ?? this.#handOver, this.#components);
     this.#itemsSurvive = code === "SHUTDOWN" && this.#queue.isOnDisk;
     this.#ownPump?.handle({ type: "close", code, reason });
     if (this.#queue.isOnDisk && code !== "SHUTDOWN") void this.#disk?.clear();
@@ -595,7 +595,7 @@ export class DemandHost implements ChannelHandler {
     return this.#onDisk;
   }
 
-  #perform(effect: ReplicatedQueueEffect): void {
+  #perform(effect: HandOverEffect): void {
     switch (effect.type) {
       case "writeLog":
         void this.#disk?.write(effect).then((succeeded) => {
@@ -666,7 +666,7 @@ export class DemandHost implements ChannelHandler {
   /**
    * Handles a bug in the engine. It fails the channel or call that sent the input, not the process.
    */
-  #onFailure(error: unknown, input: ReplicatedQueueInput | PodInput | undefined): void {
+  #onFailure(error: unknown, input: HandOverInput | PodInput | undefined): void {
     const { channels, logger } = this.#components;
     if (input?.type === "message") {
       channels.fail(input.channelId, error);

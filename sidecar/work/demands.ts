@@ -15,7 +15,7 @@ import type {
   Unsubscribe,
 } from "./work-service.ts";
 import {
-  type ReplicationRequest,
+  type HandOverRequest,
   droppedOutcome,
   invalidTicket,
   type KnownPods,
@@ -47,7 +47,7 @@ export interface DemandsComponents extends HostComponents {
   /** See `DemandHostEvents`. */
   readonly requestPod: (
     queue: OtherQueue,
-    request: ReplicationRequest,
+    request: HandOverRequest,
   ) => ReturnType<DemandHostEvents["requestPod"]>;
   readonly announceShutdown: (demand: string) => void;
   readonly primaryChanged: (demand: string) => void;

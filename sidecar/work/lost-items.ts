@@ -1,11 +1,11 @@
 /** Log messages about items that are lost with their process, or taken over by another pod. */
-import type { ReplicatedQueueEffect, ReplicatedQueue } from "./engine/index.ts";
+import type { HandOverEffect, HandOverQueue } from "./engine/index.ts";
 import type { HostComponents } from "./host-components.ts";
 
 /** Another pod has usually offered to take the queue within this time. */
 const warnAfterMs = 1_000;
 
-type Exposed = Pick<ReplicatedQueue, "unsavedItems" | "hasSuccessor">;
+type Exposed = Pick<HandOverQueue, "unsavedItems" | "hasSuccessor">;
 
 type Components = Pick<HostComponents, "logger" | "timers">;
 
@@ -36,7 +36,7 @@ export function logLoss(demand: string, queue: Exposed, { logger }: Components):
 /** Logs that the queue has dropped items, because another pod has them. */
 export function logLateHandOver(
   demand: string,
-  { by, items }: Extract<ReplicatedQueueEffect, { readonly type: "takenOver" }>,
+  { by, items }: Extract<HandOverEffect, { readonly type: "takenOver" }>,
   { logger }: Components,
 ): void {
   const message = "another pod continues these items, although the hand-over seemed to have failed";

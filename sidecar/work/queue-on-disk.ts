@@ -1,7 +1,7 @@
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import type { ReplicatedQueueEffect, ReplicatedQueueInput, WorkRefusal } from "./engine/index.ts";
+import type { HandOverEffect, HandOverInput, WorkRefusal } from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
 import { tryDecode } from "./messages/try-decode.ts";
 import { encodeItem } from "./messages/record-codec.ts";
@@ -16,7 +16,7 @@ const volumeUnwritable: WorkRefusal = {
   detail: "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
 };
 
-type WriteEffect = Extract<ReplicatedQueueEffect, { readonly type: "writeLog" }>;
+type WriteEffect = Extract<HandOverEffect, { readonly type: "writeLog" }>;
 
 export interface QueueOnDiskComponents {
   readonly store: QueueStore;
@@ -44,7 +44,7 @@ export class QueueOnDisk {
   }
 
   /** @returns the items that an earlier process left in the log, in any order. */
-  restore(): Extract<ReplicatedQueueInput, { readonly type: "restored" }>["items"] {
+  restore(): Extract<HandOverInput, { readonly type: "restored" }>["items"] {
     const { store, clock, wallClock } = this.#components;
     const clockOffsetMs = wallClock.nowEpochMs() - clock.nowMs();
     return [...store.list(this.#queue)].flatMap(({ bytes, writtenAtMs }) => {

@@ -1,6 +1,6 @@
 import type { NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { DemandQueue } from "./demand-queue.ts";
-import type { SendRequest, ReplicationResponse, OtherPod } from "./replication-events.ts";
+import type { SendRequest, HandOverResponse, OtherPod } from "./hand-over-events.ts";
 import { Backup } from "./backup.ts";
 
 /** The number of pods that are sent an Offer at once. */
@@ -39,7 +39,7 @@ export interface BackupState {
 
 /**
  * The stopping pod's side of a hand-over. Chooses a backup, sends it the changes, and replaces it
- * when it is lost or stopping. replicated-queue.ts explains the protocol.
+ * when it is lost or stopping. hand-over-queue.ts explains the protocol.
  */
 export class BackupManager {
   readonly #queue: DemandQueue;
@@ -195,11 +195,7 @@ export class BackupManager {
   }
 
   /** Handles the response to an Offer, Records or Forget. */
-  handleResponse(
-    call: number,
-    response: ReplicationResponse | undefined,
-    nowMs: number,
-  ): BackupNews {
+  handleResponse(call: number, response: HandOverResponse | undefined, nowMs: number): BackupNews {
     if (this.#handleOfferResponse(call, response)) return noNews;
     const obsolete = this.#obsolete.find((it) => it.call === call);
     if (obsolete !== undefined) {
@@ -255,7 +251,7 @@ export class BackupManager {
     this.#obsolete = [...this.#obsolete, { nodeId, number, call: undefined }].slice(-maxObsolete);
   }
 
-  #handleOfferResponse(call: number, response: ReplicationResponse | undefined): boolean {
+  #handleOfferResponse(call: number, response: HandOverResponse | undefined): boolean {
     const nodeId = this.#offers.get(call);
     if (nodeId === undefined) return false;
     this.#offers.delete(call);

@@ -9,11 +9,7 @@ import type { AdoptableItem } from "./adoption.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { ReplicaStore, incarnationKey } from "./replica-store.ts";
-import type {
-  ReplicationResponse,
-  ReplicationRequest,
-  ReplicatedQueueEffect,
-} from "./replication-events.ts";
+import type { HandOverResponse, HandOverRequest, HandOverEffect } from "./hand-over-events.ts";
 import { type AddedTicket, addedTicketOf, receiptLimits } from "./receipts.ts";
 
 /** How many takeovers are remembered, for a Give or Forget that comes later. */
@@ -23,11 +19,11 @@ const adoptionBatchSize = 1_000;
 /** A replica and this pod's own queue together may hold this many times the limit of one queue. */
 const capacityFactor = 4;
 
-const acknowledged: ReplicationResponse = {
+const acknowledged: HandOverResponse = {
   case: "kept",
   value: { $typeName: "spillway.queues.v1.Kept" },
 };
-const refusedAs = (code: string): ReplicationResponse => ({
+const refusedAs = (code: string): HandOverResponse => ({
   case: "refused",
   value: { $typeName: "spillway.queues.v1.Refused", code, detail: "" },
 });
@@ -38,7 +34,7 @@ const takenOver = refusedAs("TAKEN_OVER");
 export interface PodRequest {
   readonly peer: WorkPeer;
   readonly call: number;
-  readonly request: ReplicationRequest;
+  readonly request: HandOverRequest;
   /** The level of this process's memory alarm. */
   readonly memory: MemoryLevel;
 }
@@ -69,7 +65,7 @@ interface Takeover {
 
 /**
  * This pod's role as the backup of stopping pods. It stores their replicas, and takes over the
- * queues that they give. replicated-queue.ts explains the protocol.
+ * queues that they give. hand-over-queue.ts explains the protocol.
  */
 export class BackupRole {
   readonly #queue: DemandQueue;
@@ -125,7 +121,7 @@ export class BackupRole {
    * Adopts the next batch of items.
    * @returns the responses to Give, if this batch completed a takeover.
    */
-  adoptBatch(nowMs: number): readonly ReplicatedQueueEffect[] {
+  adoptBatch(nowMs: number): readonly HandOverEffect[] {
     const [takeover] = this.#adopting;
     if (takeover === undefined) return [];
     const { items, leases, calls } = takeover;
@@ -142,7 +138,7 @@ export class BackupRole {
     }));
   }
 
-  #takenResponse({ leases }: Takeover): ReplicationResponse {
+  #takenResponse({ leases }: Takeover): HandOverResponse {
     const incarnation = BigInt(this.#self.incarnation);
     // Avoids `create`, which copies the list: a pod may send thousands of Gives at once.
     return { case: "taken", value: { $typeName: "spillway.queues.v1.Taken", incarnation, leases } };
@@ -156,7 +152,7 @@ export class BackupRole {
     { peer, call, request, memory }: PodRequest,
     { isStopping, canAdopt, isDropping }: OwnState,
     nowMs: number,
-  ): ReplicationResponse | undefined {
+  ): HandOverResponse | undefined {
     const needsCapacity = request.case === "records" || request.case === "give";
     if (needsCapacity && (memory === "critical" || this.#isFull(peer))) return refused;
     switch (request.case) {
@@ -214,7 +210,7 @@ export class BackupRole {
   }
 
   /** Handles Give, the request of a stopping primary to take over its queue. */
-  #handleGive(primary: WorkPeer, call: number, give: Give): ReplicationResponse | undefined {
+  #handleGive(primary: WorkPeer, call: number, give: Give): HandOverResponse | undefined {
     const before = this.#takeovers.get(incarnationKey(primary));
     if (before?.replicaNumber === give.copy) {
       if (before.adopted === before.items.length) return this.#takenResponse(before);

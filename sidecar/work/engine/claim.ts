@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { SendRequest, ReplicationResponse } from "./replication-events.ts";
+import type { SendRequest, HandOverResponse } from "./hand-over-events.ts";
 
 /** The number of tickets in one message, about 200 KB. */
 const ticketsPerMessage = 5_000;
@@ -60,7 +60,7 @@ export class Claim {
   }
 
   /** @returns whether the call belongs to this claim. */
-  handleResponse(call: number, response: ReplicationResponse | undefined, nowMs: number): boolean {
+  handleResponse(call: number, response: HandOverResponse | undefined, nowMs: number): boolean {
     const request = this.#inFlight.get(call);
     if (request === undefined) return false;
     this.#inFlight.delete(call);

@@ -48,7 +48,7 @@
  * - The provider's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
  *   does.
  * - The queue's sidecar restarts: providers see a new incarnation and end its leases with
- *   QUEUE_LOST. Whether the items survive depends on the durability (replicated-queue.ts).
+ *   QUEUE_LOST. Whether the items survive depends on the durability (hand-over-queue.ts).
  * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
  *
  * So delivery is at least once: a worker may still be running an item whose lease has lapsed.

@@ -6,7 +6,7 @@
  * The protocols are explained at the heads of these files:
  * - demand-queue.ts: leases and credit
  * - placement.ts: which demands a provider connects to, and admission
- * - replicated-queue.ts: the hand-over at a planned stop
+ * - hand-over-queue.ts: the hand-over at a planned stop
  * - fairness.ts, limiter.ts, unique-keys.ts and schedules.ts: which item is granted or added when
  * - receipts.ts and repeat-lookups.ts: idempotent adds
  */
@@ -60,14 +60,14 @@ export type {
   PayloadCheck,
 } from "./ports.ts";
 export type {
-  ReplicationResponse,
-  ReplicationRequest,
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
+  HandOverResponse,
+  HandOverRequest,
+  HandOverEffect,
+  HandOverInput,
   OtherPod,
-} from "./replication-events.ts";
+} from "./hand-over-events.ts";
 export { contractTagOf } from "./contract-cache.ts";
-export { ReplicatedQueue } from "./replicated-queue.ts";
+export { HandOverQueue } from "./hand-over-queue.ts";
 export {
   attemptsFromRecord,
   attemptsToRecord,

@@ -1,11 +1,11 @@
 import type { DemandQueue } from "./demand-queue.ts";
-import type { ReplicatedQueueEffect } from "./replication-events.ts";
+import type { HandOverEffect } from "./hand-over-events.ts";
 import { recordAt } from "./backup.ts";
 
 /** The delay before a failed write is retried. */
 const retryMs = 5_000;
 
-type LogWrite = Extract<ReplicatedQueueEffect, { readonly type: "writeLog" }>;
+type LogWrite = Extract<HandOverEffect, { readonly type: "writeLog" }>;
 
 /** Decides what to write to a queue's write-ahead log, and tracks which writes have finished. */
 export class LogWriter {

@@ -25,7 +25,7 @@ import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import type { AddOrigin, DemandInput } from "./demand-events.ts";
 import type { DemandQueue } from "./demand-queue.ts";
 import { validateOrigin } from "./item-validation.ts";
-import type { SendRequest, ReplicationResponse } from "./replication-events.ts";
+import type { SendRequest, HandOverResponse } from "./hand-over-events.ts";
 import type { AddedTicket } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
@@ -135,7 +135,7 @@ export class RepeatLookups {
   }
 
   /** @returns whether the call belongs to a lookup. */
-  handleResponse(call: number, response: ReplicationResponse | undefined, nowMs: number): boolean {
+  handleResponse(call: number, response: HandOverResponse | undefined, nowMs: number): boolean {
     for (const lookup of this.#lookups.values()) {
       const nodeId = lookup.inFlight.get(call);
       if (nodeId === undefined) continue;

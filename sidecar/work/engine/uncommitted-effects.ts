@@ -1,4 +1,4 @@
-import type { ReplicatedQueueEffect } from "./replication-events.ts";
+import type { HandOverEffect } from "./hand-over-events.ts";
 
 /** Estimated sizes in bytes. `message` includes the `HeldTick` around it. */
 const sizes = { message: 1_024, lease: 128 } as const;
@@ -9,7 +9,7 @@ export interface CommitPosition {
   readonly write: number;
 }
 
-type HeldEffect = ReplicatedQueueEffect | { readonly type: "sendToPod" };
+type HeldEffect = HandOverEffect | { readonly type: "sendToPod" };
 
 /** The effects of one tick, and the position that must be committed before they are released. */
 interface HeldTick<Effect> extends CommitPosition {
@@ -19,7 +19,7 @@ interface HeldTick<Effect> extends CommitPosition {
 /**
  * Replies and other effects that wait until the backup and the log have committed their changes.
  */
-export class UncommittedEffects<Effect extends HeldEffect = ReplicatedQueueEffect> {
+export class UncommittedEffects<Effect extends HeldEffect = HandOverEffect> {
   #ticks: HeldTick<Effect>[] = [];
   #bytes = 0;
 

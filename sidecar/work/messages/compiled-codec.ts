@@ -8,7 +8,12 @@
  * invalid UTF-8 is replaced, and a message field that occurs twice is not merged.
  */
 import { compileFunction } from "node:vm";
-import { type DescField, type DescMessage, type MessageShape, ScalarType } from "@bufbuild/protobuf";
+import {
+  type DescField,
+  type DescMessage,
+  type MessageShape,
+  ScalarType,
+} from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
 import { WireReader, WireWriter } from "./wire-cursors.ts";
 

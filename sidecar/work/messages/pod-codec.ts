@@ -53,7 +53,9 @@ function isValidTerm({ number, queueId, primarySince, primary, backup }: Term): 
 
 function isValidMember(member: Member | undefined): boolean {
   const length = member?.nodeId.length ?? 0;
-  return length > 0 && length <= workMessageLimits.nameLength && isCounter(member?.incarnation ?? 0);
+  return (
+    length > 0 && length <= workMessageLimits.nameLength && isCounter(member?.incarnation ?? 0)
+  );
 }
 
 function isValidVersion(version: Version | undefined): boolean {

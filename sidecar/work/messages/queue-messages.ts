@@ -11,10 +11,7 @@ import {
   ToQueueSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../http/refusal.ts";
-import {
-  itemStates,
-  isTicket,
-} from "../engine/index.ts";
+import { itemStates, isTicket } from "../engine/index.ts";
 import { reasonCodes } from "../http/reason-code.ts";
 import type { DemandView, ExplanationView } from "../work-service.ts";
 import { tryDecode } from "./try-decode.ts";

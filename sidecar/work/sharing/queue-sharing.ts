@@ -3,12 +3,7 @@ import type { ChannelId, ChannelHandler, ChannelPeer } from "../../peers/channel
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Demands } from "../demands.ts";
-import type {
-  ReplicationResponse,
-  ReplicationRequest,
-  KnownPods,
-  OtherPod,
-} from "../engine/index.ts";
+import type { HandOverResponse, HandOverRequest, KnownPods, OtherPod } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
 import { QueueResponder } from "./queue-responder.ts";
 import { encodeResponse, type QueueResponse } from "../messages/queue-messages.ts";
@@ -119,8 +114,8 @@ export class QueueSharing {
   /** See `DemandHostEvents`. */
   async requestPod(
     queue: OtherQueue,
-    request: ReplicationRequest,
-  ): Promise<ReplicationResponse | undefined> {
+    request: HandOverRequest,
+  ): Promise<HandOverResponse | undefined> {
     const response = await this.#request(queue, request);
     switch (response?.case) {
       case "offered":
@@ -136,7 +131,7 @@ export class QueueSharing {
   }
 
   /** A request that cannot be encoded gets no response, and does not end the process. */
-  async #request(queue: OtherQueue, request: ReplicationRequest): Promise<CallResult> {
+  async #request(queue: OtherQueue, request: HandOverRequest): Promise<CallResult> {
     try {
       return await this.#clientFor(queue).request(request);
     } catch (error) {

@@ -4,21 +4,21 @@ const room = "sidecar/work/engine/";
 
 /**
  * Ways to damage what keeps queues when their pods end, each with who has to notice. One rule is
- * met too rarely, and has a test of its own in `replicated-queue.test.ts`: a provider keeps an item
+ * met too rarely, and has a test of its own in `hand-over-queue.test.ts`: a provider keeps an item
  * that is elsewhere by now, and of which it has not heard so.
  */
 export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "leases-not-given-on",
     checker: "every-ticket",
-    file: `${room}replicated-queue.ts`,
+    file: `${room}hand-over-queue.ts`,
     from: "      leases: this.queue.runningLeases(nowMs),\n",
     to: "      leases: [],\n",
   },
   {
     name: "providers-not-told",
     checker: "every-ticket",
-    file: `${room}replicated-queue.ts`,
+    file: `${room}hand-over-queue.ts`,
     from: "      this.#effects.push(...this.queue.announceMove({ nodeId: to.nodeId, incarnation }, leases));\n",
     to: "",
   },
@@ -32,14 +32,14 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "busy-queue-not-still",
     checker: "every-ticket",
-    file: `${room}replicated-queue.ts`,
+    file: `${room}hand-over-queue.ts`,
     from: "      this.#isPaused = true;\n",
     to: "",
   },
   {
     name: "copy-lost-unseen",
     checker: "good-copy",
-    file: `${room}replicated-queue.ts`,
+    file: `${room}hand-over-queue.ts`,
     from: "if (!this.isHandedOver && this.#backups.podLost(",
     to: "if (this.isHandedOver && this.#backups.podLost(",
   },
@@ -88,7 +88,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "given-before-the-backup-has-caught-up",
     checker: "every-ticket",
-    file: `${room}replicated-queue.ts`,
+    file: `${room}hand-over-queue.ts`,
     from: "!backup.isCaughtUp || ",
     to: "",
   },

@@ -2,7 +2,7 @@
  * The promise about items when pods of their Demand come and go: each accepted one gets one outcome
  * of each run, wherever that is, and none is worked on after it.
  */
-import type { ReplicatedQueueEffect, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect, PulledWork } from "../../../sidecar/work/engine/index.ts";
 import { behaviourOf } from "../work/item-behaviour.ts";
 import { deadTaken } from "../work/demand-words.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
@@ -45,7 +45,7 @@ export class EveryTicket implements Watcher, WorkLog {
     return [...this.#tickets].flatMap(([ticket, { told, runs }]) => (told < runs ? ticket : []));
   }
 
-  said(demand: ObservedDemand, effect: ReplicatedQueueEffect): void {
+  said(demand: ObservedDemand, effect: HandOverEffect): void {
     // What is on the disk may be there before anybody hears of it.
     if (!this.#starts.has(demand.id)) this.#learnUnsaid(demand);
     this.#starts.add(demand.id);

@@ -1,5 +1,5 @@
 /** A copy is worth something only at a pod that stays. */
-import type { ReplicatedQueueEffect, WorkPeer } from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect, WorkPeer } from "../../../sidecar/work/engine/index.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 import type { World } from "../world.ts";
 
@@ -31,7 +31,7 @@ export class GoodCopy implements Watcher {
     }
   }
 
-  said({ id }: ObservedDemand, effect: ReplicatedQueueEffect): void {
+  said({ id }: ObservedDemand, effect: HandOverEffect): void {
     if (effect.type === "announceStopping") this.#ending.add(id);
     if (effect.type !== "sendResponse" || effect.response.case !== "offered") return;
     if (effect.response.value.isWilling && this.#ending.has(id)) {

@@ -3,7 +3,7 @@
  * every item has ended that was added to the same queue with the same key before it. A redrive
  * counts as adding the item again, to the queue that has it then.
  */
-import type { ReplicatedQueueEffect } from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect } from "../../../sidecar/work/engine/index.ts";
 import { deadTaken } from "../work/demand-words.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 
@@ -25,7 +25,7 @@ export class KeyOrder implements Watcher {
   /** By queue and key. */
   readonly #latest = new Map<string, KeyedRun>();
 
-  said(demand: ObservedDemand, effect: ReplicatedQueueEffect): void {
+  said(demand: ObservedDemand, effect: HandOverEffect): void {
     if (effect.type === "reply" && effect.reply.kind === "added" && effect.reply.created) {
       this.#began(demand, effect.reply.sequence);
     }

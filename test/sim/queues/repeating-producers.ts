@@ -1,8 +1,5 @@
 /** Programs that outlive their sidecars and their connections, and repeat their pending adds. */
-import type {
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
-} from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect, HandOverInput } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { ObservedDemand, Watcher } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
@@ -69,7 +66,7 @@ export class RepeatingProducers implements Watcher {
     step();
   }
 
-  said(_demand: ObservedDemand, effect: ReplicatedQueueEffect): void {
+  said(_demand: ObservedDemand, effect: HandOverEffect): void {
     const open = effect.type === "reply" ? this.#calls.get(effect.call) : undefined;
     if (effect.type !== "reply" || open === undefined) return;
     const { world, random, checker } = this.#components;
@@ -122,6 +119,6 @@ export class RepeatingProducers implements Watcher {
   }
 }
 
-function tell(node: SimNode, input: ReplicatedQueueInput): void {
+function tell(node: SimNode, input: HandOverInput): void {
   for (const { pump } of node.demands.values()) pump.handle(input);
 }

@@ -1,7 +1,7 @@
 /** Promises about numbers: providers, credit, slots, queues. */
 import type {
   CapabilityInput,
-  ReplicatedQueueEffect,
+  HandOverEffect,
   PulledWork,
 } from "../../../sidecar/work/engine/index.ts";
 import {
@@ -38,11 +38,7 @@ export class ProviderBound implements Watcher {
     applyUntil(turn.effects.length);
   }
 
-  #apply(
-    demand: ObservedDemand,
-    admitted: Set<number>,
-    effect: ReplicatedQueueEffect | undefined,
-  ): void {
+  #apply(demand: ObservedDemand, admitted: Set<number>, effect: HandOverEffect | undefined): void {
     if (effect?.type === "closeChannel") admitted.delete(effect.channelId);
     if (effect?.type !== "send") return;
     if (effect.message.kind.case === "full") admitted.delete(effect.channelId);
@@ -54,7 +50,7 @@ export class ProviderBound implements Watcher {
   }
 }
 
-function isAdmit(effect: ReplicatedQueueEffect, link: number): boolean {
+function isAdmit(effect: HandOverEffect, link: number): boolean {
   return (
     effect.type === "send" && effect.channelId === link && effect.message.kind.case === "admit"
   );

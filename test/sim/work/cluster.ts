@@ -6,8 +6,8 @@ import type {
   Candidate,
   CapabilityEffect,
   CapabilityReply,
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
+  HandOverEffect,
+  HandOverInput,
 } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";
@@ -208,7 +208,7 @@ export class Cluster {
     if (living === undefined) return;
     const { node } = living;
     this.#world.note(() => `${nodeId} is stopping`);
-    const tell = (input: ReplicatedQueueInput): void => {
+    const tell = (input: HandOverInput): void => {
       for (const { pump } of node.demands.values()) if (node.alive) pump.handle(input);
     };
     const kill = (): void => {
@@ -300,7 +300,7 @@ export class Cluster {
     living.workers.push(worker);
   }
 
-  #demandEffect(node: SimNode, demand: string, effect: ReplicatedQueueEffect): void {
+  #demandEffect(node: SimNode, demand: string, effect: HandOverEffect): void {
     if (effect.type === "reply") {
       const producer = this.#living.get(node.self.nodeId)?.producers.get(demand);
       producer?.reply(effect.call, effect.reply);

@@ -1,9 +1,6 @@
 /** What the effects of a queue's turn say: which outcome and which word came of which input. */
 import type { Lease, SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type {
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
-} from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect, HandOverInput } from "../../../sidecar/work/engine/index.ts";
 import type { DemandTurn } from "./observed.ts";
 
 /** An outcome effect and its place among the effects. */
@@ -38,7 +35,7 @@ export function saidLease(link: number, lease: Lease): SaidLease {
 
 /** Dead items that a call redrove or discarded, as its answer says; undefined: of another call. */
 export function deadTaken(
-  effect: ReplicatedQueueEffect,
+  effect: HandOverEffect,
 ): { readonly action: "redrive" | "discard"; readonly sequences: readonly number[] } | undefined {
   if (effect.type !== "reply") return undefined;
   const { reply } = effect;
@@ -47,10 +44,7 @@ export function deadTaken(
 }
 
 /** Items whose next run an input began. */
-export function redrivenBy(
-  input: ReplicatedQueueInput,
-  { effects }: DemandTurn,
-): readonly number[] {
+export function redrivenBy(input: HandOverInput, { effects }: DemandTurn): readonly number[] {
   if (input.type !== "redrive" && input.type !== "deadItems") return [];
   const answer = effects.find((effect) => effect.type === "reply" && effect.call === input.call);
   const taken = answer && deadTaken(answer);
@@ -78,7 +72,7 @@ export function outcomesByCause(turn: DemandTurn): readonly (readonly CausedOutc
  */
 export function matchWords<Owed extends SaidLease>(
   owed: readonly Owed[],
-  effects: readonly ReplicatedQueueEffect[],
+  effects: readonly HandOverEffect[],
   lost: ReadonlySet<number>,
 ): {
   readonly words: readonly (Owed & {
@@ -96,7 +90,7 @@ export function matchWords<Owed extends SaidLease>(
   return { words, idleWords: left };
 }
 
-function saidWords(effects: readonly ReplicatedQueueEffect[]): SaidWord[] {
+function saidWords(effects: readonly HandOverEffect[]): SaidWord[] {
   const said: SaidWord[] = [];
   for (const [at, effect] of effects.entries()) {
     if (effect.type !== "send" || effect.message.kind.case !== "settled") continue;

@@ -1,12 +1,9 @@
 /** What simulated nodes have on their disks, by tickets: it is there after a crash. */
-import type {
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
-} from "../../../sidecar/work/engine/index.ts";
+import type { HandOverEffect, HandOverInput } from "../../../sidecar/work/engine/index.ts";
 import type { World } from "../world.ts";
 import type { SimNode } from "./sim-node.ts";
 
-type RestoredItem = Extract<ReplicatedQueueInput, { readonly type: "restored" }>["items"][number];
+type RestoredItem = Extract<HandOverInput, { readonly type: "restored" }>["items"][number];
 
 export class Disks {
   readonly #disks = new Map<string, Map<string, RestoredItem>>();
@@ -31,7 +28,7 @@ export class Disks {
   write(
     node: SimNode,
     demand: string,
-    { records, isSnapshot }: Extract<ReplicatedQueueEffect, { readonly type: "writeLog" }>,
+    { records, isSnapshot }: Extract<HandOverEffect, { readonly type: "writeLog" }>,
     nowMs: number,
   ): void {
     const disk = this.#diskOf(node, demand);

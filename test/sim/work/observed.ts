@@ -3,11 +3,11 @@ import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityPool,
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
+  HandOverEffect,
+  HandOverInput,
   DemandOptions,
   DemandQueue,
-  ReplicatedQueue,
+  HandOverQueue,
   CapabilityOptions,
   WorkPeer,
 } from "../../../sidecar/work/engine/index.ts";
@@ -16,7 +16,7 @@ import type {
 export interface ObservedDemand {
   readonly node: WorkPeer;
   readonly queue: DemandQueue;
-  readonly lasting: ReplicatedQueue;
+  readonly lasting: HandOverQueue;
   readonly options: DemandOptions;
   /** Names the queue in one start of its node. */
   readonly id: string;
@@ -33,8 +33,8 @@ export interface ObservedCapability {
 /** One turn of a queue: what was due, then each input, then what follows from them. */
 export interface DemandTurn {
   /** None: time passed. */
-  readonly inputs: readonly ReplicatedQueueInput[];
-  readonly effects: readonly ReplicatedQueueEffect[];
+  readonly inputs: readonly HandOverInput[];
+  readonly effects: readonly HandOverEffect[];
   /** Something was due when it began. */
   readonly due: boolean;
   /**
@@ -57,12 +57,12 @@ export interface CapabilityTurn {
 export interface Watcher {
   readonly name: string;
   /** Before the queue takes one input of the turn. */
-  beforeTake?(demand: ObservedDemand, input: ReplicatedQueueInput): void;
+  beforeTake?(demand: ObservedDemand, input: HandOverInput): void;
   /** After it took the input; what follows at the end of the turn has not happened yet. */
-  afterTake?(demand: ObservedDemand, input: ReplicatedQueueInput): void;
+  afterTake?(demand: ObservedDemand, input: HandOverInput): void;
   afterDemand?(demand: ObservedDemand, turn: DemandTurn, nowMs: number): void;
   /** An effect of it is carried out. */
-  said?(demand: ObservedDemand, effect: ReplicatedQueueEffect): void;
+  said?(demand: ObservedDemand, effect: HandOverEffect): void;
   afterCapability?(capability: ObservedCapability, turn: CapabilityTurn, nowMs: number): void;
   /** A node died: what its engines knew is gone. */
   nodeDied?(node: WorkPeer): void;

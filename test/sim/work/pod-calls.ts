@@ -2,10 +2,7 @@
  * What pods of one Demand ask each other in a simulation, as sidecar/work/sharing carries it: in
  * order, answered once, and lost with the connection or with one of the two.
  */
-import type {
-  ReplicationResponse,
-  ReplicationRequest,
-} from "../../../sidecar/work/engine/index.ts";
+import type { HandOverResponse, HandOverRequest } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { NetworkWeather } from "../network.ts";
 import type { World } from "../world.ts";
@@ -23,11 +20,11 @@ export interface PodCall {
   readonly to: SimNode | undefined;
   readonly demand: string;
   readonly call: number;
-  readonly request: ReplicationRequest;
+  readonly request: HandOverRequest;
 }
 
 interface OpenCall extends PodCall {
-  readonly end: (answer: ReplicationResponse | undefined) => void;
+  readonly end: (answer: HandOverResponse | undefined) => void;
 }
 
 export class PodCalls {
@@ -55,7 +52,7 @@ export class PodCalls {
     const { from, to, demand, call, request } = asked;
     this.#calls += 1;
     const number = this.#calls;
-    const end = (response: ReplicationResponse | undefined): void => {
+    const end = (response: HandOverResponse | undefined): void => {
       if (!this.#open.delete(number) || !from.alive) return;
       this.#world.note(() => {
         const peer = to?.self.nodeId ?? "a pod that is gone";
@@ -89,7 +86,7 @@ export class PodCalls {
   }
 
   /** An answer of a pod, by the number that it was asked with. */
-  answer(from: SimNode, call: number, answer: ReplicationResponse): void {
+  answer(from: SimNode, call: number, answer: HandOverResponse): void {
     const open = this.#open.get(call);
     if (open === undefined) return;
     this.#carry(from, open.from, () => {

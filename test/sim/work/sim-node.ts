@@ -12,11 +12,11 @@ import {
   type CapabilityReply,
   type ContractComparer,
   type KnownPods,
-  type ReplicatedQueueEffect,
-  type ReplicatedQueueInput,
+  type HandOverEffect,
+  type HandOverInput,
   type DemandOptions,
   DemandQueue,
-  ReplicatedQueue,
+  HandOverQueue,
   type DemandReply,
   Tickets,
   type WorkPeer,
@@ -55,7 +55,7 @@ export interface NodeSurroundings {
   /** Sessions are wanted with exactly these. */
   want(node: SimNode, nodeIds: readonly string[]): void;
   /** The application's side of the effects. */
-  demandEffect(node: SimNode, demand: string, effect: ReplicatedQueueEffect): void;
+  demandEffect(node: SimNode, demand: string, effect: HandOverEffect): void;
   capabilityEffect(node: SimNode, effect: CapabilityEffect): void;
 }
 
@@ -72,7 +72,7 @@ export class SimNode {
     string,
     {
       readonly observed: ObservedDemand;
-      readonly pump: SimPump<ReplicatedQueueInput, ReplicatedQueueEffect>;
+      readonly pump: SimPump<HandOverInput, HandOverEffect>;
     }
   >();
   readonly capability:
@@ -128,7 +128,7 @@ export class SimNode {
           digestOf: (it) => it.join(),
         },
       );
-      const lasting = new ReplicatedQueue(queue, {
+      const lasting = new HandOverQueue(queue, {
         self,
         random: components.random.fork(),
         pods: () => this.#pods.get(name) ?? { present: [], isComplete: false },
@@ -263,10 +263,7 @@ export class SimNode {
     this.capability?.pump.handle({ type: "connectionDown", nodeId });
   }
 
-  #demandPump(
-    observed: ObservedDemand,
-    name: string,
-  ): SimPump<ReplicatedQueueInput, ReplicatedQueueEffect> {
+  #demandPump(observed: ObservedDemand, name: string): SimPump<HandOverInput, HandOverEffect> {
     const watchers = this.#watchers;
     let recorded: number[] = [];
     return new SimPump(observed.lasting, {
@@ -326,7 +323,7 @@ export class SimNode {
     };
   }
 
-  #performDemand(demand: string, effect: ReplicatedQueueEffect): void {
+  #performDemand(demand: string, effect: HandOverEffect): void {
     switch (effect.type) {
       case "send": {
         const channel = this.#demandChannels.get(effect.channelId);

@@ -3,7 +3,7 @@
 /* eslint-disable */
 
 // The protocol between the pods of one Demand: the hand-over of a queue, and forwarded requests
-// for items. sidecar/work/engine/replicated-queue.ts explains it.
+// for items. sidecar/work/engine/hand-over-queue.ts explains it.
 //
 // A channel of the service `queues` begins with the demand's name. Then the pod that opened it
 // sends ToQueue, and the other pod sends FromQueue. Times are durations, because the clocks of pods

@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { RecordsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ReplicaStore } from "../../../../../sidecar/work/engine/replica-store.ts";
-import { ReplicatedQueue } from "../../../../../sidecar/work/engine/index.ts";
+import { HandOverQueue } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 
 /** The records of all items, in the opposite order: neither a log nor a replica sorts them. */
@@ -33,7 +33,7 @@ function restartWith(records: ReturnType<typeof recordsOf>): DemandRig {
     recordedAtMs: to.nowMs,
     lease: undefined,
   }));
-  const lasting = new ReplicatedQueue(to.queue, {
+  const lasting = new HandOverQueue(to.queue, {
     self,
     random: { next: () => 0.5 },
     pods: noPods,

@@ -2,24 +2,21 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ReceiptsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  type ReplicatedQueueEffect,
-  type ReplicatedQueueInput,
-  ReplicatedQueue,
+  type HandOverEffect,
+  type HandOverInput,
+  HandOverQueue,
 } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, rigTickets } from "../../../../support/demand-rig.ts";
 
 /** A queue that has just started. The call of an add is its number, unless it is given. */
 function restarted(present: string[], durability: "memory" | "disk" = "memory") {
   const pods = { present, isComplete: true };
-  const queue = new ReplicatedQueue(new DemandRig({ queue: { durability } }).queue, {
+  const queue = new HandOverQueue(new DemandRig({ queue: { durability } }).queue, {
     self: { nodeId: "web-0", incarnation: 7 },
     random: { next: () => 0.5 },
     pods: () => pods,
   });
-  const tick = (
-    nowMs: number,
-    ...inputs: readonly ReplicatedQueueInput[]
-  ): readonly ReplicatedQueueEffect[] => {
+  const tick = (nowMs: number, ...inputs: readonly HandOverInput[]): readonly HandOverEffect[] => {
     queue.begin(nowMs);
     for (const input of inputs) queue.take(input, nowMs);
     return queue.finish(nowMs);
@@ -27,14 +24,14 @@ function restarted(present: string[], durability: "memory" | "disk" = "memory") 
   return { queue, pods, tick };
 }
 
-function add(number: number, isRepeat: boolean, call = number): ReplicatedQueueInput {
+function add(number: number, isRepeat: boolean, call = number): HandOverInput {
   const origin = { producerId: "p", number, confirmedThrough: 0, isRepeat };
   return { type: "add", call, request: new Uint8Array(), options: { origin } };
 }
 
 const earlier = (number: number): string => rigTickets("web-0", 6).write(number);
 
-function response(call: number, numbers: readonly number[] = []): ReplicatedQueueInput {
+function response(call: number, numbers: readonly number[] = []): HandOverInput {
   const receipts = numbers.map((number) => ({ number, ticket: earlier(number) }));
   const value = create(ReceiptsSchema, { receipts });
   return { type: "podResponse", call, response: { case: "receipts", value } };

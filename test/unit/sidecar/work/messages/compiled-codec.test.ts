@@ -30,14 +30,21 @@ const scalars: Partial<Record<ScalarType, fc.Arbitrary<unknown>>> = {
 };
 
 function valueOf(field: DescField): fc.Arbitrary<unknown> {
-  const one = field.message ? initOf(field.message) : (field.scalar && scalars[field.scalar]) ?? fc.nat(4);
+  const one = field.message
+    ? initOf(field.message)
+    : ((field.scalar && scalars[field.scalar]) ?? fc.nat(4));
   return field.fieldKind === "list" ? fc.array(one, { maxLength: 3 }) : one;
 }
 
 function initOf({ members }: DescMessage): fc.Arbitrary<Record<string, unknown>> {
-  const caseOf = (field: DescField) => valueOf(field).map((value) => ({ case: field.localName, value }));
+  const caseOf = (field: DescField) =>
+    valueOf(field).map((value) => ({ case: field.localName, value }));
   const entries = members.map(
-    (it) => [it.localName, it.kind === "oneof" ? fc.oneof(...it.fields.map(caseOf)) : valueOf(it)] as const,
+    (it) =>
+      [
+        it.localName,
+        it.kind === "oneof" ? fc.oneof(...it.fields.map(caseOf)) : valueOf(it),
+      ] as const,
   );
   return fc.record(Object.fromEntries(entries), { requiredKeys: [], noNullPrototype: true });
 }

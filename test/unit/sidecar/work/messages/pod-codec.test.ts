@@ -7,16 +7,29 @@ import {
 } from "../../../../../sidecar/work/messages/pod-codec.ts";
 import { PodsRig } from "../replication/pods-rig.ts";
 
-const numbers = [0, 1, 2, 9, -1, 0.5, 2 ** 31 - 1, 2 ** 32 - 1, 1e13 - 1, 2 ** 53 - 1, Infinity, NaN];
+const numbers = [
+  0,
+  1,
+  2,
+  9,
+  -1,
+  0.5,
+  2 ** 31 - 1,
+  2 ** 32 - 1,
+  1e13 - 1,
+  2 ** 53 - 1,
+  Infinity,
+  NaN,
+];
 const states = ["ready", "leased", "delayed", "done", "dead", "receipt", "hold", "key", "schedule"];
 const error = { code: "BAD", message: "it failed", retryable: true };
 
 /** Every place in a message that holds a value. */
-function placesIn(parent: object): [Record<string, unknown>, string][] {
+function placesIn(parent: object): [object, string][] {
   return Object.entries(parent).flatMap(([name, value]: [string, unknown]) => {
     if (name === "$typeName" || name === "case") return [];
     const isNested = typeof value === "object" && value !== null && !(value instanceof Uint8Array);
-    return [[parent as Record<string, unknown>, name], ...(isNested ? placesIn(value) : [])];
+    return [[parent, name], ...(isNested ? placesIn(value) : [])];
   });
 }
 
@@ -24,8 +37,8 @@ function placesIn(parent: object): [Record<string, unknown>, string][] {
 function damage(message: PodMessage, place: number, choice: number): void {
   const places = placesIn(message);
   const [parent = {}, name = ""] = places[place % places.length] ?? [];
-  const value = parent[name];
-  const others = places.flatMap(([it, field]) => (field === name ? [it[field]] : []));
+  const value: unknown = Reflect.get(parent, name);
+  const others = places.flatMap(([it, field]) => (field === name ? [Reflect.get(it, field)] : []));
   const extremes: Record<string, unknown[]> = {
     number: numbers,
     bigint: [0n, 1n, 2n, 2n ** 53n - 1n],
@@ -34,7 +47,7 @@ function damage(message: PodMessage, place: number, choice: number): void {
     undefined: [...numbers, "", "key"],
   };
   const choices = [...(extremes[typeof value] ?? [undefined]), ...others];
-  parent[name] = choices[choice % choices.length];
+  Reflect.set(parent, name, choices[choice % choices.length]);
 }
 
 /** Items in every state, two failovers, and a worker at each primary. */
@@ -45,10 +58,13 @@ function useQueue(rig: PodsRig): void {
   for (const next of ["stopping", "ended", undefined] as const) {
     const say = rig.connectWorker();
     const earlier = rig.all("send").length;
-    say({ case: "credit", value: { limit: 4n, revision: 1n } });
-    const [done, failed, dead] = rig.all("send").slice(earlier).flatMap(({ message: { kind } }) =>
-      kind.case === "deliver" ? kind.value.items.map(({ lease }) => lease) : [],
-    );
+    say({ case: "credit", value: { limit: 4n, revision: 1 } });
+    const [done, failed, dead] = rig
+      .all("send")
+      .slice(earlier)
+      .flatMap(({ message: { kind } }) =>
+        kind.case === "deliver" ? kind.value.items.map(({ lease }) => lease) : [],
+      );
     if (done) say({ case: "complete", value: { lease: done } });
     if (failed) say({ case: "fail", value: { lease: failed, error } });
     if (dead) say({ case: "reject", value: { lease: dead, error } });
@@ -72,14 +88,19 @@ test("pods accept all messages of healthy pods", () => {
   useQueue(rig);
   const messages = rig.all("sendToPod").map(({ message }) => message);
   expect(messages.map(carried)).toEqual(messages);
-  const items = messages.flatMap(({ kind }) => kind.case === "changes" ? kind.value.records?.records ?? [] : []);
+  const items = messages.flatMap(({ kind }) =>
+    kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
+  );
   expect([...new Set(items.map(({ item }) => item?.state))]).toEqual(
     expect.arrayContaining(["ready", "leased", "delayed", "done", "dead", "key"]),
   );
 });
 
 test("no message that is accepted makes a pod throw, hang, or send what cannot be encoded", () => {
-  const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), { minLength: 10, maxLength: 30 });
+  const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), {
+    minLength: 10,
+    maxLength: 30,
+  });
   const counts = { accepted: 0, refused: 0 };
   fc.assert(
     fc.property(damages, (planned) => {

@@ -1,6 +1,10 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { ItemSchema, RecordSchema, ToQueueSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import {
+  ItemSchema,
+  RecordSchema,
+  ToQueueSchema,
+} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import {
@@ -57,7 +61,10 @@ test("a pod that has been running for no time at all gets no copy", () => {
 test("numbers that other pods are told in turn are none that no message has room for", () => {
   const given = (incarnation: bigint) =>
     decodeRequest(
-      toBinary(ToQueueSchema, create(ToQueueSchema, { kind: { case: "give", value: { leases: [{ incarnation }] } } })),
+      toBinary(
+        ToQueueSchema,
+        create(ToQueueSchema, { kind: { case: "give", value: { leases: [{ incarnation }] } } }),
+      ),
     );
   const taken = (toSequence: bigint) =>
     decodeResponse(encodeResponse(1n, { case: "taken", value: { leases: [{ toSequence }] } }));

@@ -7,7 +7,7 @@ import {
   RecordsSchema,
   TakenSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { type ReplicationRequest, Tickets } from "../../../../../sidecar/work/engine/index.ts";
+import { type HandOverRequest, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const tooLarge = 2n ** 64n;
@@ -20,7 +20,7 @@ async function threePods() {
   await cluster.time.elapse(10_000);
   knowEachOther(evil, victim, third);
   await cluster.time.elapse(1_000);
-  const ask = (request: ReplicationRequest) => {
+  const ask = (request: HandOverRequest) => {
     const asked = evil.node.sharing.requestPod({ demand: "echo", nodeId: victim.nodeId }, request);
     return cluster.after(asked, 20_000);
   };

@@ -1,5 +1,5 @@
 /**
- * The hand-over of a queue at a planned stop. `ReplicatedQueue` wraps the `DemandQueue` of a Demand
+ * The hand-over of a queue at a planned stop. `HandOverQueue` wraps the `DemandQueue` of a Demand
  * with durability `Memory` or `Disk`. The messages are in proto/spillway/queues/v1/queues.proto.
  *
  * **Problem.** Each pod of such a Demand is the primary of its own queue, and pods are replaced. A
@@ -45,10 +45,10 @@ import { LogWriter } from "./log-writer.ts";
 import { UncommittedEffects } from "./uncommitted-effects.ts";
 import type {
   SendRequest,
-  ReplicationResponse,
-  ReplicatedQueueEffect,
-  ReplicatedQueueInput,
-} from "./replication-events.ts";
+  HandOverResponse,
+  HandOverEffect,
+  HandOverInput,
+} from "./hand-over-events.ts";
 import { BackupRole } from "./backup-role.ts";
 import type { Backup } from "./backup.ts";
 import { type KnownPods, RepeatLookups } from "./repeat-lookups.ts";
@@ -80,7 +80,7 @@ const deferredInputs: ReadonlySet<DemandInput["type"]> = new Set([
 /**
  * A `DemandQueue` with its backup and its write-ahead log, and this pod's replicas of other queues.
  */
-export class ReplicatedQueue {
+export class HandOverQueue {
   /** For reading only. Inputs must go through this class. */
   readonly queue: DemandQueue;
   readonly #isPersistent: boolean;
@@ -115,9 +115,9 @@ export class ReplicatedQueue {
   /** The time of the last tick. */
   #lastTickMs = 0;
   #calls = 0;
-  #effects: ReplicatedQueueEffect[] = [];
+  #effects: HandOverEffect[] = [];
   /** Effects that must wait for the commit of this tick, like the queue's own. */
-  #effectsAfterCommit: ReplicatedQueueEffect[] = [];
+  #effectsAfterCommit: HandOverEffect[] = [];
 
   constructor(
     queue: DemandQueue,
@@ -218,7 +218,7 @@ export class ReplicatedQueue {
     if (!this.#isPaused) this.queue.begin(nowMs);
   }
 
-  take(input: ReplicatedQueueInput, nowMs: number): void {
+  take(input: HandOverInput, nowMs: number): void {
     switch (input.type) {
       case "restored":
         this.queue.adopt(inQueueOrder(input.items), nowMs);
@@ -280,7 +280,7 @@ export class ReplicatedQueue {
     if (input.type === "configure") this.#log.setEnabled(this.queue.isOnDisk);
   }
 
-  finish(nowMs: number): readonly ReplicatedQueueEffect[] {
+  finish(nowMs: number): readonly HandOverEffect[] {
     this.#lastTickMs = nowMs;
     this.#lookups.advance(nowMs);
     if (!this.#isPaused) this.#advanceTakeovers(nowMs);
@@ -339,7 +339,7 @@ export class ReplicatedQueue {
     return this.#calls;
   };
 
-  #finishTick(nowMs: number): readonly ReplicatedQueueEffect[] {
+  #finishTick(nowMs: number): readonly HandOverEffect[] {
     if (this.#isPaused) {
       // The hand-over waits for the held replies, and they wait for these changes.
       const write = this.isHandedOver ? undefined : this.#log.next([], nowMs);
@@ -361,7 +361,7 @@ export class ReplicatedQueue {
     this.#effects = this.#effects.concat(this.#uncommitted.release(committed));
   }
 
-  #handleResponse(call: number, response: ReplicationResponse | undefined, nowMs: number): void {
+  #handleResponse(call: number, response: HandOverResponse | undefined, nowMs: number): void {
     if (this.#giving?.call === call) {
       this.#handleGiveResponse(this.#giving, response, nowMs);
       return;
@@ -400,7 +400,7 @@ export class ReplicatedQueue {
     this.queue.drop(claim.heldElsewhere);
     this.queue.closeChannels(nowMs);
     // Discard the held outcomes of the dropped items, and the messages for the closed channels.
-    const isOurs = (effect: ReplicatedQueueEffect): boolean =>
+    const isOurs = (effect: HandOverEffect): boolean =>
       effect.type !== "send" &&
       (effect.type !== "outcome" || !claim.heldElsewhere.has(effect.item.ticket));
     this.#uncommitted.retain(isOurs);
@@ -457,7 +457,7 @@ export class ReplicatedQueue {
 
   #handleGiveResponse(
     { to, sinceMs }: { readonly to: Backup; readonly sinceMs: number },
-    response: ReplicationResponse | undefined,
+    response: HandOverResponse | undefined,
     nowMs: number,
   ): void {
     if (response?.case === "taken") {
@@ -483,7 +483,7 @@ export class ReplicatedQueue {
   }
 
   #handleRequest(
-    input: Extract<ReplicatedQueueInput, { readonly type: "podRequest" }>,
+    input: Extract<HandOverInput, { readonly type: "podRequest" }>,
     nowMs: number,
   ): void {
     // A pod that claims its own items may have received them from this queue.

@@ -1,4 +1,4 @@
-/** The inputs and effects of a `ReplicatedQueue`. */
+/** The inputs and effects of a `HandOverQueue`. */
 import type {
   FromQueue,
   Record as QueueRecord,
@@ -9,12 +9,12 @@ import type { AdoptableItem } from "./adoption.ts";
 import type { DemandEffect, DemandInput, WorkPeer } from "./demand-events.ts";
 
 /** The requests between the pods of a Demand about replicas and receipts. */
-export type ReplicationRequest = Extract<
+export type HandOverRequest = Extract<
   ToQueue["kind"],
   { readonly case: "offer" | "records" | "give" | "forget" | "claim" | "findReceipts" }
 >;
 
-export type ReplicationResponse = Extract<
+export type HandOverResponse = Extract<
   FromQueue["kind"],
   { readonly case: "offered" | "kept" | "taken" | "claimed" | "receipts" | "refused" }
 >;
@@ -23,7 +23,7 @@ export type ReplicationResponse = Extract<
  * Sends a request to another pod.
  * @returns the call number that the response will have.
  */
-export type SendRequest = (to: NodeId, request: ReplicationRequest) => number;
+export type SendRequest = (to: NodeId, request: HandOverRequest) => number;
 
 /** Another pod that has a queue of the Demand. */
 export interface OtherPod {
@@ -34,7 +34,7 @@ export interface OtherPod {
   readonly isSameHost?: boolean;
 }
 
-export type ReplicatedQueueInput =
+export type HandOverInput =
   | DemandInput
   /** The items of an earlier incarnation, read from the disk. This must be the first input. */
   | { readonly type: "restored"; readonly items: readonly AdoptableItem[] }
@@ -50,7 +50,7 @@ export type ReplicatedQueueInput =
   | {
       readonly type: "podResponse";
       readonly call: number;
-      readonly response: ReplicationResponse | undefined;
+      readonly response: HandOverResponse | undefined;
     }
   /** Another pod is stopping, so it should no longer be the backup. */
   | { readonly type: "podStopping"; readonly nodeId: NodeId }
@@ -68,12 +68,12 @@ export type ReplicatedQueueInput =
       readonly type: "podRequest";
       readonly peer: WorkPeer;
       readonly call: number;
-      readonly request: ReplicationRequest;
+      readonly request: HandOverRequest;
       /** The level of this process's memory alarm. */
       readonly memory: MemoryLevel;
     };
 
-export type ReplicatedQueueEffect =
+export type HandOverEffect =
   | DemandEffect
   /** Write these records to the log, and respond with a `written` input. */
   | {
@@ -87,9 +87,9 @@ export type ReplicatedQueueEffect =
       readonly type: "sendRequest";
       readonly to: NodeId;
       readonly call: number;
-      readonly request: ReplicationRequest;
+      readonly request: HandOverRequest;
     }
-  | { readonly type: "sendResponse"; readonly call: number; readonly response: ReplicationResponse }
+  | { readonly type: "sendResponse"; readonly call: number; readonly response: HandOverResponse }
   /** Notify the primaries of this pod's replicas that it is stopping. */
   | { readonly type: "announceStopping" }
   /** The hand-over is complete, and this queue is finished. */

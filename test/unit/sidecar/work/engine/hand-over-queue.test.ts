@@ -14,10 +14,10 @@ import {
   RunningLeaseSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import {
-  type ReplicationResponse,
-  type ReplicatedQueueEffect,
-  type ReplicatedQueueInput,
-  ReplicatedQueue,
+  type HandOverResponse,
+  type HandOverEffect,
+  type HandOverInput,
+  HandOverQueue,
   maxErrorChars,
   Tickets,
   countErrorChars,
@@ -30,7 +30,7 @@ import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../../support/engine-options.ts";
 
 /** A queue with what lasts of it, a tick for each input. */
-function replicated(
+function queueWith(
   durability: "disk" | "memory" = "disk",
   { queue: bounds, ...options }: PartialDemandOptions = {},
   isPersistent = false,
@@ -38,16 +38,13 @@ function replicated(
   const rig = new DemandRig({ ...options, queue: { ...bounds, durability } });
   const { queue } = rig;
   const self = { nodeId: "web-0", incarnation: 7 };
-  const whole = new ReplicatedQueue(queue, {
+  const whole = new HandOverQueue(queue, {
     self,
     isPersistent,
     random: { next: () => 0.5 },
     pods: noPods,
   });
-  const tick = (
-    nowMs: number,
-    ...inputs: readonly ReplicatedQueueInput[]
-  ): readonly ReplicatedQueueEffect[] => {
+  const tick = (nowMs: number, ...inputs: readonly HandOverInput[]): readonly HandOverEffect[] => {
     whole.begin(nowMs);
     for (const input of inputs) whole.take(input, nowMs);
     return whole.finish(nowMs);
@@ -55,21 +52,21 @@ function replicated(
   return { rig, queue, whole, tick };
 }
 
-const add = (call: number): ReplicatedQueueInput => ({
+const add = (call: number): HandOverInput => ({
   type: "add",
   call,
   request: new Uint8Array([call]),
   options: { delayMs: 1_000 },
 });
 
-function keptBy(effects: readonly ReplicatedQueueEffect[]): readonly QueueRecord[] {
+function keptBy(effects: readonly HandOverEffect[]): readonly QueueRecord[] {
   return effects.flatMap((effect) => (effect.type === "writeLog" ? effect.records : []));
 }
 
 describe("a queue on a disk", () => {
   test("has an item there before whoever added it hears of it", () => {
-    const { tick } = replicated();
-    const typesOf = (effects: readonly ReplicatedQueueEffect[]) => effects.map(({ type }) => type);
+    const { tick } = queueWith();
+    const typesOf = (effects: readonly HandOverEffect[]) => effects.map(({ type }) => type);
     expect(typesOf(tick(0, add(1)))).toEqual(["writeLog"]);
     // What changes during a write goes together, in the next one.
     expect(typesOf(tick(1, add(2)))).toEqual([]);
@@ -82,13 +79,13 @@ describe("a queue on a disk", () => {
   });
 
   test("has it there first, also when it is added while something else is being written", () => {
-    const { tick } = replicated();
+    const { tick } = queueWith();
     expect(tick(0)).toMatchObject([{ type: "writeLog", records: [] }]);
     expect(tick(1, add(1))).toEqual([]);
   });
 
   test("has a delivery there before the worker gets it", () => {
-    const { rig, tick } = replicated();
+    const { rig, tick } = queueWith();
     rig.provider("worker", 1);
     tick(1_000, add(1));
     tick(1_001, { type: "written", write: 1, succeeded: true });
@@ -99,7 +96,7 @@ describe("a queue on a disk", () => {
   });
 
   test("that fails holds up nobody", () => {
-    const { tick } = replicated();
+    const { tick } = queueWith();
     tick(0, add(1));
     expect(tick(1, { type: "written", write: 1, succeeded: false })).toMatchObject([
       { type: "reply" },
@@ -108,7 +105,7 @@ describe("a queue on a disk", () => {
   });
 
   test("is written again when the disk failed, but not at once", () => {
-    const { whole, tick } = replicated();
+    const { whole, tick } = queueWith();
     tick(0, add(1));
     tick(1, { type: "written", write: 1, succeeded: false });
     expect(keptBy(tick(2, add(2)))).toEqual([]);
@@ -117,7 +114,7 @@ describe("a queue on a disk", () => {
   });
 
   test("stays there when the process ends, with the last changes", () => {
-    const { tick } = replicated();
+    const { tick } = queueWith();
     tick(0, add(1));
     tick(1, add(2));
     const last = tick(2, { type: "close", code: "SHUTDOWN", reason: "it ends" });
@@ -125,12 +122,12 @@ describe("a queue on a disk", () => {
   });
 
   test("goes on with the next start", () => {
-    const before = replicated();
+    const before = queueWith();
     const records = keptBy(before.tick(0, add(1), add(2)));
     const items = records.flatMap(({ item: record }) =>
       record === undefined ? [] : { record, recordedAtMs: 0, lease: undefined },
     );
-    const after = replicated();
+    const after = queueWith();
     expect(keptBy(after.tick(500, { type: "restored", items }))).toEqual([]);
     expect(after.queue.snapshot(500).counts).toMatchObject({ delayed: 2 });
     after.tick(1_000);
@@ -153,7 +150,7 @@ test("an item that came with nearly impossible numbers and texts can be told to 
   const errors = Array.from({ length: 8 }, () => ({ message: "x".repeat(4_096) }));
   const item = create(ItemSchema, { ticket, state: "ready", errors, ...nearly });
   expect(told(create(RecordSchema, { sequence: 1n, item }))).toBeDefined();
-  const { queue } = replicated("memory");
+  const { queue } = queueWith("memory");
   queue.adopt([{ record: item, recordedAtMs: 0, lease: undefined }], 0);
   const [sequence = 0] = queue.sequences();
   const next = queue.record(sequence, 60_000);
@@ -164,9 +161,9 @@ test("an item that came with nearly impossible numbers and texts can be told to 
 });
 
 test("an item that was delayed when it was told, and is at a provider since, stays there", () => {
-  const [told] = keptBy(replicated().tick(0, add(1)));
+  const [told] = keptBy(queueWith().tick(0, add(1)));
   if (told?.item === undefined) throw new Error("nothing was told");
-  const { queue } = replicated("memory");
+  const { queue } = queueWith("memory");
   const provider = { nodeId: "worker", incarnation: 3n, capability: "resize" };
   const lease = create(RunningLeaseSchema, {
     ...provider,
@@ -180,7 +177,7 @@ test("an item that was delayed when it was told, and is at a provider since, sta
 });
 
 test("who works on an item that another pod gave does not lose it by a Hello without it", () => {
-  const [told] = keptBy(replicated().tick(0, add(1)));
+  const [told] = keptBy(queueWith().tick(0, add(1)));
   if (told?.item === undefined) throw new Error("nothing was told");
   const rig = new DemandRig();
   const provider = { nodeId: "worker", incarnation: 1n, capability: "resize" };
@@ -192,13 +189,13 @@ test("who works on an item that another pod gave does not lose it by a Hello wit
 });
 
 test("a pod cannot give away more than some queues hold", () => {
-  const [told] = keptBy(replicated().tick(0, add(1)));
+  const [told] = keptBy(queueWith().tick(0, add(1)));
   const bounds = {
     queue: { maxItems: 1 },
     retention: { maxItems: 1 },
     deadLetter: { maxItems: 0 },
   };
-  const { tick } = replicated("memory", bounds);
+  const { tick } = queueWith("memory", bounds);
   const peer = { nodeId: "web-1", incarnation: 3 };
   const answers = Array.from({ length: 10 }, (_, index) => {
     const record = { ...told, sequence: BigInt(index + 1) };
@@ -211,9 +208,9 @@ test("a pod cannot give away more than some queues hold", () => {
 });
 
 test("a pod that gives its queue again and again gets one list of leases, not copies", () => {
-  const { tick } = replicated("memory");
+  const { tick } = queueWith("memory");
   const peer = { nodeId: "web-1", incarnation: 3 };
-  const records = keptBy(replicated().tick(0, add(1)));
+  const records = keptBy(queueWith().tick(0, add(1)));
   const asked = { type: "podRequest", peer, memory: "ok" } as const;
   const whole = create(RecordsSchema, { copy: 1, records: [...records], isWhole: true });
   tick(0, { ...asked, call: 1, request: { case: "records", value: whole } });
@@ -228,8 +225,8 @@ test("a pod that gives its queue again and again gets one list of leases, not co
 });
 
 test("a pod that gives under ever new starts leaves only its last list of leases", () => {
-  const { tick } = replicated("memory");
-  const [told] = keptBy(replicated().tick(0, add(1)));
+  const { tick } = queueWith("memory");
+  const [told] = keptBy(queueWith().tick(0, add(1)));
   const item = told?.item && { ...told.item, state: "leased" };
   const records = create(RecordsSchema, {
     copy: 1,
@@ -253,9 +250,9 @@ test("a pod that gives under ever new starts leaves only its last list of leases
 
 /** The answer to the first thing that a tick asked. */
 function answerTo(
-  effects: readonly ReplicatedQueueEffect[],
-  response: ReplicationResponse | undefined,
-): ReplicatedQueueInput {
+  effects: readonly HandOverEffect[],
+  response: HandOverResponse | undefined,
+): HandOverInput {
   const asked = effects.find((it) => it.type === "sendRequest") ?? expect.fail("nobody was asked");
   return { type: "podResponse", call: asked.call, response };
 }
@@ -263,7 +260,7 @@ function answerTo(
 const willing = { case: "offered", value: create(OfferedSchema, { isWilling: true }) } as const;
 
 test("a pod that is ending does not wait for a silent pod when another one is willing", () => {
-  const { whole, tick } = replicated("memory");
+  const { whole, tick } = queueWith("memory");
   const pods = [{ nodeId: "web-1" }, { nodeId: "web-2" }];
   tick(1, answerTo(tick(0, add(1), { type: "pods", pods }, { type: "stopping" }), willing));
   expect(whole.nextDeadlineMs()).toBeLessThan(1_000);
@@ -275,12 +272,12 @@ const kept = { case: "kept", value: create(KeptSchema) } as const;
 const refused = { case: "refused", value: create(RefusedSchema) } as const;
 const stopping = { type: "stopping" } as const;
 
-function asked(effects: readonly ReplicatedQueueEffect[], what: string) {
+function asked(effects: readonly HandOverEffect[], what: string) {
   return effects.filter((it) => it.type === "sendRequest" && it.request.case === what);
 }
 
 test("a pod that loses each replica is asked only twice a second, and not if there is another", () => {
-  const { tick } = replicated("memory");
+  const { tick } = queueWith("memory");
   let said = tick(0, add(1), { type: "pods", pods: [{ nodeId: "web-1" }] }, stopping);
   for (const nowMs of [1, 2]) {
     said = tick(nowMs, answerTo(asked(said, "offer"), willing));
@@ -293,7 +290,7 @@ test("a pod that loses each replica is asked only twice a second, and not if the
 
 /** A queue with two items that has sent Give to `web-1`. */
 function giving() {
-  const it = replicated("memory");
+  const it = queueWith("memory");
   const pods = { type: "pods", pods: [{ nodeId: "web-1" }] } as const;
   const records = it.tick(1, answerTo(it.tick(0, add(1), add(2), pods, stopping), willing));
   it.tick(2, answerTo(records, kept));
@@ -342,14 +339,14 @@ describe("a pod whose Give gets no response", () => {
 });
 
 test("a copy goes to another machine where there is one", () => {
-  const { whole, tick } = replicated("memory");
+  const { whole, tick } = queueWith("memory");
   const pods = [
     { nodeId: "near", isSameHost: true },
     { nodeId: "far", isSameHost: false },
   ];
   const offers = tick(0, add(1), { type: "pods", pods }, stopping);
   // The one on the same machine started last.
-  const answers = offers.flatMap((effect): ReplicatedQueueInput[] => {
+  const answers = offers.flatMap((effect): HandOverInput[] => {
     if (effect.type !== "sendRequest") return [];
     const said = { isWilling: true, runningMs: effect.to === "near" ? 1 : 9_000, isEnding: false };
     const value = { $typeName: "spillway.queues.v1.Offered", ...said } as const;
@@ -361,14 +358,14 @@ test("a copy goes to another machine where there is one", () => {
 });
 
 test("a Give takes nothing from a replica with another number", () => {
-  const { queue, tick } = replicated("memory");
+  const { queue, tick } = queueWith("memory");
   const from = {
     type: "podRequest",
     peer: { nodeId: "web-1", incarnation: 3 },
     call: 1,
     memory: "ok",
   } as const;
-  const records = [...keptBy(replicated().tick(0, add(1)))];
+  const records = [...keptBy(queueWith().tick(0, add(1)))];
   const said = tick(
     0,
     ...[2, 1].map(
