@@ -1,5 +1,6 @@
 /**
- * The write-ahead log of the queues with `durability: Disk`. All Demands of a node share one log.
+ * The write-ahead log of the queues with `durability: Disk` or `dedicated.storage`. All Demands of a
+ * node share one log.
  *
  * **The problem.** A queue lives in memory, and its acknowledged items must survive a crash of the
  * sidecar. Each item changes several times and is soon deleted, so writes must be cheap and the
@@ -16,7 +17,7 @@
  * **Commit.** `write` resolves when the kernel has the frames, and the queue holds back its replies
  * until then. A timer syncs the active segment a second later. Changes that happen during a write
  * go into the next one (group commit). A write of more than 1 MiB is split into several frames.
- * Each frame is atomic, but such a write is not.
+ * Each frame is atomic, but such a write is not. `commit` writes one frame, and syncs it at once.
  *
  * **Compaction.** When there is too much garbage, or too many small segments, the live entries of
  * the oldest segment are appended again. The active segment is then synced, and the oldest one
@@ -138,6 +139,7 @@ export class WriteAheadLog {
   #syncs = 0;
   /** The error of a background sync, which the next write throws. */
   #syncError: Error | undefined;
+  #isDamaged = false;
 
   /**
    * @param folder must exist. No other process may write a log there.
@@ -153,13 +155,22 @@ export class WriteAheadLog {
     const names = readdirSync(folder).filter((name) => segmentName.test(name));
     names.sort();
     this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
-    for (const name of names) this.#recover(join(folder, name));
+    for (const name of names) this.#recover(join(folder, name), name === names.at(-1));
+  }
+
+  /** Whether recovery has lost more than the end of the log, which a torn write explains. */
+  get isDamaged(): boolean {
+    return this.#isDamaged;
+  }
+
+  /** How much more can be written before live entries take this share of the capacity. */
+  roomBytes(share: number): number {
+    return share * this.#capacityBytes - this.#liveBytes;
   }
 
   /** Reserves space for an item until `release`. @returns false if there is not enough. */
   tryReserve(sizeBytes: number): boolean {
-    const neededBytes = this.#liveBytes + this.#reservedBytes + sizeBytes;
-    if (neededBytes > maxLiveShare * this.#capacityBytes) return false;
+    if (this.#reservedBytes + sizeBytes > this.roomBytes(maxLiveShare)) return false;
     this.#reservedBytes += sizeBytes;
     return true;
   }
@@ -202,6 +213,12 @@ export class WriteAheadLog {
     });
   }
 
+  /** Like `write`, but all or nothing is written, and once it resolves it survives a power cut. */
+  async commit(queue: string, { items, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
+    const written = items.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
+    await this.#writeLock.run(() => this.#writeFrame({ queue, isSnapshot, items: written }, true));
+  }
+
   /** Resolves when everything is synced, including the writes that are still pending. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -212,7 +229,7 @@ export class WriteAheadLog {
     clearTimeout(this.#syncTimer);
   }
 
-  #recover(path: string): void {
+  #recover(path: string, isLast: boolean): void {
     const bytes = readFileSync(path);
     const segment = { path, bytes: 0 };
     let lostBytes = bytes.length;
@@ -224,6 +241,7 @@ export class WriteAheadLog {
     this.#segments.push(segment);
     this.#totalBytes += segment.bytes;
     if (lostBytes === 0) return;
+    this.#isDamaged ||= !isLast || lostBytes > bytes.length - segment.bytes;
     // Even if only the tail is unreadable: a corrupt length looks just like a torn write.
     const aside = `${path}.unreadable`;
     copyFileSync(path, aside);
@@ -231,7 +249,7 @@ export class WriteAheadLog {
     truncateSync(path, segment.bytes);
   }
 
-  async #writeFrame(frame: Frame): Promise<void> {
+  async #writeFrame(frame: Frame, isSynced = false): Promise<void> {
     const bytes = encodeFrame(frame);
     const addsData = frame.items.some((item) => item.bytes !== undefined);
     const isFull = (): boolean => addsData && this.#totalBytes + bytes.length > this.#capacityBytes;
@@ -239,7 +257,10 @@ export class WriteAheadLog {
     if (isFull()) throw new Error("the volume is full");
     // Only a write reports a failed sync. Compaction could not pass the error on to the queue.
     this.#throwSyncError();
-    await this.#appendLock.run(() => this.#append(frame, bytes));
+    await this.#appendLock.run(async () => {
+      await this.#append(frame, bytes);
+      if (isSynced) await this.#active?.handle.datasync();
+    });
     this.#compaction ??= this.#compact().finally(() => {
       this.#compaction = undefined;
     });

@@ -42,6 +42,12 @@ export interface QueueStore {
    * @throws if the write fails.
    */
   write(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
+  /** Like `write`, but all or nothing is written, and once it resolves it survives a power cut. */
+  commit(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
+  /** How much more can be written before the items take this share of the capacity. */
+  roomBytes(share: number): number;
+  /** Whether writes that had been completed could not be read again. */
+  readonly isDamaged: boolean;
 }
 
 export interface ChangedItems {
@@ -76,7 +82,7 @@ export interface HostComponents {
   /** Receives the waiting and running times of a Demand after each tick. @default not recorded */
   readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
   readonly logger: Logger;
-  /** Opens the write-ahead log. It is only called for a Demand with `durability: Disk`. */
+  /** Opens the write-ahead log. It is only called for a Demand that is kept on a disk. */
   readonly openStore?: () => QueueStore;
   /** The log outlives a planned stop, for the next start. @default it is deleted with the pod */
   readonly isPersistent?: boolean;

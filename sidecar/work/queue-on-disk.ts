@@ -1,20 +1,15 @@
 import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger, WallClock } from "../../runtime/index.ts";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import type { HandOverEffect, HandOverInput, WorkRefusal } from "./engine/index.ts";
+import {
+  type HandOverEffect,
+  type HandOverInput,
+  volumeRefusals,
+  type WorkRefusal,
+} from "./engine/index.ts";
 import type { QueueStore } from "./host-components.ts";
 import { tryDecode } from "./messages/try-decode.ts";
 import { encodeItem } from "./messages/record-codec.ts";
-
-const volumeFull: WorkRefusal = {
-  code: "STORAGE_FULL",
-  detail:
-    "The volume of the queue is nearly full. Start more providers, or make the volume larger.",
-};
-const volumeUnwritable: WorkRefusal = {
-  code: "STORAGE_FULL",
-  detail: "The volume of the queue cannot be written. The sidecar's log says why. Try again later.",
-};
 
 type WriteEffect = Extract<HandOverEffect, { readonly type: "writeLog" }>;
 
@@ -66,8 +61,8 @@ export class QueueOnDisk {
    */
   reserveAdd(sizeBytes: number): WorkRefusal | undefined {
     // Producers rely on an accepted item being on disk.
-    if (this.#hasFailed) return volumeUnwritable;
-    return this.#components.store.tryReserve(sizeBytes) ? undefined : volumeFull;
+    if (this.#hasFailed) return volumeRefusals.unwritable;
+    return this.#components.store.tryReserve(sizeBytes) ? undefined : volumeRefusals.full;
   }
 
   /**

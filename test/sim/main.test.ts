@@ -5,6 +5,7 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
 import { brokenSource } from "./breaks/install-break.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
 import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
@@ -33,6 +34,7 @@ describe.concurrent("a damaged engine is noticed", () => {
   const breaks = [
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...handOverBreaks.map((it) => ({ firstSeed: 10, ...it, simulation: "queues" })),
+    ...dedicatedBreaks.map((it) => ({ ...it, simulation: "dedicated" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
     ...replicationBreaks.map((it) => ({ ...it, simulation: "queues" })),
     ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),

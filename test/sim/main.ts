@@ -6,6 +6,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
+import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
 import { installBreak } from "./breaks/install-break.ts";
 import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
@@ -19,6 +20,10 @@ import type { SimResult } from "./result.ts";
 
 /** A simulation by name: its breaks, and how to load it (after a break was installed). */
 const simulations = {
+  dedicated: {
+    breaks: dedicatedBreaks,
+    load: async () => (await import("./replication/scenario.ts")).runDedicatedSimulation,
+  },
   membership: {
     breaks: membershipBreaks,
     load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,

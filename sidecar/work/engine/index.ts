@@ -112,7 +112,7 @@ export {
   type TicketParts,
   Tickets,
 } from "./ticket.ts";
-export { invalidTicket } from "./refusal.ts";
+export { invalidTicket, volumeRefusals } from "./refusal.ts";
 export { compareTickets } from "./ticket-origins.ts";
 // The parts of which sidecar/work/replication builds one queue for a whole Demand.
 export type { AdoptableItem } from "./adoption.ts";

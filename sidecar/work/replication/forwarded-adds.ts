@@ -22,6 +22,7 @@ import {
 } from "../engine/index.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
+import type { ReplicaLog } from "./replica-log.ts";
 
 /** The sender of a lookup replaces this with its own reason. */
 const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has no ticket." };
@@ -44,17 +45,20 @@ interface Sender {
 /** Nothing here is replicated. A pod repeats its open adds and tickets to each new primary. */
 export class ForwardedAdds {
   readonly #queue: DemandQueue;
+  readonly #log: ReplicaLog | undefined;
   readonly #senders = new Map<NodeId, Sender>();
   /** Calls are negative, so that they differ from those of the host. */
   readonly #calls = new ChurnMap<number, { readonly sender: Sender; readonly number: number }>();
   /** The pods that await the outcome of an open item, by its sequence. */
   readonly #watchers = new ChurnMap<number, NodeId[]>();
+  readonly #diskRefusals: Sender[] = [];
   #lastCall = 0;
   /** The last call before this tick. */
   #routedCall = 0;
 
-  constructor(queue: DemandQueue) {
+  constructor(queue: DemandQueue, log: ReplicaLog | undefined) {
     this.#queue = queue;
+    this.#log = log;
   }
 
   take({ nodeId, incarnation }: Member, forward: Forward, nowMs: number): void {
@@ -70,7 +74,8 @@ export class ForwardedAdds {
       this.#lastCall -= 1;
       sender.calls.set(add.number, this.#lastCall);
       this.#calls.set(this.#lastCall, { sender, number: add.number });
-      this.#queue.take(addInput(add, this.#lastCall), nowMs);
+      const refusal = add.isLookup ? noReceipt : this.#log?.admit(add.request.length, nowMs);
+      this.#queue.take(addInput(add, this.#lastCall, refusal), nowMs);
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
     for (const ticket of watched) this.#watch(sender, ticket, this.#queue.adoptedSequence(ticket));
@@ -112,6 +117,14 @@ export class ForwardedAdds {
     return routed;
   }
 
+  /**
+   * @returns the refusals for the disk's sake. They say nothing about the queue, so they need not
+   * wait until it is committed, which a failed disk would prevent.
+   */
+  takeDiskRefusals(nowMs: number): Outgoing[] {
+    return this.#diskRefusals.splice(0).flatMap((it) => takeResults(it, nowMs));
+  }
+
   #abandon(sender: Sender, call: number | undefined, nowMs: number): void {
     const open = call === undefined ? undefined : this.#calls.get(call);
     if (call === undefined || open === undefined) return;
@@ -127,7 +140,15 @@ export class ForwardedAdds {
     this.#calls.delete(call);
     sender.calls.delete(number);
     if (reply.kind === "refused") {
-      sender.adds.push({ ...resultOf(number, "", ""), refusal: refusalMessage(reply.refusal) });
+      const result = { ...resultOf(number, "", ""), refusal: refusalMessage(reply.refusal) };
+      if (reply.refusal.code !== "STORAGE_FULL") sender.adds.push(result);
+      else
+        this.#diskRefusals.push({
+          ...sender,
+          adds: [result],
+          ended: [],
+          unacknowledged: undefined,
+        });
     } else if (reply.kind === "added") {
       sender.adds.push(resultOf(number, reply.ticket, reply.state));
       if (reply.created) this.#watchers.set(reply.sequence, [sender.nodeId]);
@@ -158,7 +179,7 @@ export class ForwardedAdds {
   }
 }
 
-function addInput(add: ForwardedAdd, call: number): DemandInput {
+function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefined): DemandInput {
   const { request, ticket, contractTag, producerId, confirmedThrough, isRepeat } = add;
   const { idempotencyKey, orderingKey, priority, delayMs, deadlineMs, traceparent } = add;
   const options = {
@@ -174,7 +195,7 @@ function addInput(add: ForwardedAdd, call: number): DemandInput {
     ...(add.submitter !== undefined && { submitter: add.submitter }),
   };
   const input = { type: "add", call, request, options, ticket, contractTag } as const;
-  return add.isLookup ? { ...input, refusal: noReceipt } : input;
+  return refusal === undefined ? input : { ...input, refusal };
 }
 
 function takeResults(sender: Sender, nowMs: number): Outgoing[] {

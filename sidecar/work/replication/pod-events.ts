@@ -3,6 +3,7 @@ import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replicati
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandPod, Member, Term, TermRequest } from "../../../runtime/pure/queue-term.ts";
 import type { DemandEffect, DemandInput, ItemSnapshot } from "../engine/index.ts";
+import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;
 
@@ -38,6 +39,7 @@ export type QueuePodInput =
   /** Messages to and from that pod are lost until `podConnected`. */
   | { readonly type: "podDisconnected"; readonly nodeId: NodeId }
   | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
+  | ReplicaWritten
   /** This pod is stopping. It should end when `canEnd` is true, or its grace period is over. */
   | { readonly type: "stopping" };
 
@@ -46,6 +48,8 @@ export type QueuePodEffect =
   | DemandEffect
   /** Dial the pod if necessary, and drop the message while there is no connection. */
   | { readonly type: "sendToPod"; readonly to: NodeId; readonly message: PodMessage }
+  /** Only with `components.stored`. */
+  | ReplicaWrite
   /** Send this to the authority. It is repeated while it is needed, so it may be lost. */
   | { readonly type: "requestTerm"; readonly request: TermRequest }
   /** `report()` has changed, and perhaps `term`. Tell the authority, and announce the primary. */

@@ -9,10 +9,16 @@ import {
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
 import { memberOf } from "../../../runtime/pure/term-messages.ts";
-import { type DemandEffect, type DemandQueue, UncommittedEffects } from "../engine/index.ts";
+import {
+  type DemandEffect,
+  type DemandQueue,
+  recordAt,
+  UncommittedEffects,
+} from "../engine/index.ts";
 import { BackupStream } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
+import type { ReplicaLog } from "./replica-log.ts";
 import { patience, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */
@@ -27,6 +33,7 @@ export class Primary {
   readonly queue: DemandQueue;
   readonly adds: ForwardedAdds;
   readonly #witnesses: Witnesses;
+  readonly #log: ReplicaLog | undefined;
   readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
   readonly #restsUntilMs = new Map<NodeId, number>();
   /** The channels and calls whose other ends must learn it if this pod loses the queue. */
@@ -42,11 +49,12 @@ export class Primary {
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
     queue: DemandQueue,
-    witnesses: Witnesses,
+    { witnesses, log }: { readonly witnesses: Witnesses; readonly log: ReplicaLog | undefined },
     start: { readonly term: Term; readonly base: QueueVersion | undefined; readonly nowMs: number },
   ) {
     this.queue = queue;
-    this.adds = new ForwardedAdds(queue);
+    this.adds = new ForwardedAdds(queue, log);
+    this.#log = log;
     this.#witnesses = witnesses;
     this.#term = start.term;
     this.#lastTickMs = start.nowMs;
@@ -65,6 +73,11 @@ export class Primary {
     let sinceMs = Infinity;
     for (const it of this.#streams) if (it.isNeeded) sinceMs = Math.min(sinceMs, it.silentSinceMs);
     return sinceMs;
+  }
+
+  /** Since when effects have waited for a backup or for the disk, or Infinity. */
+  get waitsSinceMs(): number {
+    return Math.min(this.silentSinceMs, this.#log?.busySinceMs ?? Infinity);
   }
 
   /** Whether the term's backup has confirmed something, and is not silent. */
@@ -91,7 +104,7 @@ export class Primary {
   }
 
   begin(nowMs: number): void {
-    if (nowMs - Math.min(this.#lastTickMs, this.silentSinceMs) > stallMs) {
+    if (nowMs - Math.min(this.#lastTickMs, this.waitsSinceMs) > stallMs) {
       this.queue.markStalled(nowMs);
     }
     this.#lastTickMs = nowMs;
@@ -112,7 +125,17 @@ export class Primary {
     if (effects.length === 0 && changes.size === 0) return;
     this.#tick += 1;
     for (const stream of this.#streams) stream.changed(changes, this.#tick);
-    this.#uncommitted.add(effects, { tick: this.#tick, write: 0 });
+    this.writeChanges(changes, this.version, nowMs);
+    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });
+  }
+
+  /** Gives the changes of a tick to the disk, if there is one. */
+  writeChanges(changes: ReadonlySet<number>, version: QueueVersion, nowMs: number): void {
+    if (this.#log === undefined || changes.size === 0) return;
+    const { queue } = this;
+    const records = [...changes].map((sequence) => recordAt(queue, sequence, nowMs));
+    const state = { queueId: this.#term.queueId, version, numbers: queue.numbers };
+    this.#log.write("change", records, state);
   }
 
   /** @returns the messages for the backups, and the effects that they have confirmed. */
@@ -120,7 +143,8 @@ export class Primary {
     const messages = this.#streams.flatMap((stream) =>
       stream.flush(this.queue, this.version, { nowMs, isHeartbeat }).map(changesTo(stream)),
     );
-    const released = this.#uncommitted.release({ tick: this.#committedTick, write: 0 });
+    const write = this.#log?.finishedWrite ?? 0;
+    const released = this.#uncommitted.release({ tick: this.#committedTick, write });
     for (const effect of released) {
       if (effect.type === "send" && effect.message.kind.case === "deliver") {
         this.#sentGrants += effect.message.kind.value.items.length;
@@ -129,7 +153,7 @@ export class Primary {
       if (effect.type === "closeChannel") this.#channels.delete(effect.channelId);
       else if (effect.type === "reply") this.#calls.delete(effect.call);
     }
-    return [...messages, ...released];
+    return [...messages, ...released, ...this.adds.takeDiskRefusals(nowMs)];
   }
 
   confirm(from: Member, { primarySince, stream: number, index }: Confirmed, nowMs: number): void {
@@ -166,8 +190,11 @@ export class Primary {
     if (good?.isNeeded === true) {
       return good.phase.name === "named" && needed.length === 1 ? undefined : { backup: good.peer };
     }
+    // A StatefulSet starts no pod before the stopping one has ended, and the disk has everything.
+    const hasDisk = this.#log?.isFailing(nowMs) === false;
     const kept = needed.filter(
       ({ peer, silentSinceMs: sinceMs }) =>
+        (!hasDisk || this.#witnesses.isStaying(peer)) &&
         !this.#witnesses.givesUp(peer, { sinceMs, nowMs }, patience.primary),
     );
     return kept.length < needed.length ? { backup: kept[0]?.peer } : undefined;

@@ -24,6 +24,8 @@
  * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits.
  *
+ * **Disks.** Dedicated pods may also keep the queue on disks (replica-log.ts).
+ *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
@@ -61,12 +63,19 @@ import {
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
 import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
-import type { DemandQueue } from "../engine/index.ts";
+import { type DemandQueue, UncommittedEffects } from "../engine/index.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
-import type { PodMessageKind, PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+import type {
+  Outgoing,
+  PodMessageKind,
+  PrimaryInput,
+  QueuePodEffect,
+  QueuePodInput,
+} from "./pod-events.ts";
 import { termToMessage } from "./pod-messages.ts";
 import { Primary, type PrimaryEffect } from "./primary.ts";
 import { Replica } from "./replica.ts";
+import { ReplicaLog, type StoredReplica } from "./replica-log.ts";
 import { patience, Witnesses } from "./witnesses.ts";
 
 /** The period of heartbeats, probes and repeated requests for a term. */
@@ -96,13 +105,18 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly self: Member;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
   readonly createQueue: (queueId: number) => DemandQueue;
+  /** What the pod's disk has. Absent if the queue is only in memory. */
+  readonly stored?: StoredReplica | undefined;
 }
 
 /** Driven like a `DemandQueue`: a tick is `begin`, any number of `take` calls, and `finish`. */
 export class QueuePod {
-  readonly #components: QueuePodComponents;
+  readonly #components: Pick<QueuePodComponents, "self" | "createQueue">;
   readonly #forwarder: Forwarder;
-  readonly #replica = new Replica();
+  readonly #log: ReplicaLog | undefined;
+  readonly #replica: Replica;
+  /** Those that wait for the disk. */
+  readonly #confirmations = new UncommittedEffects<Outgoing>();
   readonly #witnesses = new Witnesses();
   #phase: Phase = { name: "forwarder" };
   #term: Term | undefined;
@@ -115,8 +129,10 @@ export class QueuePod {
   #filledUntilMs: number | undefined;
   #effects: QueuePodEffect[] = [];
 
-  constructor(components: QueuePodComponents) {
+  constructor({ stored, ...components }: QueuePodComponents) {
     this.#components = components;
+    this.#log = stored && new ReplicaLog(components.self, stored);
+    this.#replica = new Replica(this.#log, stored);
     this.#forwarder = new Forwarder(components, (effect) => this.#effects.push(effect));
   }
 
@@ -135,8 +151,20 @@ export class QueuePod {
 
   /** Whether the Demand would lose nothing if this pod ended now. It changes only in a tick. */
   get canEnd(): boolean {
-    const isIdle = this.#forwarder.pendingAdds === 0 && this.#filledUntilMs === undefined;
-    return this.#phase.name === "forwarder" && isIdle;
+    if (this.#isIdle) return true;
+    // The disk has the queue, and no pod is left that could go on with it meanwhile.
+    const isLast = this.#isStopping && !this.#witnesses.hasKeeperBesides(this.#components.self);
+    return isLast && this.#log !== undefined && this.#forwarder.pendingAdds === 0;
+  }
+
+  /**
+   * Whether a rollout that has started this pod may stop the next one: the term names this pod, or
+   * two others that stay.
+   */
+  get isSettled(): boolean {
+    const pair = [this.#term?.primary, this.#term?.backup];
+    const isNamed = pair.some((it) => isSameMember(it, this.#components.self));
+    return isNamed || pair.every((it) => it !== undefined && this.#witnesses.isStaying(it));
   }
 
   /** What this pod holds besides its queue. */
@@ -150,9 +178,9 @@ export class QueuePod {
     return this.#primary?.isRedundant(nowMs) ?? false;
   }
 
-  /** Whether this pod is the primary, and has waited for its backup for a long time. */
+  /** Whether this pod is the primary, and has waited long for its backup or its disk. */
   isStalled(nowMs: number): boolean {
-    return nowMs - (this.#primary?.silentSinceMs ?? Infinity) >= patience.primary.witnessedMs;
+    return nowMs - (this.#primary?.waitsSinceMs ?? Infinity) >= patience.primary.witnessedMs;
   }
 
   /** Whether `addedItemEnded` will follow for this ticket. */
@@ -163,7 +191,9 @@ export class QueuePod {
   report(): PodReport {
     const isCurrent = this.#phase.name === "backup";
     const isStopping = this.#isStopping;
-    return { term: this.#term, replica: this.#replica.version, isCurrent, isStopping };
+    const term = this.#isUnknownToDisk ? undefined : this.#term;
+    const hasDisk = this.#log !== undefined;
+    return { term, replica: this.#replica.version, isCurrent, isStopping, hasDisk };
   }
 
   begin(nowMs: number): void {
@@ -203,6 +233,10 @@ export class QueuePod {
         if (input.from.nodeId !== this.#components.self.nodeId) this.#witnesses.heardPod(nowMs);
         this.#receive(input.from, input.message, nowMs);
         return;
+      case "replicaWritten":
+        if (this.#isUnknownToDisk) this.#effects.push({ type: "reportChanged" });
+        this.#log?.written(input, nowMs);
+        return;
       case "stopping":
         this.#isStopping = true;
         this.#effects.push({ type: "reportChanged" });
@@ -229,6 +263,12 @@ export class QueuePod {
       if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
       if (isHeartbeat) this.#probe(nowMs);
     }
+    if (this.#log !== undefined) {
+      const committed = { tick: 0, write: this.#log.finishedWrite };
+      this.#perform(this.#confirmations.release(committed), nowMs);
+      const write = this.#log.next(nowMs);
+      if (write !== undefined) this.#effects.push(write);
+    }
     const effects = this.#effects;
     this.#effects = [];
     return effects;
@@ -237,9 +277,20 @@ export class QueuePod {
   /** @returns when the next tick is due, or Infinity when idle. */
   nextDeadlineMs(): number {
     const phase = this.#phase;
-    if (this.canEnd) return Infinity;
-    if (phase.name === "handingOver") return Math.min(this.#heartbeatAtMs, phase.untilMs);
-    return Math.min(this.#heartbeatAtMs, this.queue?.nextDeadlineMs() ?? Infinity);
+    const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
+    if (this.#isIdle) return writeAtMs;
+    const ownMs = phase.name === "handingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
+    return Math.min(this.#heartbeatAtMs, writeAtMs, ownMs ?? Infinity);
+  }
+
+  get #isIdle(): boolean {
+    const isIdle = this.#forwarder.pendingAdds === 0 && this.#filledUntilMs === undefined;
+    return this.#phase.name === "forwarder" && isIdle;
+  }
+
+  /** No term may name this pod yet, because its successor could not tell that it had the disk. */
+  get #isUnknownToDisk(): boolean {
+    return this.#log?.finishedWrite === 0;
   }
 
   get #primary(): Primary | undefined {
@@ -304,12 +355,16 @@ export class QueuePod {
       return;
     }
     // The primary takes the silence for a refusal, and tries another pod.
-    if (this.#isShortOfMemory && Replica.isNewFill(changes)) return;
+    const isUnfit = this.#isShortOfMemory || this.#log?.isFailing(nowMs) === true;
+    if (isUnfit && Replica.isNewFill(changes)) return;
     const hadReplica = this.#replica.version !== undefined;
     const value = this.#replica.receive(changes, term, nowMs);
     if (value === undefined) return;
     this.#filledUntilMs = nowMs + 2 * heartbeatMs;
-    this.#send(from.nodeId, { case: "confirmed", value }, nowMs);
+    const kind = { case: "confirmed", value } as const;
+    const position = this.#log && { tick: 0, write: this.#log.lastWrite };
+    if (position === undefined) this.#send(from.nodeId, kind, nowMs);
+    else this.#confirmations.add([{ type: "sendToPod", to: from.nodeId, kind }], position);
     if (this.#phase.name === "backup") {
       this.#phase.heardAtMs = nowMs;
     } else if (changes.proposedIn === term.number) {
@@ -338,14 +393,16 @@ export class QueuePod {
       return;
     }
     if ("primary" in phase && before !== undefined) this.#stepDown(phase, before, nowMs);
+    const isSuccessor = this.#log?.succeeds(term) === true && !this.#replica.isLaterThan(term);
     if (isSameMember(term.primary, self)) {
       this.#takeOver(term, nowMs);
-    } else if (isSameMember(term.backup, self)) {
+    } else if (isSameMember(term.backup, self) || isSuccessor) {
       this.#phase = { name: "backup", heardAtMs: nowMs };
     } else {
       this.#phase = { name: "forwarder" };
       const pair = [term.primary, term.backup];
-      if (pair.every((it) => it && !this.#witnesses.hasEnded(it))) this.#replica.drop();
+      const isPair = pair.every((it) => it && !this.#witnesses.hasEnded(it));
+      if (isPair && this.#log === undefined) this.#replica.drop();
     }
     if (phase.name === "handingOver") for (const input of phase.deferred) this.take(input, nowMs);
   }
@@ -353,8 +410,9 @@ export class QueuePod {
   #takeOver(term: Term, nowMs: number): void {
     const queue = this.#components.createQueue(term.queueId);
     const base = this.#replica.version;
-    this.#replica.moveInto(queue, term.queueId, nowMs);
-    const primary = new Primary(queue, this.#witnesses, { term, base, nowMs });
+    this.#replica.moveInto(queue, term, nowMs);
+    const components = { witnesses: this.#witnesses, log: this.#log };
+    const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };
     primary.begin(nowMs);
   }
@@ -363,6 +421,7 @@ export class QueuePod {
     const { primarySince, tick } = primary.version;
     // A queue that is not paused is in the middle of its next tick.
     const version = { primarySince, tick: name === "handingOver" ? tick : tick + 1 };
+    primary.writeChanges(primary.queue.takeChanges(), version, nowMs);
     this.#replica.copy(primary.queue, { queueId: last.queueId, version }, nowMs);
     this.#turnAway(primary.open.channels, primary.open.calls);
   }
@@ -392,7 +451,8 @@ export class QueuePod {
     const change = primary.reviewBackups(nowMs);
     this.#perform(primary.flush(nowMs, isHeartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
-    const successor = this.#isStopping ? primary.successor(nowMs) : undefined;
+    const isLeaving = this.#isStopping || this.#log?.isFailing(nowMs) === true;
+    const successor = isLeaving ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;
     const hasPaused = phase.name === "primary" && phase.hasPaused;
     if (phase.name === "primary" && !hasPaused) {
@@ -413,6 +473,7 @@ export class QueuePod {
 
   /** Sends a request at once if it is new, and otherwise once for each heartbeat. */
   #request(request: TermRequest): void {
+    if (this.#isUnknownToDisk) return;
     const last = this.#lastRequest;
     const isRepeat =
       last?.after === request.after &&

@@ -6,17 +6,14 @@ import {
   type AdoptableItem,
   adoptionDeliveryGap,
   type DemandQueue,
-  type QueueNumbers,
   recordAt,
   type ReplicatedItem,
   storeRecords,
 } from "../engine/index.ts";
+import type { ReplicaLog, ReplicaState, StoredReplica } from "./replica-log.ts";
 
 /** The queue as it was after one tick. */
-interface Snapshot {
-  readonly queueId: number;
-  readonly version: QueueVersion;
-  readonly numbers: QueueNumbers;
+interface Snapshot extends ReplicaState {
   readonly items: Map<number, ReplicatedItem>;
 }
 
@@ -32,8 +29,14 @@ interface Stream {
 
 /** An old snapshot stays until the stream that replaces it has a complete one. */
 export class Replica {
+  readonly #log: ReplicaLog | undefined;
   #snapshot: Snapshot | undefined;
   #stream: Stream | undefined;
+
+  constructor(log: ReplicaLog | undefined, stored: StoredReplica | undefined) {
+    this.#log = log;
+    this.#snapshot = stored?.state && { ...stored.state, items: stored.items };
+  }
 
   get version(): QueueVersion | undefined {
     return this.#snapshot?.version;
@@ -50,6 +53,13 @@ export class Replica {
     return index === 1 && base === undefined;
   }
 
+  /** Possible if the replica was read from a disk, because the pod then knows no term at first. */
+  isLaterThan({ queueId, primarySince }: Term): boolean {
+    const own = this.#snapshot;
+    if (own === undefined) return false;
+    return (own.queueId - queueId || own.version.primarySince - primarySince) > 0;
+  }
+
   /** @returns undefined if the message belongs to no stream that this pod follows. */
   receive(changes: Changes, term: Term, nowMs: number): Confirmed | undefined {
     const { records, version, index } = changes;
@@ -59,7 +69,7 @@ export class Replica {
     const response = { $typeName, primarySince, stream: records.copy, index: 0 } as const;
     let stream = this.#stream;
     if (stream?.primarySince !== primarySince || stream.number !== records.copy) {
-      if (index !== 1) return undefined;
+      if (index !== 1 || this.isLaterThan(term)) return undefined;
       const items = this.#baseOf(changes);
       if (items === undefined) return response;
       stream = { primarySince, number: records.copy, items, index: 0, staged: [] };
@@ -68,14 +78,9 @@ export class Replica {
     if (index === stream.index + 1) {
       stream.index = index;
       stream.staged.push({ records: records.records, atMs: nowMs });
-      if (records.isWhole || stream.items !== this.#snapshot?.items) {
-        for (const it of stream.staged.splice(0)) storeRecords(stream.items, it.records, it.atMs);
-      }
-      if (records.isWhole) {
-        const numbers = { lastSequence: changes.lastSequence, lastOutcome: changes.lastOutcome };
-        const at = { primarySince, tick: version.tick };
-        this.#snapshot = { queueId: term.queueId, version: at, numbers, items: stream.items };
-      }
+      const numbers = { lastSequence: changes.lastSequence, lastOutcome: changes.lastOutcome };
+      const at = { queueId: term.queueId, version: { primarySince, tick: version.tick }, numbers };
+      this.#apply(stream, records.isWhole ? at : undefined);
     }
     return { ...response, index: stream.index };
   }
@@ -89,24 +94,36 @@ export class Replica {
   }
 
   /** Moves the replica into a new queue. Without a replica, the queue stays empty. */
-  moveInto(queue: DemandQueue, queueId: number, nowMs: number): void {
+  moveInto(queue: DemandQueue, { queueId, primarySince }: Term, nowMs: number): void {
     const snapshot = this.#snapshot;
     this.drop();
-    if (snapshot === undefined) return;
-    const items = [...snapshot.items].map(([sequence, { record, recordedAtMs }]): AdoptableItem => {
-      if (snapshot.queueId === queueId) return { record, recordedAtMs, sequence, lease: undefined };
-      // An old replica lacks the last grants. Their numbers must not be used again, and all leases
-      // ended with the lost queue.
-      const delivery = record.delivery + adoptionDeliveryGap;
-      const released = { ...record, delivery, lease: undefined };
-      return { record: released, recordedAtMs, sequence, lease: undefined };
-    });
-    queue.restore(items, snapshot.numbers, nowMs);
+    if (snapshot !== undefined) restore(queue, snapshot, { queueId, nowMs });
+    if (this.#log === undefined) return;
+    // The disk gets the new version even if nothing has changed, so that it counts as the newer.
+    const state = { queueId, version: { primarySince, tick: 0 }, numbers: queue.numbers };
+    const isSame = snapshot?.queueId === queueId;
+    const kept = new Set(queue.sequences());
+    const changed = isSame ? [...snapshot.items.keys()].filter((it) => !kept.has(it)) : [...kept];
+    const records = changed.map((sequence) => recordAt(queue, sequence, nowMs));
+    this.#log.write(isSame ? "change" : "newFill", records, state);
   }
 
   drop(): void {
     this.#snapshot = undefined;
     this.#stream = undefined;
+  }
+
+  /** @param state is set if the staged messages end a tick. */
+  #apply(stream: Stream, state: ReplicaState | undefined): void {
+    const isFill = stream.items !== this.#snapshot?.items;
+    if (!isFill && state === undefined) return;
+    const staged = stream.staged.splice(0);
+    for (const { records, atMs } of staged) storeRecords(stream.items, records, atMs);
+    if (state !== undefined) this.#snapshot = { ...state, items: stream.items };
+    if (this.#log === undefined) return;
+    const records = staged.flatMap((it) => it.records);
+    if (isFill) this.#log.write(stream.index === 1 ? "newFill" : "fill", records, state);
+    else if (records.length > 0) this.#log.write("change", records, state);
   }
 
   /** The items that a new stream begins with. Undefined if this pod does not have them. */
@@ -116,4 +133,20 @@ export class Replica {
     const isSame = version?.primarySince === base.primarySince && version.tick === base.tick;
     return isSame ? items : undefined;
   }
+}
+
+function restore(
+  queue: DemandQueue,
+  snapshot: Snapshot,
+  { queueId, nowMs }: { readonly queueId: number; readonly nowMs: number },
+): void {
+  const items = [...snapshot.items].map(([sequence, { record, recordedAtMs }]): AdoptableItem => {
+    if (snapshot.queueId === queueId) return { record, recordedAtMs, sequence, lease: undefined };
+    // An old replica lacks the last grants. Their numbers must not be used again, and all leases
+    // ended with the lost queue.
+    const delivery = record.delivery + adoptionDeliveryGap;
+    const released = { ...record, delivery, lease: undefined };
+    return { record: released, recordedAtMs, sequence, lease: undefined };
+  });
+  queue.restore(items, snapshot.numbers, nowMs);
 }

@@ -47,6 +47,13 @@ export class Witnesses {
     return !hasEnded(member, pod) && pod?.state !== "stopping";
   }
 
+  /** Whether another pod that may keep the queue is running, and not stopping. */
+  hasKeeperBesides({ nodeId }: Member): boolean {
+    return [...this.pods].some(
+      (it) => it.nodeId !== nodeId && it.canKeep && it.state === "running",
+    );
+  }
+
   hasEnded(member: Member): boolean {
     return hasEnded(member, this.#pods.get(member.nodeId));
   }

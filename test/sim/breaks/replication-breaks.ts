@@ -42,7 +42,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "overlap",
     firstSeed: 36,
     file: `${folder}primary.ts`,
-    from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: 0 });",
+    from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
       this.#uncommitted.add(effects.filter((it) => !isRenewal(it)), { tick: this.#tick, write: 0 });
       const release = UncommittedEffects.prototype.release.bind(this.#uncommitted);

@@ -48,6 +48,8 @@ export class Promises {
   mayInterrupt = true;
   /** Whether a lease may run out while the queue works, which counts as an attempt. */
   mayCountLapses = true;
+  /** Whether an add may be refused because a disk fails. */
+  mayFailDisks = false;
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #times = new Map<number, Job>();
@@ -112,8 +114,9 @@ export class Promises {
       this.#expect(nowMs - atMs <= this.maxWaitMs, "wait", job, `waited ${waited} at ${caller.id}`);
     }
     if (reply.kind !== "added") {
-      const isAway = reply.kind === "refused" && reply.refusal.code === "QUEUE_AWAY";
-      this.#expect(isAway, "refusal", job, `got ${JSON.stringify(reply)}`);
+      const code = reply.kind === "refused" ? reply.refusal.code : undefined;
+      const isAllowed = code === "QUEUE_AWAY" || (code === "STORAGE_FULL" && this.mayFailDisks);
+      this.#expect(isAllowed, "refusal", job, `got ${JSON.stringify(reply)}`);
       return;
     }
     this.counts.adds += 1;

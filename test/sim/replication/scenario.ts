@@ -8,12 +8,14 @@ import { violationOf } from "../queues/hand-over-scenario.ts";
 import type { SimResult } from "../result.ts";
 import { World } from "../world.ts";
 import { CutNetwork } from "./cut-network.ts";
+import { DedicatedDemand } from "./dedicated-demand.ts";
 import { Promises } from "./promises.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
 import { periodMs, type Dependencies } from "./dependencies.ts";
 
-export type ReplicationFacts = { readonly weather: Weather } & SimDemand["counts"] &
-  Promises["counts"];
+type Demand = Pick<SimDemand, "counts" | "staying">;
+
+type Facts<Of extends Demand> = { readonly weather: Weather } & Of["counts"] & Promises["counts"];
 
 const busyUntilMs = 120_000;
 /** Every fault is over by then. */
@@ -25,8 +27,20 @@ const maxWaitsMs = { rollouts: 2_000, one: 17_000, many: Infinity } as const;
 
 const weathers = ["rollouts", "one", "many", "one", "many"] as const;
 
-/** Runs one seed. */
-export function runReplicationSimulation(seed: number): SimResult<ReplicationFacts> {
+/** Runs one seed in which the producers keep the queue. */
+export function runReplicationSimulation(seed: number): SimResult<Facts<SimDemand>> {
+  return run(seed, SimDemand);
+}
+
+/** Runs one seed in which dedicated pods keep it on their disks. */
+export function runDedicatedSimulation(seed: number): SimResult<Facts<DedicatedDemand>> {
+  return run(seed, DedicatedDemand);
+}
+
+function run<Of extends Demand>(
+  seed: number,
+  Pods: new (dependencies: Dependencies, weather: Weather, busyUntilMs: number) => Of,
+): SimResult<Facts<Of>> {
   const random = new SeededRandom(seed);
   const world = new World();
   const weather = weathers[seed % weathers.length] ?? "one";
@@ -49,7 +63,7 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
     isEncoded: seed % 16 === 1,
   };
-  const demand = new SimDemand(dependencies, weather, busyUntilMs);
+  const demand = new Pods(dependencies, weather, busyUntilMs);
   world.after(2_000, () => addJobs(dependencies, demand));
   let violation: SimResult["violation"];
   try {
@@ -71,7 +85,7 @@ export function runReplicationSimulation(seed: number): SimResult<ReplicationFac
 }
 
 /** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */
-function addJobs(dependencies: Dependencies, demand: SimDemand): void {
+function addJobs(dependencies: Dependencies, demand: Demand): void {
   const { promises, random, world } = dependencies;
   if (world.nowMs >= busyUntilMs) return;
   const pods = demand.staying().filter((it) => !it.isFrozen && it.engine.term !== undefined);

@@ -22,6 +22,7 @@ import {
   periodMs,
   type Dependencies,
 } from "./dependencies.ts";
+import type { SimDisk } from "./sim-disk.ts";
 import { Ticker } from "./ticker.ts";
 
 /** The worker's end of a channel. */
@@ -58,22 +59,34 @@ function skewedSchedule({ world, random }: Dependencies) {
 export class SimPod extends SimProcess {
   readonly self: Member;
   readonly engine: QueuePod;
+  readonly canKeep: boolean;
   isStopping = false;
   hurtUntilMs = 0;
   /** The last term in which a primary has told this pod that it is proposed, and since when. */
   proposed = { term: 0, atMs: 0 };
   readonly #dependencies: Dependencies;
   readonly #listener: PodListener;
+  readonly #disk: SimDisk | undefined;
   readonly #ticker: Ticker<QueuePodInput, QueuePodEffect>;
   readonly #calls = new Map<number, Call>();
   readonly #channels = new Map<number, { readonly worker: ChannelEnd; readonly id: number }>();
   #lastNumber = 0;
 
-  constructor(self: Member, dependencies: Dependencies, listener: PodListener) {
+  constructor(
+    self: Member,
+    dependencies: Dependencies,
+    listener: PodListener,
+    {
+      canKeep = true,
+      disk,
+    }: { readonly canKeep?: boolean; readonly disk?: SimDisk | undefined } = {},
+  ) {
     super(self.nodeId, dependencies.world);
     this.self = self;
     this.#dependencies = dependencies;
     this.#listener = listener;
+    this.canKeep = canKeep;
+    this.#disk = disk;
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
     const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
@@ -87,7 +100,14 @@ export class SimPod extends SimProcess {
           compareContracts: () => ({ difference: undefined, isVerified: true }),
         },
       );
-    this.engine = new QueuePod({ self, tickets, random, options: () => options, createQueue });
+    this.engine = new QueuePod({
+      self,
+      tickets,
+      random,
+      options: () => options,
+      createQueue,
+      stored: disk?.mount(),
+    });
     this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
       if (this.isStopping && this.engine.canEnd && this.#calls.size === 0) listener.canEnd(this);
@@ -178,6 +198,8 @@ export class SimPod extends SimProcess {
       if (call !== undefined) promises.addEnded(call, effect.reply);
     } else if (effect.type === "addedItemEnded") {
       promises.outcomeArrived(this, effect.ticket, effect.item);
+    } else if (effect.type === "writeReplica") {
+      this.#disk?.write(this, effect);
     } else if (effect.type === "requestTerm") {
       this.#listener.requestTerm(this, effect.request);
     } else if (effect.type === "reportChanged") {

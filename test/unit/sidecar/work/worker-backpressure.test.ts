@@ -48,6 +48,9 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
       tryReserve: () => true,
       release: async () => undefined,
       list: () => [],
+      commit: async () => undefined,
+      roomBytes: () => Infinity,
+      isDamaged: false,
       write: () => written,
     });
     const disk = Promise.withResolvers<void>();

@@ -250,6 +250,9 @@ const emptyDisk = () => ({
   release: async () => undefined,
   list: () => [],
   write: async () => undefined,
+  commit: async () => undefined,
+  roomBytes: () => Infinity,
+  isDamaged: false,
 });
 
 describe("a program that waits for an item", () => {

@@ -1,0 +1,162 @@
+/**
+ * A replicated queue in the write-ahead log. replication/replica-log.ts explains what is written.
+ *
+ * The queue has two *slots* in the log, which take turns. One has the stored replica: its records
+ * by sequence, and a header. A fill goes to the other, and gets its header last. Of two slots with
+ * a header, the higher generation counts.
+ */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { ItemSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { ReplicaHeaderSchema } from "../../proto/gen/spillway/queues/v1/replica_log_pb.ts";
+import type { ReplicatedItem } from "./engine/index.ts";
+import type { ChangedItems, QueueStore } from "./host-components.ts";
+import { encodeItem } from "./messages/record-codec.ts";
+import { tryDecode } from "./messages/try-decode.ts";
+import type { QueueOnDiskComponents } from "./queue-on-disk.ts";
+import type {
+  ReplicaHeader,
+  ReplicaWrite,
+  ReplicaWritten,
+  StoredReplica,
+} from "./replication/index.ts";
+
+const headerKey = "header";
+/** A fill is encoded and written in parts of this size. */
+const partBytes = 1_048_576;
+/** Adds are refused beyond this share of the disk. A fill needs as much again, and garbage too. */
+const maxShare = 1 / 3;
+
+/** One atomic write to the log. */
+export interface Commit extends ChangedItems {
+  readonly slot: string;
+}
+
+export interface ReplicaOnDiskComponents extends Omit<QueueOnDiskComponents, "store"> {
+  readonly store: Pick<QueueStore, "list" | "commit" | "roomBytes" | "isDamaged">;
+}
+
+export class ReplicaOnDisk {
+  readonly #demand: { readonly name: string; readonly uid: string };
+  readonly #components: ReplicaOnDiskComponents;
+  #generation = 0;
+  /** Whether the other slot may have records, which take room. */
+  #hasLeftovers = true;
+  #hasFailed = false;
+
+  constructor(
+    demand: { readonly name: string; readonly uid: string },
+    components: ReplicaOnDiskComponents,
+  ) {
+    this.#demand = demand;
+    this.#components = components;
+  }
+
+  /** Call it once, before the first write. An earlier Demand of the same name counts as nothing. */
+  read(): StoredReplica {
+    const [found] = [0, 1]
+      .flatMap((generation) => this.#readSlot(generation) ?? [])
+      .sort((one, other) => other.header.generation - one.header.generation);
+    if (found === undefined) return { keepers: [], state: undefined, items: new Map() };
+    const { generation, queueId, version: at, lastSequence, lastOutcome } = found.header;
+    this.#generation = generation;
+    const version = at && { primarySince: at.primarySince, tick: at.tick };
+    const state = version && { queueId, version, numbers: { lastSequence, lastOutcome } };
+    // A damaged replica is better than none, but it must not pass for that of its last keeper.
+    const keepers = this.#components.store.isDamaged ? [] : found.header.keepers;
+    return { keepers, state, items: found.items };
+  }
+
+  /** Never rejects. */
+  async write(write: ReplicaWrite): Promise<ReplicaWritten> {
+    const { store, logger } = this.#components;
+    try {
+      await this.#commitAll(this.commitsOf(write));
+    } catch (error) {
+      const demand = this.#demand.name;
+      if (!this.#hasFailed) logger.error({ err: error, demand }, "cannot write a queue");
+      this.#hasFailed = true;
+      return { type: "replicaWritten", roomBytes: undefined };
+    }
+    this.#hasFailed = false;
+    // The write has succeeded whatever becomes of this, and the next one tries it again.
+    await this.#commitAll(this.cleanUpAfter(write)).catch(() => undefined);
+    return { type: "replicaWritten", roomBytes: store.roomBytes(maxShare) };
+  }
+
+  /** Deletes everything, because the Demand was removed. Never rejects. */
+  async clear(): Promise<void> {
+    const generations = [this.#generation + 1, this.#generation];
+    await this.#commitAll(generations.map((it) => this.#emptying(it))).catch((error: unknown) => {
+      this.#components.logger.warn({ err: error }, "cannot remove a queue from the disk");
+    });
+  }
+
+  /** Take the next commit only when the one before has succeeded. */
+  *commitsOf({ kind, records, header }: ReplicaWrite): Iterable<Commit> {
+    const isFill = kind !== "change";
+    const generation = this.#generation + Number(isFill);
+    const slot = this.#slot(generation);
+    this.#hasLeftovers ||= isFill;
+    let isSnapshot = isFill ? kind === "newFill" : header?.state === undefined;
+    let items: ChangedItems["items"][number][] = [];
+    let sizeBytes = 0;
+    for (const { sequence, item } of records) {
+      if (isFill && sizeBytes >= partBytes) {
+        yield { slot, items, isSnapshot };
+        [items, sizeBytes, isSnapshot] = [[], 0, false];
+      }
+      const bytes = item && encodeItem(item);
+      items.push({ key: String(sequence), bytes });
+      sizeBytes += bytes?.length ?? 0;
+    }
+    if (header !== undefined)
+      items.push({ key: headerKey, bytes: this.#encode(header, generation) });
+    yield { slot, items, isSnapshot };
+    if (header !== undefined) this.#generation = generation;
+  }
+
+  /** Empties the other slot, unless a fill is under way. */
+  *cleanUpAfter({ header }: ReplicaWrite): Iterable<Commit> {
+    if (header === undefined || !this.#hasLeftovers) return;
+    yield this.#emptying(this.#generation + 1);
+    this.#hasLeftovers = false;
+  }
+
+  async #commitAll(commits: Iterable<Commit>): Promise<void> {
+    const { store, wallClock } = this.#components;
+    for (const it of commits) await store.commit(it.slot, it, wallClock.nowEpochMs());
+  }
+
+  #slot(generation: number): string {
+    return `${this.#demand.name}/${String(generation % 2)}`;
+  }
+
+  #emptying(generation: number): Commit {
+    return { slot: this.#slot(generation), items: [], isSnapshot: true };
+  }
+
+  #encode({ keepers, state }: ReplicaHeader, generation: number): Uint8Array {
+    const header = create(ReplicaHeaderSchema, {
+      demandUid: this.#demand.uid,
+      generation,
+      keepers: [...keepers],
+      ...(state && { queueId: state.queueId, version: state.version, ...state.numbers }),
+    });
+    return toBinary(ReplicaHeaderSchema, header);
+  }
+
+  #readSlot(generation: number) {
+    const { store, clock, wallClock } = this.#components;
+    const clockOffsetMs = wallClock.nowEpochMs() - clock.nowMs();
+    const items = new Map<number, ReplicatedItem>();
+    let header;
+    for (const { key, bytes, writtenAtMs } of store.list(this.#slot(generation))) {
+      if (key === headerKey) header = tryDecode(ReplicaHeaderSchema, bytes);
+      const record = key === headerKey ? undefined : tryDecode(ItemSchema, bytes);
+      // If the wall clock was set back, the time of the write must still not be in the future.
+      const recordedAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
+      if (record !== undefined) items.set(Number(key), { record, recordedAtMs });
+    }
+    return header?.demandUid === this.#demand.uid ? { header, items } : undefined;
+  }
+}

@@ -1,0 +1,192 @@
+/**
+ * The queue on the disk of a dedicated pod (`queue.dedicated.storage`). This file decides what is
+ * written, and sidecar/work/replica-on-disk.ts writes it.
+ *
+ * **Commit.** A primary holds the effects of a tick, and a backup its confirmation, until the disk
+ * has the tick. So the disks of a term's members have everything that was said in it.
+ *
+ * **Atomicity.** A disk always has the queue as it was after some tick. A `change` is written
+ * whole or not at all. A `fill` builds a second replica beside the stored one, and replaces it
+ * with its last write.
+ *
+ * **Succession.** A disk names the pods that have used it, its `keepers`. A new pod adds itself
+ * before it reports. If a term names one of its predecessors, it has all that was said, and nothing
+ * more can be said without that member. So it acts like a proposed backup: it may take over, and
+ * the same queue goes on with its leases. If no pod is in that position, the authority waits for
+ * both disks, and names the newer (runtime/pure/queue-term.ts).
+ *
+ * **Failures.** A failed write is repeated. Meanwhile a backup confirms nothing, so the primary
+ * goes on without it. A primary refuses adds and changes places with its backup. If it has none,
+ * the queue waits.
+ */
+import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import {
+  isSameMember,
+  type Member,
+  type QueueVersion,
+  type Term,
+} from "../../../runtime/pure/queue-term.ts";
+import {
+  type QueueNumbers,
+  type ReplicatedItem,
+  volumeRefusals,
+  type WorkRefusal,
+} from "../engine/index.ts";
+
+/** A failed write is repeated after this time, and one that takes longer counts as failing. */
+const retryMs = 5_000;
+/** Only a pod that is restarted this often without a new term loses its claim to the queue. */
+const maxKeepers = 32;
+
+/** Which state of which queue a replica has. */
+export interface ReplicaState {
+  readonly queueId: number;
+  readonly version: QueueVersion;
+  readonly numbers: QueueNumbers;
+}
+
+export interface ReplicaHeader {
+  /** The pods that have used the disk, the latest last. */
+  readonly keepers: readonly Member[];
+  /** Undefined if the disk has no replica. */
+  readonly state: ReplicaState | undefined;
+}
+
+/** What a pod finds on its disk when it starts. */
+export interface StoredReplica extends ReplicaHeader {
+  readonly items: Map<number, ReplicatedItem>;
+}
+
+/** There is one at a time. Give `replicaWritten` once it would survive a power cut. */
+export interface ReplicaWrite {
+  readonly type: "writeReplica";
+  /** `newFill` begins the second replica anew, and `fill` continues it. */
+  readonly kind: "change" | "newFill" | "fill";
+  readonly records: readonly QueueRecord[];
+  /** A change always has one. A fill with one replaces the stored replica. */
+  readonly header: ReplicaHeader | undefined;
+}
+
+export interface ReplicaWritten {
+  readonly type: "replicaWritten";
+  /** How many bytes of new items the disk takes. Undefined if the write has failed. */
+  readonly roomBytes: number | undefined;
+}
+
+/** Writes that are made together (group commit). */
+interface Batch extends Pick<ReplicaWrite, "kind" | "header"> {
+  readonly records: Map<bigint, QueueRecord>;
+  readonly lastWrite: number;
+}
+
+export class ReplicaLog {
+  readonly #predecessors: readonly Member[];
+  readonly #keepers: readonly Member[];
+  #waiting: Batch[] = [];
+  #inFlight: Batch | undefined;
+  #lastWrite = 0;
+  #finishedWrite = 0;
+  #busySinceMs = Infinity;
+  /** Set from a failure until the next success. */
+  #retryAtMs: number | undefined;
+  #roomBytes = 0;
+  /** The bytes of adds that `#roomBytes` does not count yet. */
+  readonly #admittedBytes = { waiting: 0, inFlight: 0 };
+
+  constructor(self: Member, { keepers, state }: ReplicaHeader) {
+    this.#predecessors = keepers;
+    this.#keepers = [...keepers, self].slice(-maxKeepers);
+    this.write("change", [], state);
+  }
+
+  /** The number of the write that has, or will have, everything so far. */
+  get lastWrite(): number {
+    return this.#lastWrite;
+  }
+
+  /** The disk has all writes up to this one. From 1 on, it names this pod as a keeper. */
+  get finishedWrite(): number {
+    return this.#finishedWrite;
+  }
+
+  /** Since when a write is due and none has succeeded. Infinity if none is due. */
+  get busySinceMs(): number {
+    return this.#busySinceMs;
+  }
+
+  isFailing(nowMs: number): boolean {
+    return this.#retryAtMs !== undefined || nowMs - this.#busySinceMs >= retryMs;
+  }
+
+  /** Whether this pod has the disk of one of the term's members. */
+  succeeds({ primary, backup }: Term): boolean {
+    return this.#predecessors.some((it) => isSameMember(it, primary) || isSameMember(it, backup));
+  }
+
+  /** @returns why a new item of this size must be refused, if it must. */
+  admit(sizeBytes: number, nowMs: number): WorkRefusal | undefined {
+    if (this.isFailing(nowMs)) return volumeRefusals.unwritable;
+    const admitted = this.#admittedBytes;
+    // The room is not known before the first write has finished.
+    const roomBytes = this.#finishedWrite === 0 ? Infinity : this.#roomBytes;
+    if (admitted.waiting + admitted.inFlight + sizeBytes > roomBytes) return volumeRefusals.full;
+    admitted.waiting += sizeBytes;
+    return undefined;
+  }
+
+  /** @param state what the replica is afterwards. Undefined for a fill that is not complete. */
+  write(kind: Batch["kind"], records: readonly QueueRecord[], state: ReplicaState | undefined) {
+    const isWhole = kind === "change" || state !== undefined;
+    const header = isWhole ? { keepers: this.#keepers, state } : undefined;
+    const bySequence = new Map(records.map((it) => [it.sequence, it]));
+    this.#lastWrite += 1;
+    this.#append({ kind, header, records: bySequence, lastWrite: this.#lastWrite });
+  }
+
+  /** Called at the end of each tick. @returns the write to start now, if any. */
+  next(nowMs: number): ReplicaWrite | undefined {
+    if (this.#inFlight !== undefined || nowMs < (this.#retryAtMs ?? 0)) return undefined;
+    const admitted = this.#admittedBytes;
+    this.#inFlight = this.#waiting.shift();
+    // Without a write, the admitted adds were repeats or were refused.
+    admitted.inFlight = this.#inFlight === undefined ? 0 : admitted.waiting;
+    admitted.waiting = 0;
+    if (this.#inFlight === undefined) return undefined;
+    this.#busySinceMs = Math.min(this.#busySinceMs, nowMs);
+    const { kind, records, header } = this.#inFlight;
+    return { type: "writeReplica", kind, records: [...records.values()], header };
+  }
+
+  written({ roomBytes }: ReplicaWritten, nowMs: number): void {
+    const batch = this.#inFlight;
+    if (batch === undefined) return;
+    this.#inFlight = undefined;
+    if (roomBytes === undefined) {
+      this.#retryAtMs = nowMs + retryMs;
+      for (const it of [batch, ...this.#waiting.splice(0)]) this.#append(it);
+      return;
+    }
+    this.#finishedWrite = batch.lastWrite;
+    this.#roomBytes = roomBytes;
+    this.#admittedBytes.inFlight = 0;
+    this.#retryAtMs = undefined;
+    this.#busySinceMs = Infinity;
+  }
+
+  nextDeadlineMs(): number {
+    const isDue = this.#inFlight === undefined && this.#waiting.length > 0;
+    return isDue ? (this.#retryAtMs ?? 0) : Infinity;
+  }
+
+  #append(batch: Batch): void {
+    const last = this.#waiting.at(-1);
+    // What follows a complete fill changes the replica that it has made.
+    const continuation = last?.header === undefined ? "fill" : "change";
+    if (last === undefined || batch.kind !== continuation) {
+      this.#waiting.push(batch);
+      return;
+    }
+    for (const [sequence, record] of batch.records) last.records.set(sequence, record);
+    this.#waiting[this.#waiting.length - 1] = { ...batch, kind: last.kind, records: last.records };
+  }
+}

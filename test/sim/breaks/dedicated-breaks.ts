@@ -1,0 +1,49 @@
+import type { SourceBreak } from "./install-break.ts";
+
+const folder = "sidecar/work/replication/";
+
+/** Each takes a rule of the queue on disks away, and names the checker that has to notice. */
+export const dedicatedBreaks: readonly SourceBreak[] = [
+  {
+    name: "primary-does-not-wait-for-its-disk",
+    checker: "one-ticket",
+    file: `${folder}primary.ts`,
+    from: "const write = this.#log?.finishedWrite ?? 0;",
+    to: "const write = Infinity;",
+  },
+  {
+    name: "backup-does-not-wait-for-its-disk",
+    checker: "one-ticket",
+    file: `${folder}queue-pod.ts`,
+    from: "{ tick: 0, write: this.#log.finishedWrite }",
+    to: "{ tick: 0, write: Infinity }",
+  },
+  {
+    name: "every-disk-is-current",
+    checker: "item-lost",
+    file: `${folder}replica-log.ts`,
+    from: "isSameMember(it, primary) || isSameMember(it, backup)",
+    to: "true",
+  },
+  {
+    name: "other-disk-is-not-awaited",
+    checker: "queue-lost",
+    file: "runtime/pure/queue-term.ts",
+    from: "candidates.length < diskCount",
+    to: "false",
+  },
+  {
+    name: "fill-overwrites-the-stored-replica",
+    checker: "item-lost",
+    file: "sidecar/work/replica-on-disk.ts",
+    from: "this.#generation + Number(isFill)",
+    to: "this.#generation",
+  },
+  {
+    name: "stopping-backup-is-kept",
+    checker: "slow-stop",
+    file: `${folder}primary.ts`,
+    from: "(!hasDisk || this.#witnesses.isStaying(peer)) &&",
+    to: "",
+  },
+];
