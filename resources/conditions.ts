@@ -43,6 +43,8 @@ export const conditionReasons = {
     "Some of the pods that connect a SessionTier to Valkey do not run, or cannot reach it. If two or more are missing, reads and writes fail. Look at the pods that the message names. Then check the address, the Secret and the network policies.",
   RelaysMissing:
     "Fewer relay pods of a SessionTier are ready than `spec.relay.replicas`. Sessions work: the fronts use the other relays, or connect to the relief pods if none is ready. If it stays like this, look at the pods and the events of the Deployment `TIER-relay`.",
+  DedicatedPodsMissing:
+    "Fewer than two dedicated pods of a Demand are ready, or the operator cannot write their workload `DEMAND-queue`. This is normal for a moment in a rollout. Otherwise look at the events of the workload and its pods: a quota, a taint or a missing storage class may be in the way.",
   StorageFull:
     "The pods that keep the sessions of a SessionTier have no room for new ones. Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`.",
   SessionsMove:

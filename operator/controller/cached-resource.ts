@@ -4,7 +4,7 @@
  * selectors need are stored beside it as plain values.
  */
 import { createHash } from "node:crypto";
-import type { ReliefStorage } from "../injection/index.ts";
+import type { DedicatedQueue, ReliefStorage } from "../injection/index.ts";
 import { routeOf } from "../reconcile/index.ts";
 import {
   type ApiObject,
@@ -117,6 +117,8 @@ export interface SpecSummary {
   readonly maxItems?: number;
   /** Only for a Demand with durability Replicated. */
   readonly isReplicated?: boolean;
+  /** Only for a Demand with `queue.dedicated`. */
+  readonly dedicated?: DedicatedQueue;
   /** Only for a SessionTier whose pods share their sessions. */
   readonly relief?: ReliefSummary;
 }
@@ -233,6 +235,7 @@ const transformWithoutTerm = createTransform(
     maxProviders: resource.spec.maxProviders,
     maxItems: resource.spec.queue.maxItems,
     ...(resource.spec.queue.durability === "Replicated" && { isReplicated: true }),
+    ...dedicatedSummary(resource.spec.queue),
   }),
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
@@ -266,6 +269,11 @@ export const transformTier = createTransform(
   }),
   (spec) => spec,
 );
+
+function dedicatedSummary({ dedicated, maxBytes }: Demand["spec"]["queue"]) {
+  if (dedicated === undefined) return {};
+  return { dedicated: { maxBytes, storage: dedicated.storage, podOptions: dedicated.pods } };
+}
 
 function slimContract(contract: Contract): Contract {
   if ("json" in contract) return contract;

@@ -2,7 +2,7 @@
  * The operator's control loops, from a watch event to a status write.
  *
  * 1. **Observe.** Every replica fills informer caches with our three kinds, injected pods, contract
- *    ConfigMaps and workloads of tiers (`cluster-cache.ts`). The leader also gets the reports of
+ *    ConfigMaps and its own workloads (`cluster-cache.ts`). The leader also gets the reports of
  *    sidecars from the control stream. Only the leader runs the next steps. It starts when all
  *    caches have synced, by enqueuing every object.
  * 2. **Enqueue.** Each kind has a work queue (`kind-controller.ts`), and this file maps each change
@@ -10,10 +10,10 @@
  *    Demand affects the Capabilities that scale for its route, and a ConfigMap the resources that
  *    refer to it. Reports are batched for 100 ms, and changes of the work for 1 s. A change of only
  *    an object's status does not enqueue that object, so the operator's own writes cause no loop.
- * 3. **Reconcile.** The kind's loop (`served-loop.ts`, `capability-loop.ts`, `tier-loop.ts`)
+ * 3. **Reconcile.** The kind's loop (`demand-loop.ts`, `capability-loop.ts`, `tier-loop.ts`)
  *    resolves the contract, collects the observed state, and calls the pure function in
  *    `operator/reconcile`. That returns actions, a status, events and a requeue time.
- * 4. **Act.** The loop scales targets, quiesces pods and applies workloads of tiers. If what is
+ * 4. **Act.** The loop scales targets, quiesces pods and applies its workloads. If what is
  *    served of a resource has changed, its pods go to a fourth work queue, which sends each pod its
  *    complete assignment (`assignments.ts`).
  * 5. **Write the status.** The loop hands it to `status-writer.ts` and returns without waiting.
@@ -39,10 +39,10 @@
 import { fieldManagers, labels } from "../manifests/index.ts";
 import {
   type ApiClient,
+  type ApiObject,
   Controller,
   type EventRecorder,
   keyOf,
-  type ObjectMeta,
   type Reconcile,
   type ResourceType,
   type RuntimeMetrics,
@@ -71,6 +71,7 @@ import {
 } from "./cached-resource.ts";
 import { type CachedPod, contractMaps, type ContractMap } from "./cluster-objects.ts";
 import { ContractResolver, type ContractSources, readInlineSet } from "./contract-resolver.ts";
+import { DemandLoop } from "./demand-loop.ts";
 import { type ControlledObject, KindController } from "./kind-controller.ts";
 import type { InjectionSettingsCache } from "./injection-settings.ts";
 import { LossGauges } from "./loss-gauges.ts";
@@ -82,13 +83,11 @@ import { ErrorLog } from "./error-log.ts";
 import type { LoopComponents } from "./resource-loop.ts";
 import { withSlowRetry } from "./rejections.ts";
 import { ScaleClient } from "./scale-client.ts";
-import { TierWorkloads } from "./tier-workloads.ts";
-import { servedDemands } from "./served-kinds.ts";
-import { ServedLoop } from "./served-loop.ts";
 import { StatusWriter } from "./status-writer.ts";
 import { TermLoop } from "./term-loop.ts";
 import { TerminatedPods } from "./terminated-pods.ts";
 import { TierLoop } from "./tier-loop.ts";
+import { Workloads } from "./workloads.ts";
 import { ClusterCache } from "./cluster-cache.ts";
 
 export interface OperatorLoopsComponents {
@@ -151,6 +150,7 @@ export class OperatorLoops {
   readonly #capabilities: KindController<CachedCapability, CapabilityStatus>;
   readonly #tiers: KindController<CachedTier, SessionTierStatus>;
   readonly #pods: PodQueue;
+  readonly #workloads: Workloads;
   readonly #termLoop: TermLoop;
   readonly #terms: Controller;
   readonly #errorLog: ErrorLog;
@@ -160,7 +160,7 @@ export class OperatorLoops {
   #isActing = false;
 
   constructor(components: OperatorLoopsComponents) {
-    const { dependencies, sidecars } = components;
+    const { client, dependencies, settings, sidecars } = components;
     this.#components = components;
     this.#errorLog = new ErrorLog(dependencies);
     this.#lossGauges = new LossGauges(components.ownMetrics);
@@ -168,6 +168,7 @@ export class OperatorLoops {
     const { quota } = cluster;
     this.#cluster = cluster;
     this.#assignments = new Assignments({ cluster, quota, sidecars });
+    this.#workloads = new Workloads({ client, cluster, settings: () => settings.settings });
     const shared = this.#shared();
     this.#termLoop = new TermLoop({
       ...components,
@@ -261,17 +262,15 @@ export class OperatorLoops {
       fieldManager: fieldManagers.demandStatus,
       cache: cluster.demands,
       assignments,
-      createLoop: (statuses) => {
-        const kind = servedDemands(cluster, this.#lossGauges, this.#termLoop);
-        const loop = new ServedLoop(kind, { ...shared, assignments, statuses });
-        return {
-          reconcile: (key, context) => loop.reconcile(key, context),
-          forget: (metadata) => {
-            this.#lossGauges.forget(metadata);
-            this.#termLoop.forget(metadata.uid);
-          },
-        };
-      },
+      createLoop: (statuses) =>
+        new DemandLoop({
+          ...shared,
+          assignments,
+          statuses,
+          workloads: this.#workloads,
+          terms: this.#termLoop,
+          lossGauges: this.#lossGauges,
+        }),
       enqueueDependents: (object) => {
         this.#enqueueScalers([object]);
       },
@@ -304,10 +303,9 @@ export class OperatorLoops {
   }
 
   #tierController(shared: Shared): KindController<CachedTier, SessionTierStatus> {
-    const { client, settings } = this.#components;
+    const { client } = this.#components;
     const cluster = this.#cluster;
     const assignments = this.#assignments.tiers;
-    const workloads = new TierWorkloads({ client, cluster, settings: () => settings.settings });
     return this.#kindController<CachedTier, SessionTierStatus>({
       name: "sessiontier",
       resource: sessionTiers,
@@ -320,7 +318,7 @@ export class OperatorLoops {
           assignments,
           statuses,
           client,
-          workloads,
+          workloads: this.#workloads,
           lossGauges: this.#lossGauges,
         }),
     });
@@ -389,16 +387,21 @@ export class OperatorLoops {
     this.#cluster.contracts.onChange(({ object }) => {
       this.#contractChanged(object);
     });
-    this.#cluster.reliefSets.onChange(({ object }) => {
-      this.#workloadChanged(object.metadata, labels.relief);
-    });
-    this.#cluster.relayDeployments.onChange(({ object }) => {
-      this.#workloadChanged(object.metadata, labels.relay);
-    });
-    this.#components.settings.onChange(() => {
-      this.#tiers.enqueue(this.#cluster.tiers.list().filter(isShared));
-    });
+    this.#listenToWorkloads();
     this.#listenToSidecars();
+  }
+
+  #listenToWorkloads(): void {
+    const { demands: ofDemands, tiers, reliefSets, workloads } = this.#cluster;
+    onOwner(reliefSets, labels.relief, tiers, (it) => this.#tiers.enqueue([it]));
+    onOwner(workloads.relayDeployments, labels.relay, tiers, (it) => this.#tiers.enqueue([it]));
+    for (const cache of [workloads.dedicatedDeployments, workloads.dedicatedSets]) {
+      onOwner(cache, labels.queue, ofDemands, (it) => this.#demands.enqueue([it]));
+    }
+    this.#components.settings.onChange(() => {
+      this.#tiers.enqueue(tiers.list().filter(isShared));
+      this.#demands.enqueue(ofDemands.list().filter((it) => it.cachedSpec?.summary?.dedicated));
+    });
   }
 
   #listenToSidecars(): void {
@@ -455,12 +458,6 @@ export class OperatorLoops {
     this.#enqueueSelecting([pod]);
   }
 
-  /** @param label has the name of the workload's tier as its value. */
-  #workloadChanged(metadata: ObjectMeta, label: string): void {
-    const key = `${metadata.namespace ?? ""}/${metadata.labels?.[label] ?? ""}`;
-    this.#tiers.enqueue([this.#cluster.tiers.get(key)].flatMap((it) => it ?? []));
-  }
-
   #contractChanged(map: ContractMap): void {
     const { demands: ofDemands, capabilities: ofCapabilities } = this.#cluster;
     this.#demands.enqueue(ofDemands.byIndex("contract", keyOf(map)));
@@ -492,6 +489,19 @@ export class OperatorLoops {
       this.#capabilities.enqueue(this.#cluster.scalingBy(route), workBatchMs);
     }
   }
+}
+
+/** Calls `listener` with the owner of each workload that changes. The label has its name. */
+function onOwner<Workload extends ApiObject, Owner extends ApiObject>(
+  workloads: ScopedCache<Workload>,
+  label: string,
+  owners: ScopedCache<Owner>,
+  listener: (owner: Owner) => void,
+): void {
+  workloads.onChange(({ object: { metadata } }) => {
+    const owner = owners.get(`${metadata.namespace ?? ""}/${metadata.labels?.[label] ?? ""}`);
+    if (owner !== undefined) listener(owner);
+  });
 }
 
 function isShared({ cachedSpec }: CachedTier): boolean {

@@ -32,6 +32,11 @@ export function servedTierOf(pod: CachedPod): string | undefined {
   return reliefTierOf(pod) ?? relayTierOf(pod);
 }
 
+/** For a dedicated pod, the name of its Demand. Admission refuses the label in users' workloads. */
+export function dedicatedDemandOf(pod: CachedPod): string | undefined {
+  return pod.metadata.labels?.[labels.queue];
+}
+
 /** The fields of a resource that decide which pods it selects. */
 export interface Selecting {
   readonly metadata: { readonly name: string };
@@ -40,12 +45,16 @@ export interface Selecting {
 
 /**
  * Whether a resource selects a pod of its namespace. A relief pod or a relay pod is selected only
- * by its tier. A relay pod stays selected when `relay` is removed, so that it can drain.
+ * by its tier, and a dedicated pod only by its Demand. A relay pod stays selected when `relay` is
+ * removed, so that it can drain.
  */
 export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod): boolean {
   if (cachedSpec?.summary === undefined || pod.hasTooManyLabels === true) return false;
   const tier = servedTierOf(pod);
   if (tier !== undefined) return cachedSpec.summary.relief !== undefined && metadata.name === tier;
+  const demand = dedicatedDemandOf(pod);
+  if (demand !== undefined)
+    return cachedSpec.summary.dedicated !== undefined && metadata.name === demand;
   return selects(cachedSpec.summary.selector, pod.metadata.labels ?? {});
 }
 
@@ -68,7 +77,7 @@ export function podDiffers(before: CachedPod | undefined, after: CachedPod): boo
       observedPod(pod),
       assignedPod(pod),
       // The readiness of other pods is read only on demand.
-      servedTierOf(pod) !== undefined && isReady(pod),
+      (servedTierOf(pod) ?? dedicatedDemandOf(pod)) !== undefined && isReady(pod),
     ]);
   return relevant(before) !== relevant(after);
 }

@@ -2,11 +2,12 @@
 import type { DemandPod } from "../../runtime/pure/queue-term.ts";
 import type { CachedDemand } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
-import { observedPod } from "./pod-view.ts";
+import { dedicatedDemandOf, observedPod } from "./pod-view.ts";
 import type { PodState } from "./reported.ts";
 
 /** Whether a selected pod may be the primary or the backup of the Demand's queue. */
-export function mayKeepQueue(_demand: CachedDemand, pod: CachedPod): boolean {
+export function mayKeepQueue({ cachedSpec }: CachedDemand, pod: CachedPod): boolean {
+  if (cachedSpec?.summary?.dedicated !== undefined) return dedicatedDemandOf(pod) !== undefined;
   return pod.isOfJob !== true;
 }
 

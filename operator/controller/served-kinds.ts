@@ -1,7 +1,9 @@
 /** How the loops of Demands and SessionTiers collect their observed state. */
+import { dedicatedWorkloadOf } from "../injection/index.ts";
 import { labels } from "../manifests/index.ts";
 import {
   type FrontReport,
+  type ObservedDedicatedPods,
   type ObservedRelays,
   type QueueReport,
   reconcileDemand,
@@ -18,8 +20,10 @@ import type {
   SessionTierStatus,
   StoredMetadata,
 } from "../../resources/index.ts";
-import type { CachedTier } from "./cached-resource.ts";
+import type { CachedDemand, CachedTier } from "./cached-resource.ts";
+import { isReady } from "./cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
+import { dedicatedDemandOf } from "./pod-view.ts";
 import { keyOfStored } from "./resource-loop.ts";
 import type { ServedKind } from "./served-loop.ts";
 import type { TermLoop } from "./term-loop.ts";
@@ -28,7 +32,13 @@ import type { ClusterCache } from "./cluster-cache.ts";
 export function servedDemands(
   cluster: ClusterCache,
   gauges: LossGauges,
-  terms: Pick<TermLoop, "observedOf">,
+  {
+    terms,
+    workloadErrors,
+  }: {
+    readonly terms: Pick<TermLoop, "observedOf">;
+    readonly workloadErrors: ReadonlyMap<string, string>;
+  },
 ): ServedKind<"Demand", Demand, DemandStatus, QueueReport> {
   return {
     find: (key) => cluster.demands.get(key),
@@ -39,9 +49,11 @@ export function servedDemands(
       const cached = cluster.demands.get(keyOfStored({ metadata }));
       const removed = cached === undefined ? [] : cluster.removedQueuesOf(cached);
       const replication = cached && terms.observedOf(cached);
+      const error = workloadErrors.get(keyOfStored({ metadata }));
+      const dedicated = cached && dedicatedPodsOf(cluster, cached, error);
       const outcome = reconcileDemand(
         read,
-        { ...observed, ...supply, removed, replication },
+        { ...observed, ...supply, removed, replication, dedicated },
         nowMs,
       );
       const lost = (outcome.status.losses ?? []).reduce((sum, { items }) => sum + items, 0);
@@ -49,6 +61,18 @@ export function servedDemands(
       return outcome;
     },
   };
+}
+
+function dedicatedPodsOf(
+  cluster: ClusterCache,
+  demand: CachedDemand,
+  error: string | undefined,
+): ObservedDedicatedPods | undefined {
+  const queue = demand.cachedSpec?.summary?.dedicated;
+  if (queue === undefined) return undefined;
+  const own = cluster.podsSelectedBy(demand).filter((it) => dedicatedDemandOf(it) !== undefined);
+  const ready = own.filter((it) => isReady(it) && it.metadata.deletionTimestamp === undefined);
+  return { workload: dedicatedWorkloadOf(demand.metadata, queue), ready: ready.length, error };
 }
 
 export function servedTiers(

@@ -195,7 +195,8 @@ export class TermLoop {
     queue.report = this.#lastReportOf(demand, term) ?? queue.report;
     // The next term may be far away, and the loss is certain now.
     const isAbandoned = queue.authority.isReviewing && !queue.pods.some(({ canKeep }) => canKeep);
-    if (isAbandoned) this.#recordLoss(queue, term, false);
+    const hasDisks = demand.cachedSpec?.summary?.dedicated?.storage !== undefined;
+    if (isAbandoned && !hasDisks) this.#recordLoss(queue, term, false);
   }
 
   /** The primary's last report as such. Its pod may be gone, or its sidecar may have restarted. */

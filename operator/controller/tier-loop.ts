@@ -6,7 +6,7 @@ import type { CachedTier } from "./cached-resource.ts";
 import { type CachedPod, pods as podType, reliefTierOf } from "./cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { servedTierOf } from "./pod-view.ts";
-import type { TierWorkloads } from "./tier-workloads.ts";
+import type { Workloads } from "./workloads.ts";
 import { requeue, isReconcilePaused, type LoopComponents, recordEvents } from "./resource-loop.ts";
 import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
 import { ServedLoop } from "./served-loop.ts";
@@ -14,7 +14,7 @@ import { ServedLoop } from "./served-loop.ts";
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
   /** A guarded client, so that only the leader writes. */
   readonly client: Pick<ApiClient, "delete">;
-  readonly workloads: TierWorkloads;
+  readonly workloads: Workloads;
   readonly lossGauges: LossGauges;
 }
 
@@ -48,7 +48,7 @@ export class TierLoop {
     if (isReconcilePaused(tier.metadata)) return result;
     const { replace, changesAfterMs } = stuckPodsOf(cluster, tier, nowMs);
     if (replace !== undefined) await this.#replace(tier, replace);
-    const setResult = await workloads.reconcile(tier);
+    const setResult = await workloads.reconcileTier(tier);
     const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
     return requeue(...afterMs, changesAfterMs);
   }

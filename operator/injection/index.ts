@@ -1,11 +1,12 @@
 /**
- * Sidecar injection, relief pods, relay pods, and the admission policies for them. The head of
+ * Sidecar injection, the operator's workloads, and the admission policies for them. The head of
  * `injection.ts` explains the design.
  *
  * Invariant: PURE. Each field of the sidecar and each refusal message is defined once. Imported by
  * `operator/controller`, `cli` and main.
  */
 export type { AddOperation, Addition } from "./addition.ts";
+export { dedicatedObjects, type DedicatedQueue, dedicatedWorkloadOf } from "./dedicated-set.ts";
 export type { Format } from "./format.ts";
 export { injectedPod, injectionAdditions, injectionPatch } from "./injected-pod.ts";
 export { installation, installedPolicies, admissionManifests } from "./installation.ts";

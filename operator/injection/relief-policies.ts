@@ -1,7 +1,7 @@
 /**
- * Policies that restrict the operator's writes to relief pods and relay pods. The right to create
- * StatefulSets or Deployments allows running any program under any ServiceAccount. These policies
- * reduce it to running the sidecar, without privileges.
+ * Policies that restrict the operator's writes to relief pods, relay pods and dedicated pods. The
+ * right to create StatefulSets or Deployments allows running any program under any ServiceAccount.
+ * These policies reduce it to running the sidecar, without privileges.
  */
 import { apiGroup, systemPriorityPrefix } from "../../resources/index.ts";
 import {
@@ -12,6 +12,7 @@ import {
   type OperatorIdentity,
 } from "../manifests/index.ts";
 import { literal } from "./cel.ts";
+import { dedicatedObjects } from "./dedicated-set.ts";
 import { at, isObject, type Json, type JsonObject, listAt } from "./json.ts";
 import { relayDeployment, relayPolicies, reliefObjects } from "./relief-set.ts";
 import { sidecarMounts } from "./sidecar-container.ts";
@@ -30,6 +31,7 @@ interface Ownership {
 
 const ofRelief: Ownership = { label: labels.relief, group: apiGroup, kind: "SessionTier" };
 const ofRelay: Ownership = { ...ofRelief, label: labels.relay };
+const ofDedicated: Ownership = { label: labels.queue, group: apiGroup, kind: "Demand" };
 const ofRelayDeployment: Ownership = { label: labels.relay, group: "apps", kind: "Deployment" };
 
 /** The object is the operator's in one of these ways. An update may not take over a user's. */
@@ -62,6 +64,7 @@ const settings = {
 /** The CEL that replaces each placeholder. */
 const placeholders = new Map([
   ["<tier>-relief", "object.metadata.name"],
+  ["<tier>-queue", "object.metadata.name"],
   ["<tier>", "variables.tier"],
   ...Object.entries(settings).map(([name, it]) => [it, `params.data.${name}`] as const),
 ]);
@@ -85,6 +88,12 @@ function reliefSamples(): Json[] {
   return kinds.flatMap((kind) =>
     sampleSettings.map((it) => reliefObjects({ ...tier, ...kind }, it)[0].spec),
   );
+}
+
+/** The same for the workloads of dedicated pods: StatefulSets with storage, else Deployments. */
+function dedicatedSamples(storage: string | undefined): Json[] {
+  const queue = { maxBytes: "1Mi", storage, podOptions: undefined };
+  return sampleSettings.map((it) => dedicatedObjects(sampleTier, queue, it)[0].spec);
 }
 
 /**
@@ -208,7 +217,7 @@ interface SampledKind {
   readonly policy: string;
   readonly group: string;
   readonly resource: string;
-  readonly ownership: Ownership;
+  readonly ownerships: readonly Ownership[];
   readonly samples: readonly Json[];
   /** CEL for what the samples cannot express. */
   readonly alsoRequired: readonly string[];
@@ -216,7 +225,9 @@ interface SampledKind {
 }
 
 function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[] {
-  const { group, resource, ownership, samples, alsoRequired, message } = kind;
+  const { group, resource, ownerships, samples, alsoRequired, message } = kind;
+  const owners = ownerships.map(({ label }) => `object.metadata.?labels[?'${label}']`);
+  const owner = owners.reduce((one, other) => `${one}.or(${other})`);
   const added = Object.entries(defaults).map(
     ([name, it]) => `'${name}': dyn(${JSON.stringify(it)})`,
   );
@@ -227,13 +238,13 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
     resourceRules: [{ apiGroups: [group], apiVersions: ["v1"], operations, resources: [resource] }],
     matchConditions: [isOperator(operator)],
     variables: [
-      { name: "tier", expression: `object.metadata.?labels[?'${ownership.label}'].orValue('')` },
+      { name: "tier", expression: `${owner}.orValue('')` },
       { name: "free", expression: JSON.stringify(freeFields) },
       { name: "defaults", expression: `{${added.join(", ")}}` },
       { name: "old", expression: "oldObject == null ? dyn({}) : dyn(oldObject.spec)" },
     ],
     validations: [
-      ownObject(ownership),
+      ownObject(...ownerships),
       { expression: [matches, ...alsoRequired].join(" && "), message, reason: "Forbidden" },
     ],
   });
@@ -242,33 +253,36 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
 function onlyTheSidecar(kind: string, label: string): string {
   return (
     `a ${kind} of the operator may run only the sidecar with the settings of the chart. ` +
-    `If a webhook or policy changes ${kind}s, exclude those with the label ${label}`
+    `If a webhook or policy changes ${kind}s, exclude those with the label ${label} or ${labels.queue}`
   );
 }
 
-/** The operator may write only the StatefulSets of relief pods, with nothing added to them. */
+/** The operator may write only the StatefulSets of relief pods and dedicated pods, as they are. */
 export function operatorReliefPolicy(operator: OperatorIdentity): Manifest[] {
   const kind: SampledKind = {
     policy: "operator-relief",
     group: "apps",
     resource: "statefulsets",
-    ownership: ofRelief,
-    samples: reliefSamples(),
+    ownerships: [ofRelief, ofDedicated],
+    samples: [...reliefSamples(), ...dedicatedSamples("1Mi")],
     alsoRequired: [secretMountIsExpected, schedulingIsAllowed],
     message: onlyTheSidecar("StatefulSet", labels.relief),
   };
   return sampledPolicy(kind, operator);
 }
 
-/** The same for the Deployments and NetworkPolicies of relay pods. */
+/** The same for the Deployments of relay pods and dedicated pods, and for NetworkPolicies. */
 export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
   const tier = { ...sampleTier, replicas: 1 };
   const deployments: SampledKind = {
     policy: "operator-relay",
     group: "apps",
     resource: "deployments",
-    ownership: ofRelay,
-    samples: sampleSettings.map((it) => relayDeployment(tier, it).spec),
+    ownerships: [ofRelay, ofDedicated],
+    samples: [
+      ...sampleSettings.map((it) => relayDeployment(tier, it).spec),
+      ...dedicatedSamples(undefined),
+    ],
     alsoRequired: [schedulingIsAllowed],
     message: onlyTheSidecar("Deployment", labels.relay),
   };
@@ -276,7 +290,7 @@ export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
     policy: "operator-network",
     group: "networking.k8s.io",
     resource: "networkpolicies",
-    ownership: ofRelayDeployment,
+    ownerships: [ofRelayDeployment],
     samples: [relayPolicies(tier, "", settings)[1].spec],
     alsoRequired: [],
     message: "a NetworkPolicy of the operator may only let sidecars connect to relay pods",
@@ -284,16 +298,16 @@ export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
   return [deployments, networkPolicies].flatMap((kind) => sampledPolicy(kind, operator));
 }
 
-/** The operator may write only the PodDisruptionBudgets of relief pods and relay pods. */
+/** The operator may write only the PodDisruptionBudgets of its own workloads. */
 export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
   const resources = ["poddisruptionbudgets"];
-  const roles = [labels.relief, labels.relay];
+  const roles = [labels.relief, labels.relay, labels.queue];
   return enforcedPolicy({
     name: `operator-budgets.${apiGroup}`,
     resourceRules: [{ apiGroups: ["policy"], apiVersions: ["v1"], operations, resources }],
     matchConditions: [isOperator(operator)],
     validations: [
-      ownObject(ofRelief, ofRelayDeployment),
+      ownObject(ofRelief, ofRelayDeployment, ofDedicated),
       {
         // A budget for other pods could block the draining of their nodes.
         expression: roles

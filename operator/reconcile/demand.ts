@@ -3,6 +3,7 @@ import type { Demand, DemandStatus, Selector } from "../../resources/index.ts";
 import { acceptance } from "./accepted.ts";
 import { degradedBy, notReadyBy } from "./application-conditions.ts";
 import { type ConditionValue, stableTime } from "./conditions.ts";
+import { dedicatedPodsMissing, type ObservedDedicatedPods } from "./dedicated-pods.ts";
 import { withItemLosses } from "./losses.ts";
 import type {
   ItemCounts,
@@ -27,6 +28,8 @@ export interface ObservedDemand extends Observed<QueueReport> {
   readonly removed?: readonly QueueIncarnation[];
   /** Present with durability Replicated. */
   readonly replication?: ObservedTerm | undefined;
+  /** Present with `queue.dedicated`. */
+  readonly dedicated?: ObservedDedicatedPods | undefined;
 }
 
 export const reconcileDemand = createReconciler<
@@ -44,7 +47,18 @@ export const reconcileDemand = createReconciler<
     const { supply = noSupply } = observed;
     const replicated = replicatedOf(observed, nowMs);
     const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
-    return { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
+    const conditions = { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
+    const missing = observed.dedicated && dedicatedPodsMissing(observed.dedicated);
+    if (missing === undefined) return conditions;
+    // The usual advice, to start more producers, would not help.
+    const cause = { ...missing, status: "False" } as const;
+    const hasQueue = refusal !== undefined || replicated?.outage === undefined;
+    return {
+      ...conditions,
+      Ready: hasQueue ? conditions.Ready : cause,
+      Redundant: conditions.Redundant?.status === "False" ? cause : conditions.Redundant,
+      Degraded: missing,
+    };
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
   withLosses: (outcome, { pods, removed = [], replication }, before) => {

@@ -10,6 +10,7 @@ export {
   type ObservedCapability,
   reconcileCapability,
 } from "./capability.ts";
+export type { ObservedDedicatedPods } from "./dedicated-pods.ts";
 export { reconcileDemand } from "./demand.ts";
 export { lossOfTerm, termEvents } from "./replicated-demand.ts";
 export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";

@@ -1,5 +1,6 @@
 import { hash } from "node:crypto";
 import {
+  dedicatedObjects,
   type InjectionSettings,
   relayDeployment,
   relayDeploymentName,
@@ -20,7 +21,7 @@ import {
   type ScopedCache,
 } from "../kubernetes/index.ts";
 import type { StoredMetadata } from "../../resources/index.ts";
-import type { CachedTier, ReliefSummary } from "./cached-resource.ts";
+import type { CachedDemand, CachedTier, ReliefSummary } from "./cached-resource.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { slimMetadata } from "./slim-metadata.ts";
 
@@ -79,17 +80,21 @@ export function reliefSetCache(
   return quota.cache<CachedReliefSet>(options);
 }
 
-/** Creates the informer cache of relay Deployments. */
-export function relayDeploymentCache(
-  quota: NamespaceQuota,
-  namespaces: readonly string[],
-): ScopedCache<ApiObject> {
-  return quota.cache<ApiObject>({
-    resource: deployments,
-    namespaces,
-    labelSelector: labels.relay,
-    transform: ({ metadata }) => ({ metadata: slimWithLabel(metadata, labels.relay) }),
-  });
+/** Creates the informer caches of the workloads of which only the metadata is read. */
+export function workloadCaches(quota: NamespaceQuota, namespaces: readonly string[]) {
+  const cacheOf = (resource: ResourceType, label: string, name = resource.plural) =>
+    quota.cache<ApiObject>({
+      resource,
+      namespaces,
+      name,
+      labelSelector: label,
+      transform: ({ metadata }) => ({ metadata: slimWithLabel(metadata, label) }),
+    });
+  return {
+    relayDeployments: cacheOf(deployments, labels.relay),
+    dedicatedDeployments: cacheOf(deployments, labels.queue, "dedicated-deployments"),
+    dedicatedSets: cacheOf(statefulSets, labels.queue, "dedicated-statefulsets"),
+  };
 }
 
 function slimWithLabel(metadata: ObjectMeta, label: string): ObjectMeta {
@@ -122,12 +127,12 @@ function parseRing(text: string): Ring | undefined {
     : { epoch, members, next, pods, zones, nextZones };
 }
 
-export interface TierWorkloadsComponents {
+export interface WorkloadsComponents {
   /** A guarded client, so that only the leader writes. */
   readonly client: ApiClient;
   readonly cluster: {
     readonly reliefSets: ScopedCache<CachedReliefSet>;
-    readonly relayDeployments: ScopedCache<ApiObject>;
+    readonly workloads: ReturnType<typeof workloadCaches>;
     reliefPodsOf(tier: StoredMetadata): ReliefPod[];
     nowMs(): number;
   };
@@ -140,38 +145,63 @@ const settingsRetryMs = 1_000;
 /** The requeue delay after a conflict, so that the cache can catch up with the last write. */
 const cacheRetryMs = 250;
 
-/** The objects last applied for the relief pods or the relay pods of a tier. */
+/** The objects last applied for one workload. */
 interface Written {
   /** A digest, because the objects have 4 KiB that the namespace's quota does not count. */
   readonly digest: string;
   readonly generation: number | undefined;
 }
 
-/** The `Written` key of a tier's relay pods. Its relief pods use the tier's uid alone. */
+/** The `Written` key of a tier's relay pods. Other workloads use their owner's uid alone. */
 const relayKey = (uid: string): string => `${uid}/relay`;
 
 const applyOptions = { fieldManager: fieldManagers.relief, force: true } as const;
 
-/** Applies the objects of a tier's relief pods and relay pods when they differ. */
-export class TierWorkloads {
-  readonly #components: TierWorkloadsComponents;
+/** Applies the objects of relief pods, relay pods and dedicated pods when they differ. */
+export class Workloads {
+  readonly #components: WorkloadsComponents;
   readonly #written = new Map<string, Written>();
   /** When each tier last grew, by its uid. */
   readonly #grownAtMs = new Map<string, number>();
 
-  constructor(components: TierWorkloadsComponents) {
+  constructor(components: WorkloadsComponents) {
     this.#components = components;
   }
 
   /** @throws {ApiError} if a write fails. */
-  async reconcile({ metadata, cachedSpec }: CachedTier): Promise<ReconcileResult> {
-    const settings = this.#components.settings() ?? {};
-    if ((settings["trustBundle"] ?? "") === "") return { requeueAfterMs: settingsRetryMs };
+  async reconcileTier({ metadata, cachedSpec }: CachedTier): Promise<ReconcileResult> {
+    const settings = this.#settings;
+    if (settings === undefined) return { requeueAfterMs: settingsRetryMs };
     const relief = cachedSpec?.summary?.relief;
     if (relief === undefined) return {};
     const result = await this.#reconcileRelief(metadata, relief, settings);
     await this.#reconcileRelays(metadata, relief, settings);
     return result;
+  }
+
+  /** @throws {ApiError} if a write fails. */
+  async reconcileDemand({ metadata, cachedSpec }: CachedDemand): Promise<ReconcileResult> {
+    const { client, cluster } = this.#components;
+    const [queue, settings] = [cachedSpec?.summary?.dedicated, this.#settings];
+    if (queue === undefined) return {};
+    if (settings === undefined) return { requeueAfterMs: settingsRetryMs };
+    const [workload, budget] = dedicatedObjects(metadata, queue, settings);
+    const [type, cache] =
+      workload.kind === statefulSets.kind
+        ? [statefulSets, cluster.workloads.dedicatedSets]
+        : [deployments, cluster.workloads.dedicatedDeployments];
+    const existing = cache.get(`${metadata.namespace}/${workload.metadata.name}`);
+    const digest = digestOf([workload, budget]);
+    if (this.#isApplied(metadata.uid, digest, existing)) return {};
+    await client.apply(budgets, budget, applyOptions);
+    const applied = await client.apply(type, workload, applyOptions);
+    this.#written.set(metadata.uid, { digest, generation: applied.metadata.generation });
+    return {};
+  }
+
+  get #settings(): InjectionSettings | undefined {
+    const settings = this.#components.settings();
+    return (settings?.["trustBundle"] ?? "") === "" ? undefined : settings;
   }
 
   async #reconcileRelief(
@@ -214,7 +244,7 @@ export class TierWorkloads {
   ): Promise<void> {
     const { client, cluster } = this.#components;
     const locator = { namespace, name: relayDeploymentName({ name }) };
-    const existing = cluster.relayDeployments.get(`${namespace}/${locator.name}`);
+    const existing = cluster.workloads.relayDeployments.get(`${namespace}/${locator.name}`);
     if (replicas === undefined) {
       this.#written.delete(relayKey(uid));
       if (existing !== undefined && existing.metadata.deletionTimestamp === undefined) {
@@ -242,7 +272,7 @@ export class TierWorkloads {
     return existing.metadata.generation === written.generation;
   }
 
-  /** Forgets a deleted tier. Kubernetes garbage-collects the objects that it owns. */
+  /** Forgets a deleted resource. Kubernetes garbage-collects the objects that it owns. */
   forget({ uid }: StoredMetadata): void {
     this.#written.delete(uid);
     this.#written.delete(relayKey(uid));

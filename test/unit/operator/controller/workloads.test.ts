@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TierWorkloads } from "../../../../operator/controller/tier-workloads.ts";
+import { Workloads } from "../../../../operator/controller/workloads.ts";
 import { transformTier } from "../../../../operator/controller/cached-resource.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 import { shopTier } from "../../../support/controller-rig.ts";
@@ -13,9 +13,9 @@ test("little is remembered of a StatefulSet that was written", async () => {
     reliefPodsOf: () => [],
     nowMs: () => 0,
     reliefSets: new Map(),
-    relayDeployments: new Map(),
+    workloads: { relayDeployments: new Map() },
   };
-  const sets = new TierWorkloads({
+  const sets = new Workloads({
     client: { apply },
     cluster,
     settings: () => injectionSettings,
@@ -29,7 +29,7 @@ test("little is remembered of a StatefulSet that was written", async () => {
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
   for (let index = 0; index < count; index += 1) {
-    await sets.reconcile({ ...tier, metadata: { ...tier.metadata, uid: `uid-${index}` } });
+    await sets.reconcileTier({ ...tier, metadata: { ...tier.metadata, uid: `uid-${index}` } });
   }
   collectGarbage();
   expect((process.memoryUsage().heapUsed - before) / count).toBeLessThan(1_000);
