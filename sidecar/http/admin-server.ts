@@ -10,16 +10,19 @@ export interface AdminComponents extends ServerComponents {
   readonly readiness: () => Readiness;
   /** Whether the sidecar has received a configuration since its start. */
   readonly isConfigured: () => boolean;
+  /** See `NodeService.isSettled`. */
+  readonly isSettled: () => boolean;
   /** What `/metrics` exposes. */
   readonly exposition: Pick<Metrics, "expose" | "contentType">;
 }
 
 /**
  * `/readyz?configured` checks only that the first configuration has arrived. The kubelet uses it,
- * so that a working pod stays ready even if its sidecar reports a problem later.
+ * so that a working pod stays ready even if its sidecar reports a problem later. `/readyz?settled`
+ * is the probe of a Demand's dedicated pods.
  */
 interface ReadyQuery {
-  readonly Querystring: { readonly configured?: string };
+  readonly Querystring: { readonly configured?: string; readonly settled?: string };
 }
 
 /** The listener for probes and scrapers: `/healthz`, `/readyz` and `/metrics`. */
@@ -45,7 +48,8 @@ export class AdminServer {
     this.app.get("/healthz", async () => ({ status: "ok" }));
     this.app.get<ReadyQuery>("/readyz", async ({ query }, reply) => {
       const { ready, reasons } = components.readiness();
-      const isReady = query.configured === undefined ? ready : components.isConfigured();
+      let isReady = query.configured === undefined ? ready : components.isConfigured();
+      if (query.settled !== undefined) isReady = components.isSettled();
       return reply.code(isReady ? 200 : 503).send({ ready: isReady, reasons });
     });
     const metrics = new CachedMetrics([components.exposition]);

@@ -29,6 +29,8 @@ export interface NodeService {
   rings?(): readonly RingAdmin[];
   /** Whether the node is ready. If not, each reason is a sentence. */
   readiness(): { readonly ready: boolean; readonly reasons: readonly string[] };
+  /** Whether it has a replicated queue, and a rollout of dedicated pods may stop the next one. */
+  isSettled?(): boolean;
   /**
    * Called when the pod is terminating. The node stops taking work and notifies its peers. Resolves
    * when it holds no more items or the grace period is over. The pod's own application may keep

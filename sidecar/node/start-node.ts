@@ -314,6 +314,7 @@ function serviceOf(
     rings: () => rings?.rings() ?? [],
     peers: () => node.neighbourhood.views(),
     readiness: () => health.readiness(),
+    isSettled: () => [...node.demands.hosts.values()].some(({ pod }) => pod?.isSettled),
     drain,
   };
 }

@@ -64,6 +64,7 @@ export class Listeners {
       exposition: metrics,
       readiness: () => health.readiness(),
       isConfigured: () => node.configured,
+      isSettled: () => node.isSettled?.() ?? false,
     });
     const { host, port } = await admin.listen(address);
     this.#onShutdown("admin listener", () => admin.close());

@@ -113,7 +113,7 @@ function recordOf(value: unknown): Readonly<Record<string, unknown>> | undefined
 type Without<T, K extends string> = T extends unknown ? Omit<T, K> : never;
 
 function parseWorkResource<T>(
-  { name, descriptorSet, roster }: Resource,
+  { name, uid, descriptorSet, roster }: Resource,
   { contract, ...fields }: Readonly<Record<string, unknown>>,
   settings: Settings<T>,
   wrap: (resource: WorkResource<T>) => Without<ParsedResource, "ignored">,
@@ -123,7 +123,10 @@ function parseWorkResource<T>(
   const read = readSettings(settings, fields, "manifest");
   if (!read.ok) return { refused: read.problem };
   const resource = { name, contract: { ...names, descriptorSet }, settings: read.value };
-  return { ...wrap({ ...resource, ...(roster && { roster }) }), ignored: read.ignored };
+  return {
+    ...wrap({ ...resource, ...(uid && { uid }), ...(roster && { roster }) }),
+    ignored: read.ignored,
+  };
 }
 
 function parseContractNames(contract: Readonly<Record<string, unknown>>): ContractNames | Refused {

@@ -222,6 +222,7 @@ function nodeProxy(current: () => NodeService): NodeService {
     peers: () => current().peers(),
     rings: () => current().rings?.() ?? [],
     readiness: () => current().readiness(),
+    isSettled: () => current().isSettled?.() ?? false,
     drain: () => current().drain(),
   };
 }

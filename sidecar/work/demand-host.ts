@@ -333,8 +333,9 @@ export class DemandHost implements ChannelHandler {
 
   /** Applies a configuration. Does nothing if it is unchanged. */
   configure(prepared: PreparedDemand): void {
-    if (this.removedUntilMs === Infinity && isSamePrepared(prepared, this.#prepared)) return;
+    const isSame = this.removedUntilMs === Infinity && isSamePrepared(prepared, this.#prepared);
     this.#prepared = prepared;
+    if (isSame) return;
     const { contract, options } = prepared;
     this.#pump.handle({ type: "configure", contract: contract.work, options });
   }
@@ -376,7 +377,7 @@ export class DemandHost implements ChannelHandler {
     const { predecessors } = this.#handOver;
     const unsavedItems = this.pod?.queue?.openItems ?? this.#handOver.unsavedItems;
     const takenOver = predecessors.map(({ nodeId, incarnation }) => `${nodeId}/${incarnation}`);
-    return { unsavedItems, isOnDisk: this.#queue.isOnDisk, takenOver };
+    return { unsavedItems, isOnDisk: (this.pod ?? this.#queue).isOnDisk, takenOver };
   }
 
   /** The pods that have a replica of the queue. */
@@ -503,6 +504,7 @@ export class DemandHost implements ChannelHandler {
   #createPod(): ReplicatedPod {
     const host: ReplicatedPodHost = {
       name: this.name,
+      uid: () => this.#prepared.uid ?? "",
       emptyQueue: this.#queue,
       options: () => this.#prepared.options,
       createQueue: (queueId, tickets) => this.#createQueue({ queueId, tickets }),

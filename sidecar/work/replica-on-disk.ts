@@ -31,22 +31,25 @@ export interface Commit extends ChangedItems {
   readonly slot: string;
 }
 
+export interface StoredDemand {
+  readonly name: string;
+  /** It changes if the Demand is made anew while its queue is still here. */
+  readonly uid: () => string;
+}
+
 export interface ReplicaOnDiskComponents extends Omit<QueueOnDiskComponents, "store"> {
   readonly store: Pick<QueueStore, "list" | "commit" | "roomBytes" | "isDamaged">;
 }
 
 export class ReplicaOnDisk {
-  readonly #demand: { readonly name: string; readonly uid: string };
+  readonly #demand: StoredDemand;
   readonly #components: ReplicaOnDiskComponents;
   #generation = 0;
   /** Whether the other slot may have records, which take room. */
   #hasLeftovers = true;
   #hasFailed = false;
 
-  constructor(
-    demand: { readonly name: string; readonly uid: string },
-    components: ReplicaOnDiskComponents,
-  ) {
+  constructor(demand: StoredDemand, components: ReplicaOnDiskComponents) {
     this.#demand = demand;
     this.#components = components;
   }
@@ -83,14 +86,6 @@ export class ReplicaOnDisk {
     return { type: "replicaWritten", roomBytes: store.roomBytes(maxShare) };
   }
 
-  /** Deletes everything, because the Demand was removed. Never rejects. */
-  async clear(): Promise<void> {
-    const generations = [this.#generation + 1, this.#generation];
-    await this.#commitAll(generations.map((it) => this.#emptying(it))).catch((error: unknown) => {
-      this.#components.logger.warn({ err: error }, "cannot remove a queue from the disk");
-    });
-  }
-
   /** Take the next commit only when the one before has succeeded. */
   *commitsOf({ kind, records, header }: ReplicaWrite): Iterable<Commit> {
     const isFill = kind !== "change";
@@ -118,7 +113,7 @@ export class ReplicaOnDisk {
   /** Empties the other slot, unless a fill is under way. */
   *cleanUpAfter({ header }: ReplicaWrite): Iterable<Commit> {
     if (header === undefined || !this.#hasLeftovers) return;
-    yield this.#emptying(this.#generation + 1);
+    yield { slot: this.#slot(this.#generation + 1), items: [], isSnapshot: true };
     this.#hasLeftovers = false;
   }
 
@@ -131,13 +126,9 @@ export class ReplicaOnDisk {
     return `${this.#demand.name}/${String(generation % 2)}`;
   }
 
-  #emptying(generation: number): Commit {
-    return { slot: this.#slot(generation), items: [], isSnapshot: true };
-  }
-
   #encode({ keepers, state }: ReplicaHeader, generation: number): Uint8Array {
     const header = create(ReplicaHeaderSchema, {
-      demandUid: this.#demand.uid,
+      demandUid: this.#demand.uid(),
       generation,
       keepers: [...keepers],
       ...(state && { queueId: state.queueId, version: state.version, ...state.numbers }),
@@ -157,6 +148,6 @@ export class ReplicaOnDisk {
       const recordedAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
       if (record !== undefined) items.set(Number(key), { record, recordedAtMs });
     }
-    return header?.demandUid === this.#demand.uid ? { header, items } : undefined;
+    return header?.demandUid === this.#demand.uid() ? { header, items } : undefined;
   }
 }

@@ -28,6 +28,7 @@ import {
   type WorkRefusal,
 } from "./engine/index.ts";
 import type { HostComponents } from "./host-components.ts";
+import { ReplicaOnDisk, type StoredDemand } from "./replica-on-disk.ts";
 import { QueuePod, type QueuePodEffect, type QueuePodInput } from "./replication/index.ts";
 import { PodChannels } from "./sharing/pod-channels.ts";
 import type { ReplicationView } from "./work-service.ts";
@@ -35,8 +36,7 @@ import type { ReplicationView } from "./work-service.ts";
 export type PodInput = QueuePodInput | { readonly type: "drain" };
 
 /** What a `ReplicatedPod` needs from its host. */
-export interface ReplicatedPodHost {
-  readonly name: string;
+export interface ReplicatedPodHost extends StoredDemand {
   /** A queue that stays empty. It has the configuration, and stands in for the primary's. */
   readonly emptyQueue: DemandQueue;
   readonly options: () => DemandOptions;
@@ -74,6 +74,7 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
   readonly #host: ReplicatedPodHost;
   readonly #components: HostComponents;
   readonly #pod: QueuePod;
+  readonly #disk: ReplicaOnDisk | undefined;
   readonly #unwatch: (() => void) | undefined;
   #pods: TermNotice["pods"] = [];
   /** The term and the queue as of the last tick. */
@@ -92,7 +93,12 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
     this.channels = new PodChannels(host.name, components, host.later);
     const { nodeId, incarnation } = components.self;
     const ticketsNow = (): Tickets => this.#ticketsOf(this.#pod.term?.queueId ?? 0);
+    // A producer is never sent a replica, and usually has no disk that outlives it.
+    const hasStorage = host.options().queue.dedicated?.storage !== undefined;
+    const store = hasStorage && components.isPersistent ? components.openStore?.() : undefined;
+    this.#disk = store && new ReplicaOnDisk(host, { ...components, store });
     this.#pod = new QueuePod({
+      stored: this.#disk?.read(),
       self: { nodeId, incarnation },
       random: components.random,
       options: host.options,
@@ -114,6 +120,15 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
 
   get term(): Term | undefined {
     return this.#pod.term;
+  }
+
+  get isOnDisk(): boolean {
+    return this.#disk !== undefined;
+  }
+
+  /** See `QueuePod.isSettled`. */
+  get isSettled(): boolean {
+    return this.#pod.isSettled;
   }
 
   get isStopping(): boolean {
@@ -143,10 +158,10 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
     return { nodeId: backup.nodeId, items: queue.itemCount, isComplete };
   }
 
-  /** The unfinished items that no pod which stays has. */
+  /** The unfinished items that neither a disk nor a pod which stays has. */
   get unsavedItems(): number {
     const isSaved = this.backup?.isComplete === true && this.#isStaying(this.term?.backup);
-    return isSaved ? 0 : (this.queue?.openItems ?? 0);
+    return isSaved || this.isOnDisk ? 0 : (this.queue?.openItems ?? 0);
   }
 
   /** Whether another pod that stays could keep the queue. */
@@ -254,6 +269,8 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
         return this.channels.send(effect.to, effect.message);
       case "requestTerm":
         return this.#report(effect.request);
+      case "writeReplica":
+        return void this.#disk?.write(effect).then(this.#host.later);
       case "reportChanged":
         this.#noteTerm(clock.nowMs());
         return this.#report();

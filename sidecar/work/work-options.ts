@@ -15,6 +15,7 @@ import type { WorkResources } from "./work-resource.ts";
 
 export interface PreparedDemand {
   readonly name: string;
+  readonly uid?: string | undefined;
   readonly contract: NodeContract;
   readonly options: DemandOptions;
 }
@@ -39,11 +40,11 @@ export interface PreparedWork {
 export function prepareWork(resources: WorkResources, contracts: ContractCache): PreparedWork {
   const contractOf = contracts.resolveAll(resources);
   return {
-    demands: resources.demands.map(({ name, contract: source, settings }) => {
+    demands: resources.demands.map(({ name, uid, contract: source, settings }) => {
       const contract = contractOf(source);
       const encoded = encodeSchedules(settings.schedules, contract.resolved.request, Date.now());
       if (!encoded.ok) throw new NodeError("CONFIG_INVALID", `${name}: ${encoded.message}`);
-      return { name, contract, options: demandOptions(settings, encoded.schedules) };
+      return { name, uid, contract, options: demandOptions(settings, encoded.schedules) };
     }),
     capabilities: resources.capabilities.map(({ name, contract, settings }) => ({
       name,

@@ -18,6 +18,8 @@ export interface QueueRoster {
 /** A Demand or a Capability of this node. */
 export interface WorkResource<Settings> {
   readonly name: string;
+  /** `metadata.uid`. Only set in a cluster. */
+  readonly uid?: string;
   readonly contract: ContractSource;
   readonly settings: Settings;
   /** Only set for a Demand under `spillway up`. */

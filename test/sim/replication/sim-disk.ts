@@ -79,7 +79,7 @@ export class SimDisk {
     };
     const clocks = { clock: { nowMs }, wallClock: { nowEpochMs: nowMs } };
     return new ReplicaOnDisk(
-      { name: demandName, uid: "uid" },
+      { name: demandName, uid: () => "uid" },
       { store, ...clocks, logger: silentLogger },
     );
   }
