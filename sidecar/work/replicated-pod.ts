@@ -29,7 +29,12 @@ import {
 } from "./engine/index.ts";
 import type { HostComponents } from "./host-components.ts";
 import { ReplicaOnDisk, type StoredDemand } from "./replica-on-disk.ts";
-import { QueuePod, type QueuePodEffect, type QueuePodInput } from "./replication/index.ts";
+import {
+  QueuePod,
+  type QueuePodComponents,
+  type QueuePodEffect,
+  type QueuePodInput,
+} from "./replication/index.ts";
 import { PodChannels } from "./sharing/pod-channels.ts";
 import type { ReplicationView } from "./work-service.ts";
 
@@ -97,8 +102,7 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
     const hasStorage = host.options().queue.dedicated?.storage !== undefined;
     const store = hasStorage && components.isPersistent ? components.openStore?.() : undefined;
     this.#disk = store && new ReplicaOnDisk(host, { ...components, store });
-    this.#pod = new QueuePod({
-      stored: this.#disk?.read(),
+    const ofPod: QueuePodComponents = {
       self: { nodeId, incarnation },
       random: components.random,
       options: host.options,
@@ -106,7 +110,8 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
       get tickets() {
         return ticketsNow();
       },
-    });
+    };
+    this.#pod = new QueuePod(ofPod, this.#disk?.read());
     this.#unwatch = components.authority?.watch(host.name, (notice) => {
       host.later({ type: "authority", ...notice });
     });

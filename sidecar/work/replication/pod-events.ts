@@ -48,7 +48,7 @@ export type QueuePodEffect =
   | DemandEffect
   /** Dial the pod if necessary, and drop the message while there is no connection. */
   | { readonly type: "sendToPod"; readonly to: NodeId; readonly message: PodMessage }
-  /** Only with `components.stored`. */
+  /** Only if the pod has a disk. */
   | ReplicaWrite
   /** Send this to the authority. It is repeated while it is needed, so it may be lost. */
   | { readonly type: "requestTerm"; readonly request: TermRequest }

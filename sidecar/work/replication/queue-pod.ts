@@ -105,13 +105,11 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly self: Member;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
   readonly createQueue: (queueId: number) => DemandQueue;
-  /** What the pod's disk has. Absent if the queue is only in memory. */
-  readonly stored?: StoredReplica | undefined;
 }
 
 /** Driven like a `DemandQueue`: a tick is `begin`, any number of `take` calls, and `finish`. */
 export class QueuePod {
-  readonly #components: Pick<QueuePodComponents, "self" | "createQueue">;
+  readonly #components: QueuePodComponents;
   readonly #forwarder: Forwarder;
   readonly #log: ReplicaLog | undefined;
   readonly #replica: Replica;
@@ -129,7 +127,8 @@ export class QueuePod {
   #filledUntilMs: number | undefined;
   #effects: QueuePodEffect[] = [];
 
-  constructor({ stored, ...components }: QueuePodComponents) {
+  /** @param stored what the pod's disk has. Absent if the queue is only in memory. */
+  constructor(components: QueuePodComponents, stored?: StoredReplica) {
     this.#components = components;
     this.#log = stored && new ReplicaLog(components.self, stored);
     this.#replica = new Replica(this.#log, stored);

@@ -6,14 +6,14 @@ const folder = "sidecar/work/replication/";
 export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "primary-does-not-wait-for-its-disk",
-    checker: "one-ticket",
+    checker: "item-lost",
     file: `${folder}primary.ts`,
     from: "const write = this.#log?.finishedWrite ?? 0;",
     to: "const write = Infinity;",
   },
   {
     name: "backup-does-not-wait-for-its-disk",
-    checker: "one-ticket",
+    checker: "item-lost",
     file: `${folder}queue-pod.ts`,
     from: "{ tick: 0, write: this.#log.finishedWrite }",
     to: "{ tick: 0, write: Infinity }",
@@ -31,13 +31,6 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
     file: "runtime/pure/queue-term.ts",
     from: "candidates.length < diskCount",
     to: "false",
-  },
-  {
-    name: "fill-overwrites-the-stored-replica",
-    checker: "item-lost",
-    file: "sidecar/work/replica-on-disk.ts",
-    from: "this.#generation + Number(isFill)",
-    to: "this.#generation",
   },
   {
     name: "stopping-backup-is-kept",

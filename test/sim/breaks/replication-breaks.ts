@@ -186,7 +186,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "old-replica-is-dropped",
     checker: "old-replica",
     file: `${folder}queue-pod.ts`,
-    from: "if (pair.every((it) => it && !this.#witnesses.hasEnded(it))) this.#replica.drop();",
+    from: "if (isPair && this.#log === undefined) this.#replica.drop();",
     to: "this.#replica.drop();",
   },
   {

@@ -42,7 +42,7 @@ export class DedicatedDemand {
     const { network, promises, random, world } = dependencies;
     const workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
     for (const worker of workers) network.add(worker);
-    this.#operator = new SimOperator(dependencies, workers, (term) => this.#onTerm(term));
+    this.#operator = new SimOperator(dependencies, workers, ({ term }) => this.#onTerm(term));
     this.#slots = [0, 1].map(() => {
       const disk = new SimDisk(dependencies, random.pick(weather === "rollouts" ? [20] : [5, 400]));
       disk.onFill = () => this.#strikeAimed("fill");
@@ -53,6 +53,7 @@ export class DedicatedDemand {
     if (weather === "rollouts") return;
     promises.maxWaitMs = Infinity;
     promises.mayFailDisks = true;
+    promises.mayCountLapses = true;
     this.#planFault(10_000);
   }
 
@@ -71,7 +72,7 @@ export class DedicatedDemand {
     const nodeId = before?.id ?? `${disk ? "q" : "p"}${String(this.#lastPod)}`;
     const self = { nodeId, incarnation: (before?.self.incarnation ?? 0) + 1 };
     const listener = {
-      requestTerm: operator.request.bind(operator),
+      requestTerm: operator.report.bind(operator),
       reportChanged: operator.report.bind(operator),
       canEnd: (from: SimPod) => this.#end(from, 2_000),
     };
@@ -160,11 +161,15 @@ export class DedicatedDemand {
     const forMs = random.integer(2_000, 30_000);
     const kill = ({ pod: it }: Slot): void =>
       this.#end(it, random.integer(1, random.pick([2_000, 30_000])), random.chance(0.5));
+    const failAndKill = (): void => {
+      disk.failsUntilMs = world.nowMs + forMs / 4;
+      world.after(forMs / 4, () => this.#slots.map(kill));
+    };
     const cut = (isCut: Cut) => () => network.cut(isCut, world.nowMs + forMs);
     const isApart: Cut = (from, to) => (from === pod.id) !== (to === pod.id);
     const faults: [string, () => unknown][] = [
       ["kill both", () => this.#slots.map(kill)],
-      ["kill both", () => this.#slots.map(kill)],
+      ["failing disk, then kill both", failAndKill],
       ["kill", () => kill(slot)],
       ["stop both", () => this.#slots.map((it) => this.#stop(it.pod))],
       ["failing disk", () => (disk.failsUntilMs = world.nowMs + forMs)],

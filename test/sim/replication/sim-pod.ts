@@ -100,14 +100,8 @@ export class SimPod extends SimProcess {
           compareContracts: () => ({ difference: undefined, isVerified: true }),
         },
       );
-    this.engine = new QueuePod({
-      self,
-      tickets,
-      random,
-      options: () => options,
-      createQueue,
-      stored: disk?.mount(),
-    });
+    const components = { self, tickets, random, options: () => options, createQueue };
+    this.engine = new QueuePod(components, disk?.mount());
     this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
       if (this.isStopping && this.engine.canEnd && this.#calls.size === 0) listener.canEnd(this);

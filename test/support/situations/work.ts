@@ -169,6 +169,16 @@ const attempts: readonly Situation[] = [
 
 const resources: readonly Situation[] = [
   {
+    name: "no-dedicated-pods",
+    what: "The dedicated pods of a Demand cannot be made, or do not start.",
+    says: { condition: "Degraded=True DedicatedPodsMissing" },
+    next: "Look at the message, and at the events of the Deployment or StatefulSet `DEMAND-queue` and its pods.",
+    made: {
+      file: "test/unit/operator/controller/demand-loop.test.ts",
+      test: "the conditions say why the dedicated pods cannot be made",
+    },
+  },
+  {
     name: "halted",
     what: "Somebody paused the Demand: `spec.paused` is true.",
     says: { condition: "Ready=False Paused", status: ["DEMAND_PAUSED", "is paused"] },
