@@ -177,12 +177,17 @@ export class NodeCluster {
   });
   /** What nodes were told of contracts that do not fit, in order. */
   readonly incompatible: (Incompatible & { readonly nodeId: string })[] = [];
-  #starts = 0;
+  nextIncarnation = 1;
 
   /** Starts a node; a second one of the same name is its restart, with a newer incarnation. */
   async start(nodeId: string, spec: ClusterNodeSpec): Promise<ClusterNode> {
-    this.#starts += 1;
-    const self = { clusterId: "test", namespace: "test", nodeId, incarnation: this.#starts };
+    const self = {
+      clusterId: "test",
+      namespace: "test",
+      nodeId,
+      incarnation: this.nextIncarnation,
+    };
+    this.nextIncarnation += 1;
     const { time, random, network } = this;
     const { logger = silentLogger, endsRemoved = false, openStore } = spec;
     const components = { clock: time, timers: time, random, logger };

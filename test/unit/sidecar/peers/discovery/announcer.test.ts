@@ -193,6 +193,16 @@ describe("demands", () => {
     expect([sent(more), sent(less)].map((p) => p.length)).toEqual([1, 1]);
   });
 
+  test("a node that has become the primary of a queue says so at once", () => {
+    const engine = announcer();
+    const backup = { ...demand("x"), isReplicated: true };
+    engine.handle({ type: "demandsChanged", demands: [backup] }, 0);
+    engine.handle({ type: "start" }, 0);
+    const primary = { ...backup, queueId: 7, primarySince: 2 };
+    const effects = engine.handle({ type: "demandsChanged", demands: [primary] }, 30);
+    expect(sent(effects)).toMatchObject([{ demands: [{ queueId: 7, primarySince: 2 }] }]);
+  });
+
   test("may be told before start without being sent", () => {
     const engine = announcer();
     expect(engine.handle({ type: "demandsChanged", demands: [demand("x")] }, 0)).toEqual([]);

@@ -1,0 +1,170 @@
+/**
+ * A queue with durability Replicated on real processes. The tests share one `spillway up`, and each
+ * begins when the queue is redundant. Those with a frozen process run only with CI_FULL=1.
+ */
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { writeFolder } from "../../support/example-folder.ts";
+import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
+import { demandManifest, type Json } from "../../support/manifests.ts";
+import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
+
+const program = `import { createServer } from "node:http";
+createServer((request, response) => {
+  request.resume();
+  response.end("fine");
+}).listen(Number(process.env.PORT ?? 0), "127.0.0.1");
+`;
+
+const demandPath = "/v1/demands/thumbnails";
+
+interface Sidecar {
+  readonly pid: number;
+  readonly socketPath: string;
+}
+
+let running: RunningFolder;
+let primary: Sidecar;
+let backup: Sidecar;
+let forwarder: Sidecar;
+let worker: Sidecar;
+
+async function call({ socketPath }: Sidecar, path: string, body?: Json, more = {}): Promise<Json> {
+  const headers = { "content-type": "application/json", ...more };
+  const post = body === undefined ? {} : { method: "POST", headers, body: JSON.stringify(body) };
+  return JSON.parse((await socketCall(socketPath, { path, ...post })).text);
+}
+
+async function add(sidecar: Sidecar, headers = {}): Promise<string> {
+  const added = await call(sidecar, `${demandPath}/items`, {}, headers);
+  expect(added).toHaveProperty("ticket");
+  return String(added.ticket);
+}
+
+async function pull(wait = "20s"): Promise<Json[]> {
+  return (await call(worker, "/v1/capabilities/thumbnailer/pull", { wait, max: 1 })).items;
+}
+
+/** Completes the next item. @returns its ticket. */
+async function work(item?: Json): Promise<string> {
+  const { lease, ticket } = item ?? (await pull())[0];
+  expect(await call(worker, `/v1/leases/${lease}/complete`, {})).toMatchObject({ state: "done" });
+  return String(ticket);
+}
+
+/** Signals a sidecar, and waits until `up` has started it again. */
+async function restart(sidecar: Sidecar, signal: NodeJS.Signals): Promise<void> {
+  process.kill(sidecar.pid, signal);
+  await eventually(() => {
+    expect(() => process.kill(sidecar.pid, 0)).toThrow("ESRCH");
+    return true;
+  });
+  await eventually(() => call(sidecar, demandPath), { intervalMs: 100, what: "the restart" });
+}
+
+beforeAll(async () => {
+  const port = await freePort();
+  const command = ["node", "program.mjs"];
+  const folder = writeFolder(mkdtempSync(join(tmpdir(), "replicated-")), {
+    demand: demandManifest((it) => {
+      it.spec.queue = { durability: "Replicated" };
+      it.spec.lease = { duration: "2m" };
+    }),
+    apps: [
+      { name: "web", labels: { app: "web" }, command, port, replicas: 3 },
+      { name: "worker", labels: { app: "worker" }, command },
+    ],
+    files: { "program.mjs": program },
+  });
+  running = await startFolder(folder, port);
+}, 90_000);
+
+afterAll(() => running.remove(), 60_000);
+
+beforeEach(async () => {
+  const sidecarsOf = (programs: Json[], name: string): Sidecar[] =>
+    programs.filter((it) => it.name === name).map(({ sidecar }) => sidecar);
+  const findRoles = async () => {
+    const programs = [...running.status().programs];
+    const webs = sidecarsOf(programs, "web");
+    const views = await Promise.all(webs.map((it) => call(it, demandPath)));
+    expect(views).toMatchObject(webs.map(() => ({ replication: { isRedundant: true } })));
+    const at = (role: string) => webs[views.findIndex((it) => it.replication.role === role)];
+    const found = [at("primary"), at("backup"), at("forwarder"), ...sidecarsOf(programs, "worker")];
+    expect(found).not.toContain(undefined);
+    return found as [Sidecar, Sidecar, Sidecar, Sidecar];
+  };
+  [primary, backup, forwarder, worker] = await eventually(findRoles, { what: "a redundant queue" });
+}, 90_000);
+
+test("an idempotency key gives one ticket at every replica, and after the primary's crash", async () => {
+  const key = { "idempotency-key": "pay-1" };
+  const ticket = await add(primary, key);
+  expect([await add(backup, key), await add(forwarder, key)]).toEqual([ticket, ticket]);
+  expect(running.status().demands).toMatchObject([{ counts: { ready: 1 } }]);
+  await restart(primary, "SIGKILL");
+  expect(await add(primary, key)).toBe(ticket);
+  const waiting = call(primary, `/v1/items/${ticket}?wait=30s`);
+  expect(await work()).toBe(ticket);
+  expect(await waiting).toMatchObject({ state: "done" });
+}, 90_000);
+
+test("an ordering key holds while the primary stops, and its running item goes on", async () => {
+  const key = { "spillway-ordering-key": "account-7" };
+  const tickets = [await add(primary, key), await add(primary, key)];
+  const [first] = await pull();
+  await restart(primary, "SIGTERM");
+  tickets.push(await add(primary, key));
+  expect(await pull("1s")).toEqual([]);
+  expect([await work(first), await work(), await work()]).toEqual(tickets);
+}, 90_000);
+
+test("a stream's repeats get their first tickets after its sidecar, the backup, was killed", async () => {
+  const open = (repeat: boolean) => {
+    const value = { demand: "thumbnails", producerId: "program", name: "billing" };
+    const stream = new GrpcCall(grpcClient(`unix:${backup.socketPath}`), produce);
+    const adds = (repeat ? [2n, 3n] : [1n, 2n]).map((number) => ({ number, repeat }));
+    const commands = adds.map((it) => ({ case: "add", value: it }) as const);
+    return stream.send({ case: "open", value }, ...commands).read();
+  };
+  const before = (await open(false).take("added", 2)).map(({ ticket }) => ticket);
+  await restart(backup, "SIGKILL");
+  const stream = open(true);
+  const after = (await stream.take("added", 2)).map(({ ticket }) => ticket);
+  expect(after[0]).toBe(before[1]);
+  const done = [await work(), await work(), await work()];
+  expect(done).toEqual([...before, after[1]]);
+  // The first outcome comes because the producer has a name, and has not acknowledged it.
+  const outcomes = await stream.take("outcome", 3);
+  expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(done.sort());
+}, 90_000);
+
+describe.runIf(process.env["CI_FULL"] === "1").each(["primary", "backup"])("the %s", (role) => {
+  test.each(["SIGSTOP", "SIGTERM"] as const)(
+    "gets %s, and no add fails or is lost",
+    async (signal) => {
+      const victim = role === "primary" ? primary : backup;
+      const nodeId = (await call(forwarder, demandPath)).replication[role];
+      const tickets = [await add(victim)];
+      process.kill(victim.pid, signal);
+      const resume = (): void => void (signal === "SIGSTOP" && process.kill(victim.pid, "SIGCONT"));
+      onTestFinished(resume);
+      const isReplaced = async (): Promise<boolean> => {
+        const { replication } = await call(forwarder, demandPath);
+        return ![replication.primary, replication.backup].includes(nodeId);
+      };
+      while (tickets.length < 2 || (tickets.length < 200 && !(await isReplaced()))) {
+        tickets.push(await add(forwarder));
+      }
+      resume();
+      await eventually(() => call(victim, `/v1/items/${tickets.at(-1)}`).then((it) => it.ticket));
+      for (const ticket of tickets) expect(await work()).toBe(ticket);
+      expect(await call(victim, demandPath)).toMatchObject({ counts: { ready: 0, leased: 0 } });
+    },
+    120_000,
+  );
+});

@@ -1,0 +1,51 @@
+import { create } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { silentLogger } from "../../../../../runtime/index.ts";
+import { ReconnectingChannel } from "../../../../../sidecar/peers/named-channels.ts";
+import { encodePodMessage } from "../../../../../sidecar/work/messages/pod-codec.ts";
+import { replicationService } from "../../../../../sidecar/work/sharing/pod-channels.ts";
+import type { ClusterNode } from "../../../../support/node-cluster.ts";
+import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+
+test("only a pod of the Demand gets a response", async () => {
+  const pods = await ReplicatedPods.start();
+  const { nodeId } = pods.role("primary");
+  const isAnswered = async ({ node }: ClusterNode): Promise<boolean> => {
+    let responses = 0;
+    const probe = create(PodMessageSchema, { kind: { case: "probe", value: {} } });
+    const channel: ReconnectingChannel = new ReconnectingChannel(
+      { nodeId, service: replicationService, name: "echo" },
+      {
+        opened: () => channel.send(encodePodMessage(probe)),
+        message: () => (responses += 1),
+        lost: () => undefined,
+      },
+      { channels: node.neighbourhood.channels, timers: pods.cluster.time, logger: silentLogger },
+    );
+    await pods.cluster.time.elapse(1_000);
+    channel.close();
+    return responses > 0;
+  };
+  expect(await isAnswered(await pods.worker())).toBe(false);
+  expect(await isAnswered(pods.role("forwarder"))).toBe(true);
+});
+
+test("adds and outcomes survive lost connections, and each add makes one item", async () => {
+  const pods = await ReplicatedPods.start();
+  const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
+  const feed = pods.feed(forwarder);
+  const tickets = [];
+  for (const [index, other] of [forwarder, pods.role("backup"), forwarder].entries()) {
+    const added = pods.add(forwarder);
+    pods.cluster.time.after(2 + index, () =>
+      pods.cluster.network.cut(primary.nodeId, other.nodeId),
+    );
+    tickets.push(await added);
+  }
+  expect(primary.work.demands()[0]?.counts.ready).toBe(3);
+  for (const _ of tickets) await pods.work();
+  await pods.cluster.time.elapse(2_000);
+  expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
+  expect(pods.role("primary")).toBe(primary);
+});
