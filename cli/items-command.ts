@@ -35,7 +35,7 @@ export function itemsCommand(program: Command, { host, onDone }: CommandContext)
     .usage("[options] FOLDER [DEMAND] | -n NAMESPACE [DEMAND]")
     .argument("[words...]", "the folder, and the name of a Demand (default: all)")
     .addOption(new Option("--state <state>", "only items in this state").choices(itemStates))
-    .option("--key <key>", "only items with this idempotency key or ordering key")
+    .option("--key <key>", "only items with this key, of any kind")
     .option("--code <code>", "only items whose last failure has this code")
     .option("--worker <pod>", "only items with an attempt at this worker")
     .option(
@@ -90,7 +90,7 @@ function format({ items, hasMore, problems }: ListedItems, nowMs: number): strin
       formatSeconds(Math.max(0, nowMs - item.createdAtMs)),
       String(item.attemptCount),
       item.worker ?? "-",
-      item.idempotencyKey ?? item.orderingKey ?? "-",
+      item.idempotencyKey ?? item.orderingKey ?? item.uniqueKey ?? item.fairnessKey ?? "-",
       [item.code, item.message].filter(Boolean).join(": "),
     ].map(oneLine),
   );

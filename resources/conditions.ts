@@ -83,7 +83,7 @@ export const conditionReasons = {
   ReportsMissing:
     "Some selected pods have not reported yet. Until they do, the target is scaled up only.",
   ScalingLimited:
-    "Items wait, but the target is not scaled up, because more replicas would get no work. Raise `maxProviders` of the Demand, unless the items wait for their ordering keys or the Demand is paused.",
+    "Items wait, but the target is not scaled up, because more replicas would get no work. Raise `maxProviders` of the Demand, unless the items wait for their keys or for a limit, or the Demand is paused.",
   ScaleTargetNotFound:
     "The target of `spec.scale` does not exist. Correct its kind and name, or create it in this namespace.",
   ScaleTargetForbidden:

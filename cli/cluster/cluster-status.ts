@@ -97,6 +97,7 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
     }),
     `-n ${observed.namespace}`,
+    (demand) => isLeftToOperator(demand, observed),
   );
   const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
   const capabilities = observed.capabilities.map((read) => capabilityOf(read, work.capabilities));
@@ -118,6 +119,23 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
     ]),
   };
+}
+
+/**
+ * Whether only the conditions should report on a Demand's primary and backup. They say it already,
+ * with more knowledge of the pods, or the primary was not asked. No condition shows a stall.
+ */
+function isLeftToOperator({ name, replication }: DemandStatus, observed: ObservedNamespace) {
+  const { primary, state } = replication ?? {};
+  if (state === "stalled") return false;
+  const isUnasked = ({ pod, report }: ObservedPod) =>
+    uidOf(pod) === primary && report === undefined && canRespond(pod);
+  const stored = observed.demands.find(({ resource }) => resource.metadata.name === name);
+  const conditions = stored?.resource.status?.conditions ?? [];
+  return (
+    observed.pods.some(isUnasked) ||
+    conditions.some(({ type, status }) => type === "Redundant" && status === "False")
+  );
 }
 
 /** Whether it is worth querying the pod's sidecar. */
@@ -213,13 +231,14 @@ function phaseOf(pod: Pod): string {
 /** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
-  const texts = report.demands.flatMap(({ name, isEnding, counts, copy }) => {
+  const texts = report.demands.flatMap(({ name, isEnding, counts, successor, replication }) => {
     const size = Object.values(counts).reduce((sum, count) => sum + count, 0);
     if (!isEnding || size === 0) return [];
     const items = size.toLocaleString("en");
-    return copy === undefined
+    if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
+    return successor === undefined
       ? `no other pod can take its ${items} items. Start one that the Demand ${name} selects`
-      : `${copy.items.toLocaleString("en")} of ${items} items of ${name} were copied to ${copy.nodeId}`;
+      : `${successor.items.toLocaleString("en")} of ${items} items of ${name} were copied to ${successor.nodeId}`;
   });
   return texts.length === 0 ? "" : `stopping: ${texts.join("; ")}`;
 }
@@ -242,7 +261,7 @@ function demandOf(
   const { name } = resource.metadata;
   const conditions = resource.status?.conditions ?? [];
   const summed = live.find((demand) => demand.name === name);
-  if (summed !== undefined) {
+  if (summed !== undefined && summed.replication?.state !== "noPrimary") {
     return { ...summed, live: true, conditions };
   }
   const { items, oldestReadySince, connectedProviders = 0 } = resource.status ?? {};
@@ -257,6 +276,7 @@ function demandOf(
     maxProviders: spec?.maxProviders ?? 0,
     providers: [],
     connectedProviders,
+    replication: summed?.replication,
     live: false,
     conditions,
   };

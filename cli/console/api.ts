@@ -117,6 +117,11 @@ export interface DemandDetail extends Coverage {
   readonly history: readonly HistoryPoint[];
   /** Dead items by code, the most frequent first. */
   readonly failures: readonly FailureGroup[];
+  /** The waiting items that limits or held keys stop now, and the names of those limits. */
+  readonly limited?: { readonly items: number; readonly by: readonly string[] };
+  readonly schedules: readonly ScheduleRow[];
+  /** Only with `durability: Replicated`. It then has one queue, and `queues` is empty. */
+  readonly replication?: ReplicationRow;
   readonly queues: readonly QueueRow[];
   readonly workers: readonly WorkerRow[];
   /** The command that pauses it, or resumes it. For a folder, a sentence about the manifest. */
@@ -149,7 +154,30 @@ export interface QueueRow extends DemandNumbers {
   readonly pod: string;
   readonly workers: number | null;
   readonly isStopping: boolean;
-  readonly backup?: { readonly pod: string; readonly items: number };
+  /** The pod that it hands its items over to, and how many that one has. */
+  readonly successor?: { readonly pod: string; readonly items: number };
+}
+
+export interface ReplicationRow {
+  readonly state: "redundant" | "alone" | "stalled" | "noPrimary";
+  readonly term?: number;
+  readonly primary?: string;
+  readonly backup?: string;
+  /** The number of its other pods, which pass their calls on to the primary. */
+  readonly forwarders: number;
+}
+
+export interface ScheduleRow {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly added: number;
+  readonly skipped: number;
+  /** RFC 3339. Absent if there is none. */
+  readonly last?: string;
+  readonly next?: string;
+  /** Its latest item. */
+  readonly ticket?: string;
 }
 
 export interface WorkerList extends Coverage {
@@ -179,7 +207,7 @@ export type ItemState = "ready" | "delayed" | "leased" | "done" | "dead" | "canc
 export interface ItemFilter {
   readonly demand?: string;
   readonly state?: ItemState;
-  /** An idempotency key or an ordering key. */
+  /** Any key of an item. */
   readonly key?: string;
   readonly code?: string;
   /** A worker that has run one of the item's attempts. */
@@ -207,6 +235,9 @@ export interface ItemRow {
   readonly attemptCount: number;
   readonly idempotencyKey?: string;
   readonly orderingKey?: string;
+  /** An item that is done, cancelled or expired no longer has these two. */
+  readonly fairnessKey?: string;
+  readonly uniqueKey?: string;
   /** The worker of the last attempt. */
   readonly worker?: string;
   /** The code and the message of the last failure. */

@@ -4,6 +4,7 @@ import {
   type ReportedActivity,
   type ReportedDemand,
   withNames,
+  withQueue,
 } from "../inspect/index.ts";
 import type { DemandNumbers, DemandRow, QueueRow, WorkerRow } from "./api.ts";
 import { mergeRecent, sumOf } from "./merge-activity.ts";
@@ -53,9 +54,12 @@ export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): De
   return {
     name: demand.name,
     isPaused: demand.isPaused,
-    isPartial: demand.numbers === "live" && podsWithoutReport(demand, queues).length > 0,
+    isPartial:
+      demand.numbers === "live" &&
+      demand.replication === undefined &&
+      podsWithoutReport(demand, queues).length > 0,
     ...numbersOf(demand.numbers === "unknown" ? undefined : demand),
-    ...mergeRecent(queues),
+    ...mergeRecent(demand.replication?.state === "noPrimary" ? [] : queues),
     workers: workers[demand.numbers],
     desiredWorkers: demand.desiredProviders,
   };
@@ -66,15 +70,16 @@ export function queueRows(
   queues: readonly PodQueue[],
   sidecars: readonly ObservedSidecar[],
 ): QueueRow[] {
+  if (demand.replication !== undefined) return [];
   const nameOf = podNamer(sidecars);
   const unknown = { ...numbersOf(undefined), workers: null, isStopping: false };
   return [
-    ...queues.map(({ pod, providers, isEnding, copy, ...queue }) => ({
+    ...queues.map(({ pod, providers, isEnding, successor, ...queue }) => ({
       pod,
       ...numbersOf(queue),
       workers: providers.length,
       isStopping: isEnding,
-      backup: copy && { pod: nameOf(copy.nodeId), items: copy.items },
+      successor: successor && { pod: nameOf(successor.nodeId), items: successor.items },
     })),
     ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
   ].sort((left, right) => left.pod.localeCompare(right.pod, "en", { numeric: true }));
@@ -99,7 +104,7 @@ export function workerRows(
   );
   const pods = new Map(sidecars.map((sidecar) => [sidecar.nodeId, sidecar]));
   const rows = [...new Set([...queues.keys(), ...counted.keys()])].flatMap((demand) => {
-    const [reported = [], lists = []] = [queues.get(demand), counted.get(demand)];
+    const [reported, lists = []] = [withQueue(queues.get(demand) ?? []), counted.get(demand)];
     const leases = Map.groupBy(
       reported.flatMap(({ providers }) => providers),
       ({ id }) => id,

@@ -29,6 +29,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
   if (demand === undefined) throw unknownDemand(name);
   const { activity, ...coverage } = await readActivity(found, { demand: name, steps: true });
   const queues = queuesByDemand(status.sidecars).get(name) ?? [];
+  const { replication } = demand;
   const concerns = ({ code, text }: Problem): boolean =>
     code === "NOT_LIVE" ||
     [...text.matchAll(/Demand ([-\w.]*\w)/g)].some(([, named]) => named === name);
@@ -40,6 +41,14 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     problems: namedProblems(status).filter(concerns),
     history: mergeHistory(activity, coverage.silent.length),
     failures: mergeFailures(activity),
+    limited: demand.limited,
+    schedules: demand.schedules ?? [],
+    replication: replication && {
+      ...replication,
+      forwarders: demand.pods.filter(
+        (it) => it !== replication.primary && it !== replication.backup,
+      ).length,
+    },
     queues: queueRows(demand, queues, status.sidecars),
     workers: workerRows(status.sidecars, activity).filter((row) => row.demand === name),
     pauseHint: pauseHint(source.target, demand),

@@ -302,7 +302,9 @@ function sourceDemands(
   all: readonly Seen[],
 ): SourceDemand[] {
   const reported = all.flatMap(({ report }) => (report?.ok === true ? report.demands : []));
+  const headless = summed.filter(({ replication }) => replication?.state === "noPrimary");
   const live = new Set(reported.map(({ name }) => name));
+  for (const { name } of headless) live.delete(name);
   if (survey.demands !== undefined) {
     // The operator's numbers for a pod that does not respond are old, or leave its items out.
     const failed = new Set(all.filter(({ report }) => report?.ok === false).map(nameOf));

@@ -19,7 +19,13 @@ export const problemCodes = [
   "ITEMS_LOST",
   /** A Demand was removed, or its selector changed, before all items had ended. */
   "DEMAND_REMOVED",
-  /** Items have idempotency keys or ordering keys, but each pod of the Demand has its own. */
+  /** No pod reports as the primary of a replicated queue, so adds wait. */
+  "NO_PRIMARY",
+  /** A replicated queue has no backup, so it would be lost with its primary. */
+  "NO_BACKUP",
+  /** The backup of a replicated queue does not confirm, and the primary has no new term yet. */
+  "QUEUE_STALLED",
+  /** Items have idempotency, ordering or unique keys, but each pod of the Demand has its own. */
   "KEYS_NOT_SHARED",
   /** A queue is on a disk that no sidecar reads, such as that of a removed replica. */
   "QUEUE_STRANDED",

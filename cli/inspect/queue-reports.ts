@@ -73,6 +73,9 @@ const item = z.object({
   attemptCount: z.number(),
   idempotencyKey: z.string().optional(),
   orderingKey: z.string().optional(),
+  /** An item that is done, cancelled or expired no longer has these two. */
+  fairnessKey: z.string().optional(),
+  uniqueKey: z.string().optional(),
   /** The worker of the last attempt. */
   worker: z.string().optional(),
   /** The last failure. A done item has none. */

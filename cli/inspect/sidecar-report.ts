@@ -32,6 +32,28 @@ const progress = z.object({
   ageSeconds: z.number(),
 });
 
+/** A pod's part in a replicated queue. Only the primary has numbers, and the last two fields. */
+const replication = z.object({
+  role: z.enum(["primary", "backup", "forwarder"]),
+  term: z.number().optional(),
+  primary: z.string().optional(),
+  backup: z.string().optional(),
+  isRedundant: z.boolean().optional(),
+  isStalled: z.boolean().optional(),
+});
+
+const schedule = z.object({
+  name: z.string(),
+  cron: z.string(),
+  timeZone: z.string(),
+  added: count,
+  skipped: count,
+  /** RFC 3339. */
+  last: z.string().optional(),
+  next: z.string().optional(),
+  ticket: z.string().optional(),
+});
+
 const demand = z.object({
   name: z.string(),
   ...route,
@@ -45,7 +67,10 @@ const demand = z.object({
   lastDead: z.object({ ticket: z.string(), code: z.string(), ageSeconds: z.number() }).optional(),
   deadDropped: z.string().optional(),
   droppedInSeconds: z.number().optional(),
-  copy: z.object({ nodeId: z.string(), items: count }).optional(),
+  successor: z.object({ nodeId: z.string(), items: count }).optional(),
+  replication: replication.optional(),
+  limited: z.object({ items: count, by: z.array(z.string()) }).optional(),
+  schedules: z.array(schedule).optional(),
   isEnding: z.boolean().default(false),
   usesKeys: z.boolean().optional(),
   paused: z.boolean().default(false),

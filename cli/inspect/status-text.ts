@@ -1,4 +1,5 @@
 /** The text output of `spillway status`, for both a folder and a cluster. */
+import type { ReplicationStatus } from "./replication-status.ts";
 import type { ReportedProgress } from "./sidecar-report.ts";
 import type { TierStatus } from "./tier-status.ts";
 import type { CapabilityStatus, DemandStatus } from "./work-status.ts";
@@ -24,14 +25,27 @@ export interface StatusSections {
 /** The result ends in a newline. */
 export function formatStatus({ hosts, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
-    const { name, counts, progress } = demand;
+    const { name, counts, progress, limited, replication } = demand;
+    const isKnown = replication?.state !== "noPrimary";
     return [
       name,
-      ...Object.entries(counts).map(([state, count]) => `${count} ${state}`),
-      formatProviders(demand),
+      ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),
+      isKnown ? formatProviders(demand) : "? providers",
+      ...(replication === undefined ? [] : [formatReplication(replication)]),
+      ...(limited === undefined ? [] : [`${limited.items} held back by ${limited.by.join(", ")}`]),
       ...(progress === undefined ? [] : [formatProgress(progress)]),
     ];
   });
+  const schedules = work.demands.flatMap(({ name, schedules: own = [] }) =>
+    own.map((it) => [
+      `${name}/${it.name}`,
+      `${it.cron} ${it.timeZone}`,
+      `next ${formatTime(it.next)}`,
+      `last ${formatTime(it.last)}`,
+      `${it.added} added`,
+      `${it.skipped} skipped`,
+    ]),
+  );
   const capabilities = work.capabilities.map(({ name, running, slots, ...joined }) => [
     name,
     `${running} of ${slots} slots in use`,
@@ -48,6 +62,7 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
   return [
     ...formatSection(hosts.title, hosts.rows),
     ...formatSection("demands", demands),
+    ...formatSection("schedules", schedules),
     ...formatSection("capabilities", capabilities),
     ...formatSection("tiers", tiers),
     ...(work.problems.length === 0
@@ -64,6 +79,15 @@ function formatProviders({ connectedProviders, desiredProviders }: DemandStatus)
   return connectedProviders > desiredProviders
     ? `${connectedProviders} providers, ${desiredProviders} desired`
     : `${connectedProviders} of ${desiredProviders} providers`;
+}
+
+function formatReplication({ state, primary, backup }: ReplicationStatus): string {
+  if (state === "noPrimary") return "no primary";
+  return `primary ${primary}, ${state === "alone" ? "no backup" : `backup ${backup}`}`;
+}
+
+function formatTime(time: string | undefined): string {
+  return time?.replace(/\.\d+Z$/, "Z") ?? "-";
 }
 
 function formatProgress({ text, ageSeconds }: ReportedProgress): string {

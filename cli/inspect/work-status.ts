@@ -1,5 +1,11 @@
 /** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
 import { type Problem, problem } from "./problem.ts";
+import {
+  replicationOf,
+  replicationProblems,
+  type ReplicationStatus,
+  withQueue,
+} from "./replication-status.ts";
 import type {
   GoodReport,
   ReportedDemand,
@@ -40,6 +46,11 @@ export interface DemandStatus {
   readonly providers: readonly ProviderStatus[];
   /** The progress of the longest-running item that has reported any. */
   readonly progress?: ReportedProgress;
+  /** The ready items that limits or held keys stop now, if there are any. */
+  readonly limited?: ReportedDemand["limited"];
+  readonly schedules?: ReportedDemand["schedules"];
+  /** Only with `durability: Replicated`. */
+  readonly replication?: ReplicationStatus;
 }
 
 /** A capability, summed over its sidecars. */
@@ -69,10 +80,20 @@ export interface WorkStatus {
 /**
  * Sidecars that did not respond are left out.
  * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
+ * @param isReportedElsewhere Leaves out the problems of a Demand's primary and backup.
  */
-export function workStatus(observed: readonly ObservedSidecar[], target: string): WorkStatus {
+export function workStatus(
+  observed: readonly ObservedSidecar[],
+  target: string,
+  isReportedElsewhere: (demand: DemandStatus) => boolean = () => false,
+): WorkStatus {
   const reports = observed.flatMap(({ report }) => (report.ok ? [report] : []));
-  const demands = sumDemands(reports.flatMap((report) => report.demands));
+  const names = new Map(observed.map(({ nodeId, name }) => [nodeId, name]));
+  const byName = new Map(groupByName(reports.flatMap((report) => report.demands)));
+  const demands = [...byName].map(([name, all]) => ({
+    ...sumDemand(name, all),
+    replication: replicationOf(all, (nodeId) => names.get(nodeId) ?? nodeId),
+  }));
   return {
     demands,
     capabilities: sumCapabilities(reports),
@@ -81,10 +102,12 @@ export function workStatus(observed: readonly ObservedSidecar[], target: string)
     ),
     problems: [
       ...demands.flatMap((demand) => {
-        const queues = reports.flatMap((it) =>
-          it.demands.filter(({ name }) => name === demand.name),
-        );
+        const { name, replication } = demand;
+        const all = byName.get(name) ?? [];
+        const queues = withQueue(all);
+        const isShown = replication && all.some(isActive) && !isReportedElsewhere(demand);
         return [
+          ...(isShown === true ? replicationProblems(name, replication) : []),
           ...demandProblems(demand, queues, hasContractMismatch(demand.name, reports)),
           ...keyProblems(demand.name, queues.filter(isActive)),
           // The items of a removed demand cannot be redriven.
@@ -98,30 +121,38 @@ export function workStatus(observed: readonly ObservedSidecar[], target: string)
   };
 }
 
-function sumDemands(list: readonly ReportedDemand[]): DemandStatus[] {
-  return groupByName(list).map(([name, queues]) => {
-    const sum = (of: (queue: ReportedDemand) => number): number =>
-      queues.reduce((total, queue) => total + of(queue), 0);
-    const [progress] = queues
-      .flatMap((queue) => queue.progress ?? [])
-      .sort((left, right) => right.runningSeconds - left.runningSeconds);
-    return {
-      name,
-      counts: {
-        ready: sum(({ counts }) => counts.ready),
-        leased: sum(({ counts }) => counts.leased),
-        delayed: sum(({ counts }) => counts.delayed),
-        done: sum(({ counts }) => counts.done),
-        dead: sum(({ counts }) => counts.dead),
+function sumDemand(name: string, all: readonly ReportedDemand[]): DemandStatus {
+  const queues = withQueue(all);
+  const limited = queues.flatMap((queue) => queue.limited ?? []);
+  const sum = (of: (queue: ReportedDemand) => number): number =>
+    queues.reduce((total, queue) => total + of(queue), 0);
+  const [progress] = queues
+    .flatMap((queue) => queue.progress ?? [])
+    .sort((left, right) => right.runningSeconds - left.runningSeconds);
+  return {
+    name,
+    counts: {
+      ready: sum(({ counts }) => counts.ready),
+      leased: sum(({ counts }) => counts.leased),
+      delayed: sum(({ counts }) => counts.delayed),
+      done: sum(({ counts }) => counts.done),
+      dead: sum(({ counts }) => counts.dead),
+    },
+    oldestReadySeconds: Math.max(0, ...queues.map((queue) => queue.oldestReadySeconds)),
+    desiredProviders: Math.max(...all.map((queue) => queue.desiredProviders)),
+    maxProviders: Math.max(...all.map((queue) => queue.maxProviders)),
+    connectedProviders:
+      queues.length === 0 ? 0 : Math.min(...queues.map((it) => it.providers.length)),
+    providers: sumProviders(queues),
+    progress,
+    ...(limited.length > 0 && {
+      limited: {
+        items: sum((queue) => queue.limited?.items ?? 0),
+        by: [...new Set(limited.flatMap(({ by }) => by))],
       },
-      oldestReadySeconds: Math.max(...queues.map((queue) => queue.oldestReadySeconds)),
-      desiredProviders: Math.max(...queues.map((queue) => queue.desiredProviders)),
-      maxProviders: Math.max(...queues.map((queue) => queue.maxProviders)),
-      connectedProviders: Math.min(...queues.map((queue) => queue.providers.length)),
-      providers: sumProviders(queues),
-      progress,
-    };
-  });
+    }),
+    schedules: queues[0]?.schedules,
+  };
 }
 
 function sumProviders(queues: readonly ReportedDemand[]): ProviderStatus[] {
@@ -179,7 +210,7 @@ function demandProblems(
   const { name, providers, desiredProviders, connectedProviders, counts } = demand;
   const which = queues.length === 1 ? `The Demand ${name}` : `A queue of the Demand ${name}`;
   const problems = removalProblems(name, queues);
-  // A removed demand neither accepts nor grants items, so it needs no providers.
+  // A removed demand needs no providers, and those of a queue without a primary are unknown.
   if (!queues.some(isActive)) return problems;
   if (providers.length === 0) {
     const verb = counts.ready === 1 ? "waits" : "wait";
@@ -204,10 +235,10 @@ function demandProblems(
 function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
   if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
   const text =
-    `Items of the Demand ${name} have idempotency keys or ordering keys, but it has ` +
+    `Items of the Demand ${name} have idempotency, ordering or unique keys, but it has ` +
     `${queues.length} queues, and a key holds only within one of them. The same key at another ` +
     "producer adds a second item, which does not wait for the first. Send each key to the same " +
-    "producer every time, or run one producer";
+    "producer every time, or use a Demand with durability: Replicated";
   return [problem("KEYS_NOT_SHARED", text)];
 }
 
@@ -289,7 +320,8 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
 function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Problem[] {
   if (!one.report.ok) return [];
   const underProvided = one.report.demands.filter(
-    (it) => it.providers.length < it.desiredProviders,
+    ({ providers, desiredProviders, replication }) =>
+      providers.length < desiredProviders && (replication?.role ?? "primary") === "primary",
   );
   return one.report.peers.flatMap(({ id, connected, notConnected }) => {
     const other = all.find(({ nodeId }) => nodeId === id)?.report;

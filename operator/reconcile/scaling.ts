@@ -227,7 +227,7 @@ const scalingLimited: ConditionValue = {
   status: "False",
   reason: "ScalingLimited",
   message:
-    "Items wait, but more replicas would get none of them. Raise maxProviders of the Demand, unless the items wait for their ordering keys or the Demand is paused.",
+    "Items wait, but more replicas would get none of them. Raise maxProviders of the Demand, unless the items wait for their keys or for a limit, or the Demand is paused.",
 };
 
 function progressOf(

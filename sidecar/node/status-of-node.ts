@@ -37,11 +37,12 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
   };
 }
 
-/** The number of unfinished items that are not on a disk, by Demand. */
+/** The number of unfinished items that are neither on a disk nor at a backup, by Demand. */
 export function unsavedItemsOf(node: Node): ReadonlyMap<string, number> {
   const unsaved = new Map<string, number>();
-  for (const { name, exposure } of node.demands.hosts.values()) {
-    if (!exposure.isOnDisk && exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
+  for (const { name, exposure, pod } of node.demands.hosts.values()) {
+    if (exposure.isOnDisk || pod?.view().isRedundant === true) continue;
+    if (exposure.unsavedItems > 0) unsaved.set(name, exposure.unsavedItems);
   }
   return unsaved;
 }

@@ -269,7 +269,7 @@ export class DemandHost implements ChannelHandler {
       ...demandViewOf(snapshot, this.contract.work),
       recent: this.history.recent(this.#components.wallClock.nowEpochMs()),
       ...(backup !== undefined && {
-        copy: { nodeId: backup.nodeId, items: backup.items, isWhole: backup.isComplete },
+        successor: { nodeId: backup.nodeId, items: backup.items },
       }),
       ...(this.pod && { replication: this.pod.view() }),
       ...((this.pod?.isStopping ?? isStopping) && { isEnding: true }),

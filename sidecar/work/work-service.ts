@@ -232,8 +232,8 @@ export interface DemandView {
    * unless it is added again.
    */
   readonly droppedInSeconds?: number;
-  /** The replica at another pod, which can take over the queue. */
-  readonly copy?: { readonly nodeId: string; readonly items: number; readonly isWhole: boolean };
+  /** During a hand-over of `Memory` or `Disk`: the pod that takes over, and its items so far. */
+  readonly successor?: { readonly nodeId: string; readonly items: number };
   /** Only with `durability: Replicated`. */
   readonly replication?: ReplicationView;
   /** The pod is shutting down, and will hand its queue over to another pod. */

@@ -1,4 +1,7 @@
-/** What each durability keeps when a sidecar, a pod, a node or the network is lost. */
+/**
+ * What Memory and Disk keep when a sidecar, a pod, a node or the network is lost.
+ * replicated-queue.test.ts has the third durability.
+ */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
@@ -40,7 +43,7 @@ function statefulSet(): object {
 }
 
 /** Each durability has a namespace, and all suffer each loss together. */
-const queues = (["Memory", "Copy", "Disk"] as const).map((durability) => {
+const queues = (["Memory", "Disk"] as const).map((durability) => {
   const namespace = `losses-${durability.toLowerCase()}`;
   return { durability, namespace, producers: new Producers(namespace), kept: [] as string[] };
 });
@@ -63,7 +66,6 @@ async function filled() {
       const other = victim.name === "asks-0" ? "asks-1" : "asks-0";
       const tickets = await producers.add(victim.name, items);
       expect(tickets).toHaveLength(items);
-      if (durability === "Copy") await eventually(() => demandOf(victim)?.copy?.isWhole, waiting);
       if (durability !== "Memory") queue.kept.push(...tickets);
       return { ...queue, victim, other, tickets };
     }),
@@ -88,7 +90,7 @@ async function expectStates(all: Filled, states: Readonly<Record<string, string>
 }
 
 const lost = "410 QUEUE_LOST";
-const afterLoss = { Memory: lost, Copy: "ready", Disk: "ready" };
+const afterLoss = { Memory: lost, Disk: "ready" };
 
 beforeAll(() => {
   installChart();
@@ -105,7 +107,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", ...queues.map((it) => it.namespace), "--wait=false"]);
 });
 
-describe("Copy and Disk keep their items, and Memory says that they are lost", () => {
+describe("Disk keeps its items, and Memory says that they are lost", () => {
   test("when a sidecar is killed", async () => {
     const all = await filled();
     for (const { victim } of all) signalSidecar(victim, "SIGKILL");
@@ -120,9 +122,8 @@ describe("Copy and Disk keep their items, and Memory says that they are lost", (
       deleteByForce(victim);
     }
     await expectStates(all, afterLoss);
-    const reasons = ["-n", "losses-copy", "get", "events", "-o", "jsonpath={.items[*].reason}"];
-    expect(kubectl(reasons)).toContain("PodLost");
-    const reasonsIn = (namespace: string) => kubectl(reasons.with(1, namespace));
+    const reasonsIn = (namespace: string) =>
+      kubectl(["-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"]);
     await eventually(() => reasonsIn("losses-memory").includes("ItemsLost"), waiting);
     expect(reasonsIn("losses-disk")).not.toContain("ItemsLost");
   });
@@ -144,13 +145,11 @@ test("items of a pod that is cut off are away, not lost, and come back with it",
   await expectStates(all, { ...afterLoss, Memory: "ready" });
 });
 
-test("Copy goes on while a node is lost, and the others when it is back", async () => {
+test("items are away while their node is lost, and come back with it", async () => {
   const all = await filled();
   openedRig().cutNode(farNode());
   try {
-    const copies = all.filter(({ durability }) => durability === "Copy");
-    await expectStates(copies, afterLoss);
-    await expectStates(all, { Memory: "503 QUEUE_AWAY", Copy: "ready", Disk: "503 QUEUE_AWAY" });
+    await expectStates(all, { Memory: "503 QUEUE_AWAY", Disk: "503 QUEUE_AWAY" });
   } finally {
     openedRig().joinNode(farNode());
   }

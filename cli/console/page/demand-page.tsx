@@ -7,6 +7,7 @@ import { demandNumbers, OldestWait } from "./demand-numbers.tsx";
 import { countOf, formatDuration, formatNumber, formatRate } from "./format.ts";
 import { Empty, Facts, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
+import { Limited, ReplicatedQueue, Schedules } from "./replicated-queue.tsx";
 import { type Column, Table } from "./table.tsx";
 import { Meter, None, Time, Value } from "./values.tsx";
 import { WorkerTable } from "./workers-page.tsx";
@@ -67,9 +68,9 @@ const queueColumns: readonly Column<QueueRow>[] = [
   },
   { title: "Workers", kind: "number", cell: (row) => <Value of={row.workers} /> },
   {
-    title: "Backup",
-    cell: ({ backup, waiting }) => {
-      if (backup !== undefined) return `${backup.pod}, ${countOf(backup.items, "item")}`;
+    title: "Hands over to",
+    cell: ({ successor, waiting }) => {
+      if (successor !== undefined) return `${successor.pod}, ${countOf(successor.items, "item")}`;
       return waiting === null ? <Value of={null} /> : <None />;
     },
   },
@@ -85,7 +86,9 @@ export function DemandPage({ name }: { readonly name: string }) {
             isLarge
             of={demandNumbers.map(({ title, cell }) => [title, cell(detail.demand)])}
           />
+          <Limited {...detail} />
           <OtherProblems {...detail} />
+          <Schedules {...detail} />
           <Section
             title="Dead items by error"
             aside={<Link href={paths.items({ demand: name })}>All its items</Link>}
@@ -98,17 +101,27 @@ export function DemandPage({ name }: { readonly name: string }) {
           <Section title="Workers">
             <WorkerTable {...detail} />
           </Section>
-          <Section title="Queues">
-            {detail.queues.length === 0 ? (
-              <Empty title="It has no queue">No running pod matches its selector.</Empty>
-            ) : (
-              <Table label="Queues" columns={queueColumns} rows={detail.queues} keyOf={podOf} />
-            )}
-          </Section>
+          {detail.replication === undefined ? (
+            <Queues {...detail} />
+          ) : (
+            <ReplicatedQueue {...detail.replication} />
+          )}
           <Settings {...detail} />
         </>
       )}
     </Page>
+  );
+}
+
+function Queues({ queues }: DemandDetail) {
+  return (
+    <Section title="Queues">
+      {queues.length === 0 ? (
+        <Empty title="It has no queue">No running pod matches its selector.</Empty>
+      ) : (
+        <Table label="Queues" columns={queueColumns} rows={queues} keyOf={podOf} />
+      )}
+    </Section>
   );
 }
 

@@ -59,6 +59,8 @@ function Details({ item, nowMs }: { readonly item: Item; readonly nowMs: number 
           ["Priority", item.priority],
           ["Idempotency key", keyLink(item.idempotencyKey)],
           ["Ordering key", keyLink(item.orderingKey)],
+          ...(item.fairnessKey ? [["Fairness key", keyLink(item.fairnessKey)] as const] : []),
+          ...(item.uniqueKey ? [["Unique key", keyLink(item.uniqueKey)] as const] : []),
         ]}
       />
       <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>

@@ -228,8 +228,8 @@ function itemColumns(nowMs: number): readonly Column<ItemRow>[] {
     { title: "Demand", cell: ({ demand }) => demand },
     {
       title: "Key",
-      cell: ({ idempotencyKey, orderingKey }) => {
-        const key = idempotencyKey ?? orderingKey;
+      cell: ({ idempotencyKey, orderingKey, uniqueKey, fairnessKey }) => {
+        const key = idempotencyKey ?? orderingKey ?? uniqueKey ?? fairnessKey;
         if (key === undefined) return <None />;
         return (
           <span class="clip short" title={key}>

@@ -297,10 +297,11 @@ export class DemandQueue {
     return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
   }
 
-  /** The memory of open requests and fairness keys, and of ended items and retained keys. */
+  /** The memory of open requests and their keys, and of ended items and retained keys. */
   get bytes(): { readonly open: number; readonly ended: number } {
-    const { pendingBytes, endedBytes, limiter } = this.#state.store;
-    return { open: pendingBytes + limiter.sizeBytes, ended: endedBytes };
+    const { pendingBytes, endedBytes, limiter, ready } = this.#state.store;
+    const keyBytes = limiter.sizeBytes + ready.uniqueKeys.sizeBytes;
+    return { open: pendingBytes + keyBytes, ended: endedBytes };
   }
 
   /** The sequence of the item that was adopted with this ticket, while it is retained. */

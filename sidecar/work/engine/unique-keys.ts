@@ -13,9 +13,17 @@ import type { Item } from "./item.ts";
 /** However often an item is replaced, it is ready after this many delays. */
 const maxDelays = 10;
 
+/** The memory of an item's place in a line, besides its key. */
+const entryOverheadBytes = 128;
+
 export class UniqueKeys {
   /** No line is empty. */
   readonly #lines = new ChurnMap<string, readonly Item[]>();
+  #sizeBytes = 0;
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
 
   /** The open item of the key that runs first. */
   first(key: string | undefined): Item | undefined {
@@ -30,12 +38,15 @@ export class UniqueKeys {
 
   join(item: Item): void {
     const key = item.uniqueKey;
-    if (key !== undefined) this.#lines.set(key, (this.#lines.get(key) ?? []).concat(item));
+    if (key === undefined) return;
+    this.#lines.set(key, (this.#lines.get(key) ?? []).concat(item));
+    this.#sizeBytes += entryOverheadBytes + 2 * key.length;
   }
 
   leave(item: Item): void {
     const key = item.uniqueKey;
     if (key === undefined) return;
+    this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
     const rest = this.#lines.get(key)?.filter((it) => it !== item) ?? [];
     if (rest.length === 0) this.#lines.delete(key);
     else this.#lines.set(key, rest);

@@ -90,14 +90,13 @@ const demandSchema = {
         "The Demand was removed, or no longer selects this program. Its queue has stopped. Its " +
         "items are deleted after this time, unless the manifest is back before.",
     },
-    copy: {
+    successor: {
       type: "object",
       description:
-        "The copy in another pod, which can continue the queue: how many items it has, and " +
-        "whether every acknowledged item would survive the loss of this pod. That includes the " +
-        "items of a lost pod that this one takes over.",
-      required: ["nodeId", "items", "isWhole"],
-      properties: { nodeId: text, items: number, isWhole: { type: "boolean" } },
+        "While this pod hands its own queue over: the pod that takes it, and how many items that " +
+        "one has so far.",
+      required: ["nodeId", "items"],
+      properties: { nodeId: text, items: number },
     },
     replication: {
       type: "object",

@@ -83,6 +83,15 @@ async function brokenFolder(): Promise<FolderContent> {
     it.spec.contract.response = "images.v1.Unused";
     it.spec.selector.matchLabels.app = "forgetful";
   });
+  const lonely = unused("lonely", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.queue = { durability: "Replicated" };
+  });
+  const headless = unused("headless", (it) => {
+    lonely(it);
+    it.metadata.name = "headless";
+    it.spec.queue.dedicated = {};
+  });
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {
     named("huge")(it);
@@ -107,6 +116,8 @@ async function brokenFolder(): Promise<FolderContent> {
       "closed.yaml": stringify(closed),
       "selectless.yaml": stringify(selectless),
       "vanished.yaml": stringify(vanished),
+      "lonely.yaml": stringify(demandManifest(lonely)),
+      "headless.yaml": stringify(demandManifest(headless)),
       "keyed.yaml": stringify(demandManifest(keyed)),
       "forgetful.yaml": stringify(demandManifest(forgetful)),
       "dropping.yaml": stringify(demandManifest(dropping)),
@@ -242,10 +253,12 @@ beforeAll(async () => {
   await forget();
   await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
   await estrange("stranger-0");
-  const hanging = up.sidecarPidOf("hangs-0");
-  process.kill(hanging, "SIGSTOP");
-  // A stopped process does not notice that `up` has ended.
-  atEnd(async () => void process.kill(hanging, "SIGCONT"));
+  const hanging = ["hangs-0", "headless.queue-0", "headless.queue-1"];
+  for (const pid of hanging.map((name) => up.sidecarPidOf(name))) {
+    process.kill(pid, "SIGSTOP");
+    // A stopped process does not notice that `up` has ended.
+    atEnd(async () => void process.kill(pid, "SIGCONT"));
+  }
 });
 
 afterAll(async () => {

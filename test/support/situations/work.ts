@@ -129,10 +129,34 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "keyed",
-    what: "Items have idempotency keys or ordering keys, and the Demand has several pods. A key holds only within one pod's queue, so work may be done twice or out of order.",
+    what: "Items have idempotency, ordering or unique keys, and each pod of the Demand has its own queue. A key holds only within one pod's queue, so work may be done twice or out of order.",
     says: { status: ["KEYS_NOT_SHARED", "a key holds only within one of them"] },
-    next: "Send each key to the same pod every time, or run one pod. If you already do, ignore the warning.",
+    next: "Use a Demand with `durability: Replicated`, or send each key to the same pod every time. If you already do, ignore the warning.",
     made: "folder",
+  },
+  {
+    name: "lonely",
+    what: "A replicated queue under `spillway up` has no backup. It works, but would be lost with its primary.",
+    says: { status: ["NO_BACKUP", "would be lost with its primary"] },
+    next: "Run two replicas or more, or use `queue.dedicated`.",
+    made: "folder",
+  },
+  {
+    name: "headless",
+    what: "No sidecar reports as the primary of a replicated queue. Adds wait, and then fail with `QUEUE_AWAY`.",
+    says: { status: ["NO_PRIMARY", "has no primary, so adds wait"] },
+    next: "A backup takes over within seconds. If none does, check that the operator or `spillway up` runs.",
+    made: "folder",
+  },
+  {
+    name: "unconfirmed",
+    what: "The backup of a replicated queue is silent, and the primary gets no new term. Nothing moves.",
+    says: { status: ["QUEUE_STALLED", "stands still"] },
+    next: "Start the operator. The primary then goes on alone, and fills a new backup.",
+    made: {
+      file: "test/unit/cli/up/folder-status.test.ts",
+      test: "a replicated queue without its pair is a problem",
+    },
   },
   {
     name: "overflowing",
@@ -300,7 +324,7 @@ const scaling: readonly Situation[] = [
     name: "scaling-limited",
     what: "Items wait, and the target is not scaled up, because more workers would get none.",
     says: { condition: "Progressing=False ScalingLimited" },
-    next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys.",
+    next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that, or leave it.",
     made: {
       file: "test/unit/operator/reconcile/capability.test.ts",
       test: "grows no further than the queues admit providers, and says so",

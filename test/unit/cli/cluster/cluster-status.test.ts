@@ -130,8 +130,8 @@ test("sums of the sidecars that answered, with the conditions of the resource", 
 
 test("a pod that is ending says where its items are, and which ones would be lost", () => {
   const counts = { ...none, ready: 7_999, done: 1 };
-  const told = (copy?: object) => {
-    const demands = [{ ...busyDemand, counts, isEnding: true, copy }];
+  const told = (successor?: object) => {
+    const demands = [{ ...busyDemand, counts, isEnding: true, successor }];
     const pods = [pod("web-1", { report: report({ demands }) }), pod("web-3")];
     return formatStatus(clusterSections(clusterStatus(observed({ pods }))));
   };

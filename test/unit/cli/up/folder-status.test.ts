@@ -429,3 +429,49 @@ test("more providers than desired are not shown as a share of them", () => {
   expect(textOf(1)).toContain("2 providers, 1 desired");
   expect(textOf(2)).toContain("2 of 2 providers");
 });
+
+/** The pods a, b and c of a replicated queue. Only a primary has providers. */
+function replicated(...views: [replication: object, more?: object][]) {
+  const pods = views.map(([replication, more], index) =>
+    observed("abc"[index] ?? "", { demands: [demand({ providers: [], replication, ...more })] }),
+  );
+  const status = folderStatus(record, pods);
+  return { ...status, text: formatStatus(folderSections(status)) };
+}
+
+const pair = { term: 2, primary: "a-0.abc", backup: "b-0.abc" };
+const served = { counts: { ...none, ready: 7 }, providers: [{ id: "p", leased: 0, credit: 1 }] };
+
+test("a replicated queue has the numbers of its primary, and forwarders are no problem", () => {
+  const limited = { items: 5, by: ["rateLimit.demand"] };
+  const times = { added: 3, skipped: 1, next: "2027-01-02T00:00:00.000Z" };
+  const schedules = [{ name: "nightly", cron: "@daily", timeZone: "UTC", ...times }];
+  const { text, problems } = replicated(
+    [
+      { ...pair, role: "primary", isRedundant: true },
+      { ...served, limited, schedules, usesKeys: true },
+    ],
+    [{ ...pair, role: "backup" }],
+    // It has not heard that it was replaced.
+    [{ term: 1, primary: "c-0.abc", role: "primary" }, served],
+  );
+  expect(problems).toEqual([]);
+  expect(text).toMatch(
+    /7 ready .* 1 of 1 providers {2}primary a-0, backup b-0 {2}5 held back by rateLimit.demand\n/,
+  );
+  expect(text).toContain(
+    "thumbs/nightly  @daily UTC  next 2027-01-02T00:00:00Z  last -  3 added  1 skipped",
+  );
+});
+
+test.each([
+  ["NO_BACKUP", "would be lost with its primary", { ...pair, role: "primary", backup: undefined }],
+  ["QUEUE_STALLED", "stands still", { ...pair, role: "primary", isStalled: true }],
+  ["NO_PRIMARY", "has no primary, so adds wait", { role: "forwarder" }],
+  ["NO_PRIMARY", "x does not report as one", { ...pair, role: "backup", primary: "x" }],
+])("a replicated queue without its pair is a problem: %s, %s", (code, words, view) => {
+  const { problemCodes, problems, text } = replicated([view, served]);
+  expect(problemCodes).toEqual([code]);
+  expect(problems[0]).toContain(words);
+  expect(text).toContain(code === "NO_PRIMARY" ? "? ready" : "7 ready");
+});

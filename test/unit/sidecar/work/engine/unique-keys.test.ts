@@ -73,7 +73,7 @@ test("a replacement is recorded, with its deadline, and can end a delay", () => 
   rig.add({ uniqueKey: "x", deadlineMs: 5_000 }, Uint8Array.of(7, 7));
   expect([...rig.queue.takeChanges()]).toEqual([1]);
   expect(rig.queue.record(1, rig.nowMs)).toMatchObject({ state: "ready", deadlineInMs: 5_000 });
-  expect(rig.queue.bytes.open).toBe(2);
+  expect(rig.queue.snapshot(rig.nowMs).pendingBytes).toBe(2);
 });
 
 test("a full queue accepts a replacement, but not beyond maxBytes", () => {

@@ -1,0 +1,65 @@
+/** The parts of a Demand's page for its one queue, its limits and its schedules. */
+import type { DemandDetail, ReplicationRow, ScheduleRow } from "../api.ts";
+import { Link, paths } from "./address.tsx";
+import { countOf } from "./format.ts";
+import { Facts, Section } from "./layout.tsx";
+import { type Column, Table } from "./table.tsx";
+import { None, Time, Value } from "./values.tsx";
+
+const states = {
+  redundant: { tone: "done", text: "Redundant" },
+  alone: { tone: "delayed", text: "No backup" },
+  stalled: { tone: "dead", text: "Stalled" },
+  noPrimary: { tone: "dead", text: "No primary" },
+} as const;
+
+export function ReplicatedQueue({ state, primary, backup, term, forwarders }: ReplicationRow) {
+  return (
+    <Section title="Queue">
+      <Facts
+        of={[
+          ["State", <span class={`badge ${states[state].tone}`}>{states[state].text}</span>],
+          ["Primary", primary ?? <None />],
+          ["Backup", backup ?? <None />],
+          ["Pods that forward", forwarders],
+          ["Term", term ?? <None />],
+        ]}
+      />
+    </Section>
+  );
+}
+
+export function Limited({ limited }: DemandDetail) {
+  if (limited === undefined) return null;
+  return (
+    <p class="footnote">
+      Limits hold back {countOf(limited.items, "waiting item")}:{" "}
+      <code>{limited.by.join(", ")}</code>
+    </p>
+  );
+}
+
+export function Schedules({ schedules, readAtMs }: DemandDetail) {
+  if (schedules.length === 0) return null;
+  const time = (at: string | undefined) =>
+    at === undefined ? <None /> : <Time atMs={Date.parse(at)} nowMs={readAtMs} />;
+  const columns: readonly Column<ScheduleRow>[] = [
+    { title: "Name", cell: ({ name }) => <span class="name">{name}</span> },
+    { title: "Times", cell: ({ cron }) => <code>{cron}</code> },
+    { title: "Time zone", cell: ({ timeZone }) => timeZone },
+    { title: "Next", kind: "number", cell: ({ next }) => time(next) },
+    { title: "Last", kind: "number", cell: ({ last }) => time(last) },
+    { title: "Added", kind: "number", cell: ({ added }) => <Value of={added} /> },
+    { title: "Skipped", kind: "number", cell: ({ skipped }) => <Value of={skipped} /> },
+    {
+      title: "Latest item",
+      cell: ({ ticket }) =>
+        ticket === undefined ? <None /> : <Link href={paths.item(ticket)}>Open</Link>,
+    },
+  ];
+  return (
+    <Section title="Schedules">
+      <Table label="Schedules" columns={columns} rows={schedules} keyOf={({ name }) => name} />
+    </Section>
+  );
+}

@@ -1,0 +1,83 @@
+/** What the pods of a Demand with `durability: Replicated` report of their one queue. No I/O. */
+import { type Problem, problem } from "./problem.ts";
+import type { ReportedDemand } from "./sidecar-report.ts";
+
+/** The newest term that a pod knows. */
+export interface ReplicationStatus {
+  /** Absent, like `primary`, if no pod knows one. */
+  readonly term?: number;
+  /** The name of its pod, or its node id if that pod was not asked. */
+  readonly primary?: string;
+  readonly backup?: string;
+  /**
+   * - `redundant`: the backup has every acknowledged change.
+   * - `alone`: the queue works, and would be lost with its primary.
+   * - `stalled`: nothing moves, because the backup does not confirm.
+   * - `noPrimary`: no primary has reported, so the Demand's numbers are unknown.
+   */
+  readonly state: "redundant" | "alone" | "stalled" | "noPrimary";
+}
+
+type Reported = Pick<ReportedDemand, "replication">;
+
+function newestOf(reports: readonly Reported[]): ReportedDemand["replication"] {
+  const views = reports.flatMap(({ replication }) => replication ?? []);
+  return views.sort((left, right) => (right.term ?? 0) - (left.term ?? 0))[0];
+}
+
+/**
+ * Picks the reports of one Demand that have a queue's numbers. A backup and a forwarder have none,
+ * and those of a primary that has not heard of its successor are stale.
+ */
+export function withQueue<T extends Reported>(reports: readonly T[]): T[] {
+  const primary = newestOf(reports)?.primary;
+  return reports.filter(
+    ({ replication: it }) => it === undefined || (it.role === "primary" && it.primary === primary),
+  );
+}
+
+/**
+ * @param reports Those of one Demand.
+ * @returns Undefined if it is not replicated.
+ */
+export function replicationOf(
+  reports: readonly Reported[],
+  nameOf: (nodeId: string) => string,
+): ReplicationStatus | undefined {
+  const newest = newestOf(reports);
+  if (newest === undefined) return undefined;
+  const own = newestOf(withQueue(reports));
+  const { term, primary, backup } = own ?? newest;
+  const working = own?.isRedundant === true ? "redundant" : "alone";
+  return {
+    term,
+    primary: primary && nameOf(primary),
+    backup: backup && nameOf(backup),
+    state: own === undefined ? "noPrimary" : own.isStalled === true ? "stalled" : working,
+  };
+}
+
+export function replicationProblems(name: string, status: ReplicationStatus): Problem[] {
+  const { state, primary, backup = "" } = status;
+  const queue = `The queue of the Demand ${name}`;
+  const authority = "check that the operator or spillway up runs";
+  if (state === "noPrimary") {
+    const why =
+      primary === undefined
+        ? "none has been chosen. Start a pod that is not part of a Job, and"
+        : `${primary} does not report as one. A backup takes over in seconds. If none does,`;
+    return [problem("NO_PRIMARY", `${queue} has no primary, so adds wait: ${why} ${authority}`)];
+  }
+  if (state === "stalled") {
+    const text =
+      `${queue} stands still, because its backup ${backup} does not confirm. The primary needs a ` +
+      `new term to go on alone, so ${authority}`;
+    return [problem("QUEUE_STALLED", text)];
+  }
+  if (state === "redundant") return [];
+  const text =
+    `${queue} has no backup, and would be lost with its primary ${primary}. Start a second pod ` +
+    "that is not part of a Job. If one runs, check that the two reach each other and have free " +
+    "memory";
+  return [problem("NO_BACKUP", text)];
+}

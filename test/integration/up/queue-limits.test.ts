@@ -1,0 +1,92 @@
+/** Limits and schedules of a replicated queue, as a user of `spillway up` sees them. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { stringify } from "yaml";
+import { eventually } from "../../support/eventually.ts";
+import { writeFolder } from "../../support/example-folder.ts";
+import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
+import { freePort, runCli, startFolder } from "../../support/running-folder.ts";
+import { socketCall } from "../../support/socket-client.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+const program = `import { createServer } from "node:http";
+createServer((request, response) => response.end()).listen(Number(process.env.PORT), "127.0.0.1");
+`;
+
+const demand = demandManifest(({ spec }) => {
+  spec.queue = { durability: "Replicated", maxItemsPerKey: 2 };
+  spec.maxRunning = { perKey: 1 };
+  spec.lease = { duration: "1h" };
+  spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
+});
+
+test("a limit holds for the adds of all pods, and every pod, status and metrics show it", async () => {
+  const port = await freePort();
+  const command = ["node", "program.mjs"];
+  const folder = writeFolder(temporaryFolder(), {
+    demand,
+    capability: capabilityManifest(({ metadata, spec }) => {
+      metadata.name = "thumbnails";
+      spec.concurrency = 4;
+    }),
+    apps: [
+      { name: "web", labels: { app: "web" }, command, port, replicas: 3 },
+      { name: "worker", labels: { app: "worker" }, command, port: await freePort() },
+    ],
+    files: { "program.mjs": program },
+  });
+  const running = await startFolder(folder, port);
+  onTestFinished(() => running.remove());
+  const sidecars = running.status().programs.map(({ sidecar }) => sidecar);
+  const call = async (at: number, path: string, body?: Json, more = {}): Promise<Json> => {
+    const headers = { "content-type": "application/json", ...more };
+    const post = body && { method: "POST", headers, body: JSON.stringify(body) };
+    return JSON.parse((await socketCall(sidecars[at]?.socketPath ?? "", { path, ...post })).text);
+  };
+  const add = (at: number) =>
+    call(at, "/v1/demands/thumbnails/items", {}, { "spillway-fairness-key": "tenant" });
+  await add(0);
+  const { ticket } = await add(1);
+  expect(await add(2)).toMatchObject({ code: "QUEUE_FULL" });
+  const pulled = await call(3, "/v1/capabilities/thumbnails/pull", { max: 4, wait: "60s" });
+  expect(pulled.items).toHaveLength(1);
+
+  const next = expect.stringMatching(/-02-29T03:00:00/);
+  for (const at of [0, 1, 2]) {
+    const { reasons } = await call(at, `/v1/items/${ticket}/explain`);
+    expect(reasons[0]).toMatchObject({ code: "MAX_RUNNING", facts: { scope: "perKey", limit: 1 } });
+    expect(await call(at, "/v1/demands/thumbnails")).toMatchObject({
+      maxProviders: 1_000,
+      limited: { items: 1, by: ["maxRunning.perKey"] },
+      schedules: [{ name: "leap", timeZone: "Asia/Tokyo", added: 0, skipped: 0, next }],
+    });
+  }
+  const status = await eventually(() => {
+    const { stdout } = runCli(["status", folder]);
+    expect(stdout).toContain("no problems");
+    return stdout;
+  });
+  expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perKey/);
+  const scrapes = sidecars.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text());
+  const metrics = (await Promise.all(scrapes)).join("");
+  expect(metrics.match(/^spillway_(demand_limited_items|schedule_times)\b.*/gm)).toEqual([
+    'spillway_demand_limited_items{demand="thumbnails"} 1',
+    'spillway_schedule_times{demand="thumbnails",schedule="leap",result="added"} 0',
+    'spillway_schedule_times{demand="thumbnails",schedule="leap",result="skipped"} 0',
+  ]);
+
+  writeFileSync(join(folder, "demand.yaml"), stringify(demandManifest()));
+  const refusal = "spec.queue.durability cannot be changed to or from Replicated";
+  await eventually(() => running.output().includes(refusal), { what: "the refusal" });
+
+  // The next primary knows the running item, and nothing is reported as lost.
+  const primary = Number(/primary web-(\d)/.exec(status)?.[1]);
+  process.kill(sidecars[primary]?.pid ?? NaN, "SIGKILL");
+  const after = await eventually(() => {
+    const { stdout } = runCli(["status", folder]);
+    expect(stdout).toMatch(new RegExp(`primary web-[^${primary}].* 1 held back by maxRunning`));
+    return stdout;
+  });
+  expect(after + running.output()).not.toContain("lost about");
+});
