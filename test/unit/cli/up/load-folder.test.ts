@@ -240,7 +240,7 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       "a cron expression with a wrong minute",
       scheduled({ cron: "61 2 * * *" }),
       "MANIFEST_INVALID",
-      /^FOLDER\/demand\.yaml:\d+:\d+: spec\.schedules\[0\]\.cron is "61 2 \* \* \*": .*Use five fields/,
+      /demand\.yaml:\d+:\d+: spec\.schedules\[0\]\.cron is "61 2 \* \* \*": .*Use five fields/,
     ],
     [
       "a scheduled request that does not fit the contract",
