@@ -35,6 +35,8 @@ export const conditionReasons = {
     "A replicated queue has no backup, and would be lost with its primary. It needs a second pod that is not part of a Job, keeps running, and has free memory.",
   BackupNotConfirming:
     "The backup of a replicated queue does not confirm changes. The primary waits for it, and replaces it after a few seconds. If it stays like this, look at the network between the pods in `status.term`.",
+  BackupOnSameNode:
+    "The primary and the backup of a replicated queue share a node, although a pod of the Demand runs on another one. The primary moves the backup there. If it stays like this, that pod cannot be reached or has no free memory.",
   ReliefPodsStuck:
     "Relief pods are still terminating a minute after their grace period, usually because their node is dead. The operator does not replace them, because they have claims or another relief pod is missing too. Switch their nodes off, then run the command in the message.",
   TooFewMachines:

@@ -445,7 +445,7 @@ function describeCondition({ type, status, reason }: Condition): string | undefi
       // A small cluster is not a problem. `shared-nodes.ts` reports pods that could be spread.
       return status === "True" || reason === "TooFewMachines"
         ? undefined
-        : "would lose data if a pod were lost";
+        : `would lose data if a ${reason === "BackupOnSameNode" ? "node" : "pod"} were lost`;
     default:
       return undefined;
   }

@@ -86,7 +86,7 @@ export class TermLoop {
   /** @returns undefined unless the Demand has durability Replicated. */
   observedOf({ metadata, cachedSpec, term }: CachedDemand): ObservedTerm | undefined {
     if (cachedSpec?.summary?.isReplicated !== true) return undefined;
-    const unreviewed = { term, ended: [], eligiblePods: 1, loss: undefined };
+    const unreviewed = { term, ended: [], eligiblePods: 1, sharesNode: false, loss: undefined };
     return this.#queues.get(metadata.uid)?.observed ?? unreviewed;
   }
 
@@ -243,11 +243,21 @@ export class TermLoop {
       );
     });
     const eligiblePods = queue.pods.filter(({ canKeep }) => canKeep).length;
-    const observed = { term: queue.stored.term, ended, eligiblePods, loss: queue.loss };
+    const sharesNode = notice !== undefined && isNeedlesslyTogether(notice);
+    const observed = { term: queue.stored.term, ended, eligiblePods, sharesNode, loss: queue.loss };
     if (deepEqual(observed, queue.observed)) return;
     queue.observed = observed;
     onChange(demand);
   }
+}
+
+function isNeedlesslyTogether({ term, pods }: TermNotice): boolean {
+  const [primary, backup] = [term.primary, term.backup].map(
+    (member) => pods.find(({ nodeId }) => nodeId === member?.nodeId)?.host,
+  );
+  const isApart = ({ canKeep, state, host }: DemandPod) =>
+    canKeep && state === "running" && host !== primary;
+  return primary === backup && pods.some(isApart);
 }
 
 function membersOf({ stored: { term } }: Queue): StoredTerm["primary"][] {

@@ -58,7 +58,9 @@ export class TermStore {
       try {
         const patch = { metadata: { resourceVersion }, status };
         const written = await this.#client.patch(demands, locator, { ...options, patch, signal });
-        return versionOf(transformDemand(written, demand));
+        const stored = versionOf(transformDemand(written, demand));
+        if (stored.term !== undefined) return stored;
+        throw new Error("the API server has dropped status.term. Upgrade the CRD of Demands");
       } catch (error) {
         const code = error instanceof ApiError ? error.code : undefined;
         if (code === "NOT_FOUND") return undefined;

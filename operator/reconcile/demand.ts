@@ -14,7 +14,7 @@ import type {
   SelectedPod,
   Supply,
 } from "./observed.ts";
-import { type HandOverQueue, replicatedQueueOf } from "./replicated-demand.ts";
+import { type ReplicatedQueue, replicatedQueueOf } from "./replicated-demand.ts";
 import { createReconciler } from "./served.ts";
 import { asExpected, notApplied, rollingOut, sidecarsMissing } from "./sidecar-conditions.ts";
 import type { Survey } from "./survey.ts";
@@ -75,7 +75,7 @@ function replicatedOf({ replication, pods }: ObservedDemand, nowMs: number) {
 /** The pods whose reports describe a queue. */
 function queuePods(
   { fresh }: Survey<QueueReport>,
-  replicated: HandOverQueue | undefined,
+  replicated: ReplicatedQueue | undefined,
 ): readonly SelectedPod<QueueReport>[] {
   if (replicated === undefined) return fresh;
   return replicated.primary === undefined ? [] : [replicated.primary];
@@ -152,7 +152,7 @@ interface ConditionInput {
   readonly paused: boolean;
   readonly selector: Selector;
   readonly supply: Supply;
-  readonly replicated: HandOverQueue | undefined;
+  readonly replicated: ReplicatedQueue | undefined;
   readonly nowMs: number;
 }
 

@@ -48,6 +48,8 @@ export interface ObservedTerm {
   readonly ended: readonly ("primary" | "backup")[];
   /** The number of living pods that may keep the queue. */
   readonly eligiblePods: number;
+  /** Primary and backup share a node, although such a pod runs on another one. */
+  readonly sharesNode: boolean;
   /** The last loss of unfinished items that this leader has seen. */
   readonly loss: ItemLoss | undefined;
 }

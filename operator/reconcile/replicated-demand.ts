@@ -6,7 +6,7 @@ import type { ObservedTerm, QueueReport, SelectedPod } from "./observed.ts";
 import type { ReconcileEvent } from "./outcome.ts";
 import { isFresh } from "./survey.ts";
 
-export interface HandOverQueue {
+export interface ReplicatedQueue {
   /** The primary, once it has reported in this role. Only its counts mean anything. */
   readonly primary: SelectedPod<QueueReport> | undefined;
   /** Why nothing can be added or done. */
@@ -19,7 +19,7 @@ export function replicatedQueueOf(
   observed: ObservedTerm,
   pods: readonly SelectedPod<QueueReport>[],
   nowMs: number,
-): HandOverQueue {
+): ReplicatedQueue {
   const { term, ended, eligiblePods } = observed;
   const selected = pods.find(({ pod }) => pod.uid === term?.primary.uid);
   const report = ended.includes("primary") ? undefined : selected?.report;
@@ -33,7 +33,8 @@ export function replicatedQueueOf(
     if (term.backup === undefined) return eligiblePods < 2 ? noSecondPod : noBackupYet;
     if (!report.connected) return primarySilent;
     const isConfirmed = role?.term === term.number && role.isRedundant;
-    return isConfirmed && !ended.includes("backup") ? confirmed : notConfirming;
+    if (!isConfirmed || ended.includes("backup")) return notConfirming;
+    return observed.sharesNode ? onSameNode : confirmed;
   };
   return { primary, outage: undefined, redundant: redundant() };
 }
@@ -76,6 +77,13 @@ const notConfirming: ConditionValue = {
   status: "False",
   reason: "BackupNotConfirming",
   message: "The primary does not report that the backup in status.term confirms its changes.",
+};
+
+const onSameNode: ConditionValue = {
+  status: "False",
+  reason: "BackupOnSameNode",
+  message:
+    "The backup is on the primary's node. The primary is moving it to a pod on another node.",
 };
 
 const confirmed: ConditionValue = {

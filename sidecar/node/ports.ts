@@ -7,12 +7,7 @@ import type { ReplicationView, WorkService } from "../work/work-service.ts";
 import type { TierResource, TierState } from "../sessions/tier-state.ts";
 import type { WorkResources } from "../work/work-resource.ts";
 import type { MulticastStatus } from "../peers/multicast-status.ts";
-import type {
-  BackupState,
-  CapabilitySnapshot,
-  DemandSnapshot,
-  QueueExposure,
-} from "../work/engine/index.ts";
+import type { CapabilitySnapshot, DemandSnapshot, QueueExposure } from "../work/engine/index.ts";
 
 export type { CapabilitySnapshot };
 
@@ -59,8 +54,6 @@ export interface BoundPeerAddress {
 }
 
 export interface DemandStatus extends DemandSnapshot, QueueExposure {
-  /** The replica at another pod, which can take over the queue. */
-  readonly backup: BackupState | undefined;
   /** Only with `durability: Replicated`. At other pods than the primary, all numbers are 0. */
   readonly replication?: ReplicationView | undefined;
 }

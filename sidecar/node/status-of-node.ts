@@ -22,7 +22,6 @@ export function nodeStatus(node: Node, inputs: StatusInputs): NodeStatus {
     demands: [...node.demands.hosts.values()].map((host) => ({
       ...host.snapshot(),
       ...host.exposure,
-      backup: host.backup,
       replication: host.pod?.view(),
     })),
     capabilities: [...node.capabilities.hosts.values()].map((host) => host.snapshot()),

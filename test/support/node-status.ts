@@ -29,7 +29,6 @@ export function demandStatus(
     unsavedItems: 0,
     isOnDisk: false,
     takenOver: [],
-    backup: undefined,
   };
   return reported as DemandStatus;
 }

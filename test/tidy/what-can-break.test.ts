@@ -21,6 +21,8 @@ const harmless: ReadonlySet<ConditionReason> = new Set([
   ] as const),
   // Fronts use the other relays, or connect to the relief pods.
   "RelaysMissing",
+  // The primary replaces such a backup, or goes on alone.
+  ...(["BackupNotConfirming", "BackupOnSameNode"] as const),
   // Where multicast is not heard, peers come from the operator.
   ...(["MulticastHeard", "MulticastSameNode", "MulticastPartial", "MulticastSilent"] as const),
   ...(["MulticastNoInterface", "MulticastOff", "MulticastUnknown"] as const),

@@ -174,7 +174,7 @@ export class Primary {
   }
 
   /**
-   * Looks for a backup if the present one is silent, stopping or missing.
+   * Looks for a backup if the present one is silent, stopping, missing, or on this host.
    * @returns the backup that the next term should have, or undefined if this term is right.
    */
   reviewBackups(nowMs: number): { readonly backup: Member | undefined } | undefined {
@@ -184,7 +184,11 @@ export class Primary {
       if (isSilent(stream, nowMs)) this.#restsUntilMs.set(stream.peer.nodeId, nowMs + restMs);
     }
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
-    const good = this.#streams.find(isGood) ?? this.#fillAnother(nowMs);
+    const first = this.#streams.find(isGood);
+    const better = this.#sharesHost(first)
+      ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillAnother(nowMs, true))
+      : undefined;
+    const good = better ?? first ?? this.#fillAnother(nowMs, false);
     if (good?.phase.name === "complete") good.propose(this.#term.number);
     const needed = this.#streams.filter((it) => it.isNeeded);
     if (good?.isNeeded === true) {
@@ -220,8 +224,15 @@ export class Primary {
     return tick;
   }
 
+  /** Whether this is the term's backup, and the loss of one host would needlessly take both. */
+  #sharesHost(stream: BackupStream | undefined): boolean {
+    const witnesses = this.#witnesses;
+    if (stream?.phase.name !== "named" || !witnesses.spansHosts) return false;
+    return witnesses.hostOf(stream.peer.nodeId) === witnesses.hostOf(this.#term.primary.nodeId);
+  }
+
   /** Prefers a pod on another host, and then the one that started last, which will stay longest. */
-  #fillAnother(nowMs: number): BackupStream | undefined {
+  #fillAnother(nowMs: number, mustBeApart: boolean): BackupStream | undefined {
     for (const [nodeId, untilMs] of this.#restsUntilMs) {
       if (untilMs <= nowMs) this.#restsUntilMs.delete(nodeId);
     }
@@ -234,7 +245,8 @@ export class Primary {
     const [best] = [...this.#witnesses.pods]
       .filter((pod) => pod.canKeep && pod.state === "running" && isFree(pod))
       .sort((one, other) => isNear(one) - isNear(other) || other.startedAtMs - one.startedAtMs);
-    return best && this.#open(memberOf(best));
+    if (best === undefined || (mustBeApart && isNear(best) === 1)) return undefined;
+    return this.#open(memberOf(best));
   }
 
   #open(peer: Member, base?: QueueVersion): BackupStream {

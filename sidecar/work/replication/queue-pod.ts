@@ -18,7 +18,8 @@
  * follow the term, and count a lease from its last acknowledged renewal (engine/lease-renewal.ts).
  *
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
- * the term changes, and it may take over, because the authority may have agreed unheard.
+ * the term changes, and it may take over, because the authority may have agreed unheard. A
+ * backup on the primary's host is replaced in the same way once a pod runs on another host.
  *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
  * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to

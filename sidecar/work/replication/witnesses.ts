@@ -21,13 +21,21 @@ const inFlightMs = 1_000;
 export class Witnesses {
   #pods = new Map<NodeId, DemandPod>();
   #living = 0;
+  #spansHosts = false;
   #heardAtMs = -Infinity;
 
   get pods(): Iterable<DemandPod> {
     return this.#pods.values();
   }
 
+  /** Whether the pods that could keep the queue are on more than one host. */
+  get spansHosts(): boolean {
+    return this.#spansHosts;
+  }
+
   setPods(pods: readonly DemandPod[]): void {
+    const keepers = pods.filter(({ canKeep, state }) => canKeep && state === "running");
+    this.#spansHosts = new Set(keepers.map(({ host }) => host)).size > 1;
     this.#pods = new Map(pods.map((it) => [it.nodeId, it]));
     this.#living = pods.filter(({ state }) => state !== "ended").length;
   }

@@ -130,6 +130,14 @@ export class PodsRig {
     this.#settle();
   }
 
+  /** The authority says that a pod is on this host. */
+  place(nodeId: string, host: string): void {
+    const pod = this.#pods.get(nodeId);
+    if (pod !== undefined) pod.entry = { ...pod.entry, host };
+    this.#tell();
+    this.#settle();
+  }
+
   release(): void {
     this.isHeld = () => false;
     for (const [to, input] of this.#held.splice(0)) this.#post(to, input);

@@ -287,3 +287,13 @@ test("a call that was not confirmed is refused when its pod loses the queue", ()
   expect(rig.all("reply").at(-1)).toMatchObject({ call: 900, reply: { refusal } });
   expect(rig.queue.item(sequence)?.state).toBe("ready");
 });
+
+test("a backup on the primary's host is replaced, but only by a pod on another host", () => {
+  const rig = new PodsRig();
+  for (const nodeId of ["b", "c"]) rig.place(nodeId, "a");
+  rig.wait(2_000);
+  expect(rig.term).toMatchObject({ number: 2, backup: { nodeId: "c" } });
+  rig.place("b", "elsewhere");
+  rig.wait(2_000);
+  expect(rig.term).toMatchObject({ number: 3, backup: { nodeId: "b" } });
+});
