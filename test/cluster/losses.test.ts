@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ClusterNamespace } from "../../cli/cluster/index.ts";
 import { ownObjects } from "../../operator/manifests/index.ts";
+import type { DemandView } from "../../sidecar/work/work-service.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
 import { demandManifest, tierManifest } from "../support/manifests.ts";
@@ -117,7 +118,7 @@ test("a crash is reported with its number, and a hand-over is not", options, asy
   await fetch(`${leaves.opsUrl}/v1/drain`, { method: "POST", headers });
   await eventually(async () => {
     const { text } = await socketCall(leaves.appSocket, { path: "/v1/demands/jobs" });
-    return text.includes('"isWhole":true');
+    return (JSON.parse(text) as DemandView).successor?.items === 1;
   }, patient);
   await deletePod(cluster.admin.api, leaves.pod);
   await leaves.process.stop(60_000);

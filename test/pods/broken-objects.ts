@@ -25,6 +25,7 @@ const workers = {
   overflowing: "holds",
   filling: "holds",
   halted: "does",
+  alone: "does",
 } as const;
 
 /** Items that are added to the queues, once their first figures were read. */
@@ -142,6 +143,7 @@ export const firstObjects: readonly object[] = [
   ...both("overflowing", { queue: { maxItems: 1 }, ...held }),
   ...both("filling", { queue: { maxItems: 10 }, ...held }),
   ...both("halted", { paused: true }),
+  ...both("alone", { queue: { durability: "Replicated" } }),
   { ...demand("left-alone"), metadata: { name: "left-alone", ...pausing } },
   ...both("unlike", {}, { contract: contractOf("unlike", "int32 text = 1;") }),
   demand("undescribed", {

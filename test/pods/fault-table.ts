@@ -9,8 +9,8 @@ const sharing = isReal
 
 /** Sizes: small in CI, real by `CAMPAIGN=real`. */
 export const campaign = isReal
-  ? { kills: 20, awayMs: 120_000, cutMs: 30_000, scaleIns: 50, losses: 50, sharing }
-  : { kills: 3, awayMs: 20_000, cutMs: 20_000, scaleIns: 5, losses: 2, sharing };
+  ? { kills: 20, awayMs: 120_000, cutMs: 30_000, scaleIns: 50, sharing }
+  : { kills: 3, awayMs: 20_000, cutMs: 20_000, scaleIns: 5, sharing };
 
 /** One fault. */
 export interface FaultRow extends UploadCounts {

@@ -25,8 +25,8 @@ interface Resource {
   };
 }
 
-/** Makes both resources and their contract in a namespace. @param demand more of its spec. */
-export function applyRoute(namespace: string, demand: object = {}): void {
+/** Makes both resources and their contract in a namespace, with more fields in their specs. */
+export function applyRoute(namespace: string, demand: object = {}, capability: object = {}): void {
   const text = readFileSync(join(exampleFolder, "resources.yaml"), "utf8");
   const resources = parseAllDocuments(text)
     .map((it) => it.toJS() as Resource)
@@ -37,6 +37,7 @@ export function applyRoute(namespace: string, demand: object = {}): void {
     metadata.name = end;
     spec.selector.matchLabels = ends[end];
     if (kind === "Demand") Object.assign(spec, { desiredProviders: 8, maxProviders: 8 }, demand);
+    else Object.assign(spec, capability);
   }
   apply(namespace, resources);
 }

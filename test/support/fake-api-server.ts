@@ -6,6 +6,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import { fieldManagers } from "../../operator/manifests/index.ts";
 
 /** An object as it is stored. */
 export interface StoredObject {
@@ -214,7 +215,8 @@ export class FakeApiServer {
         return;
       }
       const metadata = { ...old?.metadata, ...(body as StoredObject).metadata, name };
-      const next = { ...old, ...(body as object), metadata };
+      const status = path.endsWith("/status") && { status: patchedStatus(old, body, query) };
+      const next = { ...old, ...(body as object), ...status, metadata };
       reply(response, 200, this.put(target.slice(0, target.lastIndexOf("/")), next));
     } else if (object === undefined) refuse(response, 404, "NotFound");
     else {
@@ -308,4 +310,15 @@ function reply(response: ServerResponse, status: number, body: unknown): void {
 
 function refuse(response: ServerResponse, code: number, reason: string): void {
   reply(response, code, { kind: "Status", code, reason, message: `refused: ${reason}` });
+}
+
+/** `status.term` has its own field manager, so its writes and the others keep each other. */
+function patchedStatus(old: unknown, body: unknown, query: URLSearchParams): object {
+  type WithStatus = { readonly status?: { readonly term?: object } } | undefined;
+  const [before, patch] = [(old as WithStatus)?.status, (body as WithStatus)?.status];
+  if (query.get("fieldManager") !== fieldManagers.demandTerm) {
+    return { ...patch, ...(before?.term && { term: before.term }) };
+  }
+  const fields = Object.entries(patch?.term ?? {}).filter(([, value]) => value !== null);
+  return { ...before, term: Object.fromEntries(fields) };
 }

@@ -420,17 +420,20 @@ groups:
             TOO_MANY_WAITERS.
           runbook_url: docs/runbooks/queue-refusing.md
 
-      - alert: SpillwayQueueNotCopied
-        expr: min by (namespace, demand) (spillway_demand_copied) == 0
+      - alert: SpillwayQueueNotRedundant
+        # Only the primary has the first metric. The second one covers a queue without a primary.
+        expr: >-
+          (max by (namespace, demand) (spillway_demand_redundant)
+          or max by (namespace, demand) (spillway_demand_primary)) == 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: A queue has no copy in another pod.
+          summary: A replicated queue has no backup, or no primary.
           description: >-
-            The Demand {{ $labels.namespace }}/{{ $labels.demand }} asks for copies, but a queue has had none for 10
-            minutes. If its pod is lost, its items are lost too.
-          runbook_url: docs/runbooks/queue-not-copied.md
+            For 10 minutes, the queue of Demand {{ $labels.namespace }}/{{ $labels.demand }} has not been kept by two
+            pods. If its primary is lost, its items are lost too. Without a primary, adds fail.
+          runbook_url: docs/runbooks/queue-not-redundant.md
 
       - alert: SpillwayItemsLost
         expr: max by (namespace, demand) (spillway_operator_items_lost) > 0

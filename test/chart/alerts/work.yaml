@@ -209,33 +209,43 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
 
-  - name: SpillwayQueueNotCopied fires for a pod without a copy
+  - name: SpillwayQueueNotRedundant fires for a primary that is alone, and without a primary
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_copied{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_primary{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 1x30
-      - series: spillway_demand_copied{namespace="shop",pod="web-1",demand="thumbnails"}
+      - series: spillway_demand_redundant{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 1x5 0x25
+      - series: spillway_demand_primary{namespace="shop",pod="job-0",demand="reports"}
+        values: 0x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
         exp_samples:
           - labels: >-
-              ALERTS{alertname="SpillwayQueueNotCopied",alertstate="firing",severity="warning",
+              ALERTS{alertname="SpillwayQueueNotRedundant",alertstate="firing",severity="warning",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayQueueNotCopied is silent while a rollout moves the copies
+          - labels: >-
+              ALERTS{alertname="SpillwayQueueNotRedundant",alertstate="firing",severity="warning",
+              namespace="shop",demand="reports"}
+            value: 1
+  - name: SpillwayQueueNotRedundant is silent while a rollout moves the backup
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_copied{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_primary{namespace="shop",pod="web-0",demand="thumbnails"}
+        values: 1x30
+      - series: spillway_demand_primary{namespace="shop",pod="web-1",demand="thumbnails"}
+        values: 0x30
+      - series: spillway_demand_redundant{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 1x5 0x5 1x20
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
-        eval_time: 12m
+        eval_time: 11m
 
   - name: SpillwayAttemptsFailing fires when a third of the attempts fail
     interval: 1m

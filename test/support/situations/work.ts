@@ -176,11 +176,25 @@ const attempts: readonly Situation[] = [
     made: "folder",
   },
   {
-    name: "not-copied",
-    what: "The Demand has `durability: Copy`, but no other pod has a copy of a queue.",
-    says: { alert: "SpillwayQueueNotCopied" },
+    name: "alone",
+    what: "The Demand has `durability: Replicated`, but its queue has no backup.",
+    says: {
+      condition: "Redundant=False PrimaryAlone",
+      status: ["CONDITION", "would lose data if a pod were lost"],
+      alert: "SpillwayQueueNotRedundant",
+    },
     next: "Start a second pod of the Demand. If there is one, check whether the pods can reach each other, and whether their sidecars have free memory.",
-    made: "promtool",
+    made: "pods",
+  },
+  {
+    name: "only-jobs",
+    what: "The Demand has `durability: Replicated`, but all its pods belong to Jobs.",
+    says: { condition: "Ready=False NoEligiblePod" },
+    next: "Start other pods, or create a Demand with `queue.dedicated`.",
+    made: {
+      file: "test/unit/operator/reconcile/replicated-demand.test.ts",
+      test: "a queue without a primary is not ready, and its items are unknown",
+    },
   },
   {
     name: "filling",

@@ -1,0 +1,60 @@
+/**
+ * Adds items until SIGTERM, without waiting for earlier adds. All pods share the machine's clock,
+ * so they send the same idempotency keys at the same time, and again 20 s later. Each add, and each
+ * reading of the schedule at the primary, is a line of JSON (test/support/queue-history.ts).
+ */
+import { hostname } from "node:os";
+import { call } from "./call.ts";
+
+const slotMs = 250;
+const pod = hostname();
+const pending = new Set<Promise<void>>();
+
+function print(line: object): void {
+  process.stdout.write(`${JSON.stringify(line)}\n`);
+}
+
+async function add(key: string, orderingKey = ""): Promise<void> {
+  const ordering = orderingKey === "" ? undefined : { "spillway-ordering-key": orderingKey };
+  const atMs = Date.now();
+  const response = await call({
+    method: "POST",
+    path: "/v1/demands/asks/items",
+    headers: { "idempotency-key": key, ...ordering },
+    body: { name: `${key} ${orderingKey}` },
+  }).catch(() => undefined);
+  const { status = 0, body = { code: "NO_SIDECAR" } } = response ?? {};
+  const result = status === 200 || status === 202 ? { ticket: body.ticket } : { code: body.code };
+  print({ what: "add", pod, key, atMs, tookMs: Date.now() - atMs, ...result });
+}
+
+async function readSchedule(): Promise<void> {
+  const response = await call({ path: "/v1/demands/asks" }).catch(() => undefined);
+  const { replication, schedules: [schedule] = [] } = response?.body ?? {};
+  if (replication?.role !== "primary" || schedule?.last === undefined) return;
+  const { added, skipped, last } = schedule;
+  print({ what: "schedule", atMs: Date.now(), added, skipped, lastMs: Date.parse(last) });
+}
+
+function start(task: Promise<void>): void {
+  pending.add(task);
+  void task.finally(() => pending.delete(task));
+}
+
+const addShared = (slot: number) => add(`shared-${slot}`, `order-${slot % 5}`);
+
+let lastSlot = 0;
+const timer = setInterval(() => {
+  const slot = Math.floor(Date.now() / slotMs);
+  if (slot === lastSlot) return;
+  lastSlot = slot;
+  start(addShared(slot));
+  if (slot % 4 === 0) start(add(`${pod}-${slot}`));
+  if (slot % 4 === 2) start(addShared(slot - 20_000 / slotMs));
+  if (slot % 8 === 1) start(readSchedule());
+}, slotMs / 2);
+
+process.once("SIGTERM", () => {
+  clearInterval(timer);
+  void Promise.all(pending).then(() => process.stdout.write("", () => process.exit(0)));
+});

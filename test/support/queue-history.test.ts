@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import {
+  type AddLine,
+  excessGrants,
+  type HistoryLine,
+  historyOf,
+  keysWithTwoTickets,
+  type LeaseLine,
+  lostItems,
+  overlappingLeases,
+  type ScheduleLine,
+  scheduleViolations,
+} from "./queue-history.ts";
+
+function add(key: string, result: Pick<AddLine, "ticket" | "code">): AddLine {
+  return { what: "add", pod: "web-0", key, atMs: 0, tookMs: 1, ...result };
+}
+
+/** A lease of 100 ms, whose key is named like its ticket. */
+function lease(ticket: string, fromMs: number, more: Partial<LeaseLine> = {}): LeaseLine {
+  const times = { fromMs, validUntilMs: fromMs + 100 };
+  return { what: "lease", ticket, key: ticket, orderingKey: "", isWorked: true, ...times, ...more };
+}
+
+function reading(minute: number, added: number, skipped: number, lateMs = 1_000): ScheduleLine {
+  const lastMs = minute * 60_000;
+  return { what: "schedule", atMs: lastMs + lateMs, added, skipped, lastMs };
+}
+
+const ordered = { orderingKey: "o" };
+const scheduled = { key: "schedule" };
+
+const correct: readonly HistoryLine[] = [
+  add("a", { ticket: "a" }),
+  add("a", { ticket: "a" }),
+  add("refused", { code: "QUEUE_AWAY" }),
+  lease("a", 1_000, ordered),
+  lease("b", 1_100, ordered),
+  lease("c", 1_150),
+  reading(1, 1, 0),
+  reading(3, 2, 1),
+  lease("s1", 60_000, scheduled),
+  lease("s2", 180_000, scheduled),
+];
+
+function violationsOf(lines: readonly HistoryLine[]): string[] {
+  const history = historyOf(lines);
+  return [
+    ...lostItems(history),
+    ...keysWithTwoTickets(history),
+    ...overlappingLeases(history, 2),
+    ...excessGrants(history, { perSecond: 1, burst: 2, slots: 3 }),
+    ...scheduleViolations(history),
+  ];
+}
+
+test("a correct history has no violation", () => {
+  expect(violationsOf(correct)).toEqual([]);
+});
+
+const abandoned = lease("d", 9_000, { isWorked: false });
+const tooFast = [0, 1, 2, 3, 4, 5].map((at) => lease(`fast-${at}`, 9_000 + 150 * at));
+
+test.each<[string, readonly HistoryLine[], string]>([
+  ["a lost item", [add("d", { ticket: "d" })], "never done"],
+  ["an item that was only begun", [add("d", { ticket: "d" }), abandoned], "never done"],
+  ["a second ticket in a response", [add("a", { ticket: "b" })], "has the tickets a and b"],
+  ["a second item of a key", [lease("d", 9_000, { key: "a" })], "has the tickets a and d"],
+  ["two leases of an ordering key", [lease("d", 950, ordered)], "o had two valid leases"],
+  ["two leases of an item", [lease("c", 1_220)], "c had two valid leases"],
+  ["too many leases", [lease("d", 1_160)], "3 leases were valid at once"],
+  ["too many grants", tooFast, "rate limit was exceeded"],
+  ["a time that is not counted", [reading(4, 2, 1)], "counts 3 times until 240000"],
+  ["a time that is counted twice", [reading(4, 2, 3)], "counts 5 times until 240000"],
+  ["a time that adds two items", [lease("s3", 181_000, scheduled)], "2 items, and 3 ran"],
+  ["a time whose item is lost", [reading(4, 3, 1)], "3 items, and 2 ran"],
+  ["a schedule that has stopped", [reading(3, 2, 1, 61_000)], "stopped"],
+])("the checkers find %s", (_name, added, words) => {
+  expect(violationsOf([...correct, ...added])).toEqual([expect.stringContaining(words)]);
+});
+
+test("a schedule that never ran is a violation", () => {
+  expect(scheduleViolations(historyOf([]))).toHaveLength(1);
+});

@@ -1,0 +1,136 @@
+/**
+ * Checks the promises of a replicated queue against what its programs saw. All times are Unix ms
+ * of one machine. Each checker returns its violations as sentences.
+ */
+
+/** One add. It has a ticket if it was acknowledged, and otherwise a code. */
+export interface AddLine {
+  readonly what: "add";
+  readonly pod: string;
+  readonly key: string;
+  readonly atMs: number;
+  readonly tookMs: number;
+  readonly ticket?: string;
+  readonly code?: string;
+}
+
+/** One lease, and a time during which it was certainly valid. */
+export interface LeaseLine {
+  readonly what: "lease";
+  readonly ticket: string;
+  /** The idempotency key, or `schedule`. */
+  readonly key: string;
+  /** Empty if the item has none. */
+  readonly orderingKey: string;
+  readonly fromMs: number;
+  readonly validUntilMs: number;
+  /** The worker did all the work. */
+  readonly isWorked: boolean;
+}
+
+/** The counters of a schedule of every minute, as the primary showed them. */
+export interface ScheduleLine {
+  readonly what: "schedule";
+  readonly atMs: number;
+  readonly added: number;
+  readonly skipped: number;
+  /** The last time of the schedule that it has dealt with. */
+  readonly lastMs: number;
+}
+
+export type HistoryLine = AddLine | LeaseLine | ScheduleLine;
+
+export interface History {
+  readonly adds: readonly AddLine[];
+  readonly leases: readonly LeaseLine[];
+  readonly schedule: readonly ScheduleLine[];
+}
+
+const minuteMs = 60_000;
+
+export function historyOf(lines: readonly HistoryLine[]): History {
+  return {
+    adds: lines.filter((it) => it.what === "add"),
+    leases: lines.filter((it) => it.what === "lease").sort((a, b) => a.fromMs - b.fromMs),
+    schedule: lines.filter((it) => it.what === "schedule").sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+export function lostItems({ adds, leases }: History): string[] {
+  const worked = new Set(leases.filter(({ isWorked }) => isWorked).map(({ ticket }) => ticket));
+  const lost = adds.filter(({ ticket }) => ticket !== undefined && !worked.has(ticket));
+  return lost.map(({ key, pod }) => `${key} was acknowledged at ${pod}, and never done`);
+}
+
+/** Leases count too, because an add whose response was lost may have made a second item. */
+export function keysWithTwoTickets({ adds, leases }: History): string[] {
+  const uses = [...adds, ...leases].filter(
+    (it) => it.ticket !== undefined && it.key !== "schedule",
+  );
+  return [...Map.groupBy(uses, ({ key }) => key)].flatMap(([key, ofKey]) => {
+    const tickets = new Set(ofKey.map(({ ticket }) => ticket));
+    return tickets.size > 1 ? `${key} has the tickets ${[...tickets].join(" and ")}` : [];
+  });
+}
+
+/** The highest number of leases that were valid together. */
+export function mostAtOnce(leases: readonly LeaseLine[]): number {
+  const steps = leases
+    .flatMap(({ fromMs, validUntilMs }) => [
+      { atMs: fromMs, change: 1 },
+      { atMs: validUntilMs, change: -1 },
+    ])
+    // Within one millisecond the order is unknown, so an end counts before a start.
+    .sort((a, b) => a.atMs - b.atMs || a.change - b.change);
+  let [valid, most] = [0, 0];
+  for (const { change } of steps) {
+    valid += change;
+    most = Math.max(most, valid);
+  }
+  return most;
+}
+
+export function overlappingLeases({ leases }: History, maxRunning: number): string[] {
+  const groups = Map.groupBy(leases, ({ orderingKey, ticket }) => orderingKey || ticket);
+  const overlaps = [...groups].filter(([, group]) => mostAtOnce(group) > 1);
+  const most = mostAtOnce(leases);
+  return [
+    ...overlaps.map(([key]) => `${key} had two valid leases at once`),
+    ...(most > maxRunning ? [`${most} leases were valid at once, allowed are ${maxRunning}`] : []),
+  ];
+}
+
+/**
+ * Workers see a grant a little late. So a period may also have the grants that were on their way
+ * when it began: at most one for each slot of a worker.
+ */
+export function excessGrants(
+  { leases }: History,
+  limit: { readonly perSecond: number; readonly burst: number; readonly slots: number },
+): string[] {
+  let [excess, lastMs] = [0, 0];
+  for (const { fromMs } of leases) {
+    excess = Math.max(0, excess - ((fromMs - lastMs) * limit.perSecond) / 1_000) + 1;
+    lastMs = fromMs;
+    if (excess > limit.burst + limit.slots) return [`the rate limit was exceeded at ${fromMs}`];
+  }
+  return [];
+}
+
+/** It needs the leases of all items that the schedule has added until its last reading. */
+export function scheduleViolations({ schedule, leases }: History): string[] {
+  const [first, last] = [schedule[0], schedule.at(-1)];
+  if (first === undefined || last === undefined || first.lastMs === last.lastMs) {
+    return ["the schedule has not had two times"];
+  }
+  const countOf = ({ added, skipped }: ScheduleLine): number => added + skipped;
+  const miscounted = schedule.filter(
+    (it) => countOf(it) - countOf(first) !== (it.lastMs - first.lastMs) / minuteMs,
+  );
+  const items = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.ticket)).size;
+  return [
+    ...miscounted.map((it) => `the schedule counts ${countOf(it)} times until ${it.lastMs}`),
+    ...(last.atMs - last.lastMs < minuteMs ? [] : [`the schedule stopped at ${last.lastMs}`]),
+    ...(items === last.added ? [] : [`the schedule counts ${last.added} items, and ${items} ran`]),
+  ];
+}

@@ -1,0 +1,175 @@
+import { create } from "@bufbuild/protobuf";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
+import { termFromStored } from "../../../../operator/controller/term-store.ts";
+import { workOfRoute } from "../../../../operator/reconcile/index.ts";
+import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { StoredTerm } from "../../../../resources/index.ts";
+import type { Term, TermRequest } from "../../../../runtime/pure/queue-term.ts";
+import {
+  type ControllerRig,
+  controllerRig,
+  shopDemand,
+  shopPaths,
+  shopPod,
+} from "../../../support/controller-rig.ts";
+import { eventually } from "../../../support/eventually.ts";
+
+let rig: ControllerRig;
+let demandUid = "";
+
+beforeEach(async () => {
+  rig = await controllerRig();
+});
+
+afterEach(async () => {
+  await rig.stop();
+});
+
+function putPod(name: string, metadata: object = {}): StoredTerm["primary"] {
+  const pod = shopPod(name);
+  const stored = rig.server.put(shopPaths.pods, {
+    ...pod,
+    metadata: { ...pod.metadata, ...metadata },
+  });
+  return { pod: name, uid: stored.metadata.uid ?? "", incarnation: 1 };
+}
+
+function putDemand(term?: StoredTerm): void {
+  const demand = shopDemand("mails", (it) => {
+    it.spec.queue = { durability: "Replicated" };
+    if (term !== undefined) it.status = { term };
+  });
+  demandUid = rig.server.put(shopPaths.demands, demand).metadata.uid ?? "";
+}
+
+/** A Demand with a stored term, and a third pod. */
+function threePods() {
+  const [a, b, c] = [putPod("a"), putPod("b"), putPod("c")];
+  const stored = { number: 7, queueId: 100, primarySince: 5, primary: a, backup: b };
+  putDemand(stored);
+  return { a, b, c, term: termFromStored(stored) };
+}
+
+function says(
+  { uid }: { readonly uid: string },
+  { term, request, primaryTerm = 0n }: { term?: Term; request?: TermRequest; primaryTerm?: bigint },
+): void {
+  const counts = { counts: { ready: 9n }, blockedItems: 5n, unsavedItems: 9n };
+  const demands = [{ resource: { uid: demandUid }, primaryTerm, ...counts }];
+  const status = { report: { term, replica: undefined, isCurrent: false }, request };
+  const more = { incarnation: 1n, queues: new Map([[demandUid, status]]) };
+  rig.sidecars.reports(uid, demandUid, create(ReportSchema, { demands }), more);
+}
+
+const lastNotice = () => rig.sidecars.notices.at(-1);
+const noticed = (number: number) =>
+  rig.until(() => lastNotice()?.term.number === number, `term ${number}`);
+const written = (words: string) =>
+  rig.server.requests.filter((it) => JSON.stringify(it.body ?? "").includes(words));
+const termWrites = /PATCH .*fieldManager=spillway-demand-term/;
+
+test("the pod of a Job never gets the queue", async () => {
+  const job = putPod("job", { ownerReferences: [{ kind: "Job", name: "job" }] });
+  putDemand();
+  await rig.lead();
+  says(job, {});
+  await rig.until(() => written("NoEligiblePod").length > 0, "the condition");
+  const web = putPod("web");
+  says(web, {});
+  await noticed(1);
+  expect(lastNotice()?.term.primary.nodeId).toBe(web.uid);
+  expect(lastNotice()?.pods.map(({ canKeep }) => canKeep)).toEqual([true, false]);
+});
+
+test("pods do not hear of a term that was not stored, and a takeover has an event", async () => {
+  const { b, term } = threePods();
+  await rig.lead();
+  await noticed(7);
+  const request = { after: term, primary: { nodeId: b.uid, incarnation: 1 }, backup: undefined };
+  const heal = rig.server.fail({ answer: 500, matching: termWrites, times: Infinity });
+  says(b, { term, request });
+  await rig.until(() => written('"number":8').length > 0, "a failed write");
+  await rig.time.elapse(1_000);
+  expect(lastNotice()?.term.number).toBe(7);
+  heal();
+  await rig.until(() => {
+    says(b, { term, request });
+    return lastNotice()?.term.number === 8;
+  }, "term 8");
+  await rig.until(() => written("Failover").length > 0, "the event");
+  const ordinary = rig.server.requests.filter(({ url }) => url.includes("spillway-demand-status"));
+  expect(ordinary.length).toBeGreaterThan(0);
+  expect(JSON.stringify(ordinary.map(({ body }) => body))).not.toContain('"term"');
+});
+
+test("members that have not attached to a new leader have not ended, and deleted ones have", async () => {
+  const { a, b, c, term } = threePods();
+  await rig.lead();
+  says(c, { term });
+  await rig.time.elapse(120_000);
+  await noticed(7);
+  const stateOf = (uid: string) => lastNotice()?.pods.find((it) => it.nodeId === uid)?.state;
+  expect([stateOf(a.uid), stateOf(b.uid)]).toEqual(["running", "running"]);
+  putPod("b", { deletionTimestamp: "2026-01-01T00:00:00Z" });
+  rig.server.remove(`${shopPaths.pods}/a`);
+  await rig.until(() => stateOf(a.uid) === "ended" && stateOf(b.uid) === "stopping", "the states");
+});
+
+test("a member that only the cache lacks has not ended", async () => {
+  const { a } = threePods();
+  await rig.lead();
+  await noticed(7);
+  // The watch of pods falls behind, and another leader's term names a pod that it has not shown.
+  const heal = rig.server.fail({
+    answer: "silence",
+    matching: /pods\?.*watch=true/,
+    times: Infinity,
+  });
+  rig.server.endWatches("end");
+  const next = { number: 8, queueId: 100, primarySince: 5, primary: a, backup: putPod("d") };
+  putDemand(next);
+  const isAsked = () =>
+    rig.server.requests.some(({ url }) => /pods\?.*metadata.name(=|%3D)d/.test(url));
+  await rig.until(isAsked, "a question to the API server");
+  expect(lastNotice()?.term.number).toBe(7);
+  heal();
+  await eventually(async () => {
+    // The silent watch has to time out.
+    await rig.time.elapse(10_000);
+    return lastNotice()?.term.number === 8;
+  });
+  const states = rig.sidecars.notices.flatMap(({ pods }) => pods.map(({ state }) => state));
+  expect(states).not.toContain("ended");
+});
+
+test("when primary and backup are gone, the loss is counted and a new queue begins", async () => {
+  const { a, c, term } = threePods();
+  await rig.lead();
+  says(a, { term, primaryTerm: 7n });
+  says(c, { term });
+  await noticed(7);
+  for (const name of ["a", "b"]) rig.server.remove(`${shopPaths.pods}/${name}`);
+  await rig.until(() => written("QueueLost").length > 0, "the event");
+  await rig.until(() => written('"cause":"PairEnded","items":9').length > 0, "the record");
+  const first = rig.sidecars.notices.find((it) => it.term.number === 8)?.term;
+  expect(first?.primary.nodeId).toBe(c.uid);
+  expect(first?.queueId).toBeGreaterThan(100);
+});
+
+test("scaling counts the primary's items that can run, and no other pod", async () => {
+  const { a, b } = threePods();
+  const { client, dependencies, metrics, sidecars } = rig;
+  const scope = { watchNamespaces: [], namespaceQuotaBytes: 2 ** 26, bundlePem: () => "" };
+  const cluster = new ClusterCache({ client, dependencies, metrics, sidecars, ...scope });
+  for (const cache of cluster.caches) cache.start();
+  await rig.until(() => cluster.caches.every((it) => it.unsynced.length === 0), "the caches");
+  const route = cluster.demands.list()[0]?.cachedSpec?.summary?.route ?? "";
+  const work = () => workOfRoute([...cluster.queuesIn(route)].flat(), cluster.nowMs());
+  says(b, { primaryTerm: 4n });
+  says(a, {});
+  expect(work()).toMatchObject({ queues: [], unreported: ["a"] });
+  says(a, { primaryTerm: 7n });
+  expect(work()).toMatchObject({ queues: [{ items: 9, unblockedItems: 4 }], unreported: [] });
+  await Promise.all(cluster.caches.map((cache) => cache.stop()));
+});

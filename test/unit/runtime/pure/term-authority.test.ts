@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { type DemandPod, reportsWaitMs, type Term } from "../../../../runtime/pure/queue-term.ts";
+import { TermAuthority } from "../../../../runtime/pure/term-authority.ts";
+
+const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
+const [a, b, c] = [member("a"), member("b"), member("c")];
+const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
+const report = { term, replica: undefined, isCurrent: false };
+
+function pod(nodeId: string, over: Partial<DemandPod> = {}): DemandPod {
+  return { ...member(nodeId), state: "running", canKeep: true, startedAtMs: 0, host: "", ...over };
+}
+
+function authorityOf(pods: readonly DemandPod[], patientUntilMs?: number): TermAuthority {
+  const authority = new TermAuthority(patientUntilMs);
+  authority.stored(term);
+  authority.setPods(pods);
+  return authority;
+}
+
+test("a primary does not change places with a backup that has ended", () => {
+  const swap = (pods: readonly DemandPod[]) => {
+    const authority = authorityOf(pods);
+    authority.heard(a, { report, request: { after: term, primary: b, backup: a } });
+    return authority.decide(0, 200)?.term.primary;
+  };
+  expect(swap([pod("a"), pod("b")])).toEqual(b);
+  expect(swap([pod("a")])).toBeUndefined();
+});
+
+test("a new authority waits longer for a silent pod before it gives the queue up", () => {
+  const authority = authorityOf([pod("c"), pod("d", { incarnation: 0 })], 40_000);
+  authority.heard(c, { report });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  expect(authority.decide(reportsWaitMs, 200)).toBeUndefined();
+  expect(authority.nextDeadlineMs()).toBe(40_000);
+  expect(authority.decide(40_000, 200)?.cause).toBe("empty");
+});
+
+test("after the store has gone back in time, terms go on above the highest that a pod knows", () => {
+  const authority = authorityOf([pod("a"), pod("b")]);
+  const later = { ...term, number: 9, primary: b, primarySince: 8, backup: a };
+  for (const from of [a, b]) authority.heard(from, { report: { ...report, term: later } });
+  expect(authority.decide(0, 200)).toEqual({ term: { ...later, number: 10 }, cause: "recovered" });
+});
+
+test("a notice has at most 64 pods: the members, and then those that can become the backup", () => {
+  const silent = Array.from({ length: 1_000 }, (_, at) => pod(`silent-${at}`, { startedAtMs: 9 }));
+  const authority = authorityOf([...silent, pod("c"), pod("a")]);
+  authority.heard(c, { report });
+  const pods = authority.notice()?.pods ?? [];
+  expect(pods).toHaveLength(64);
+  expect(pods.filter(({ canKeep }) => canKeep)).toEqual([pod("c")]);
+  expect(pods.slice(0, 2)).toMatchObject([a, { ...b, state: "ended" }]);
+});

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import {
+  noticeFromMessage,
+  noticeToMessage,
+  statusFromMessage,
+  statusToMessage,
+} from "../../../../runtime/pure/term-messages.ts";
+
+const [a, b] = [
+  { nodeId: "a", incarnation: 1 },
+  { nodeId: "b", incarnation: 2 },
+];
+const term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
+
+test("a status is the same after its message", () => {
+  const flags = { isCurrent: true, isStopping: true, hasDisk: true };
+  const report = { term, replica: { primarySince: 5, tick: 9 }, ...flags };
+  const status = { report, request: { after: { number: 7, queueId: 100 }, primary: b, backup: a } };
+  expect(statusFromMessage(statusToMessage("uid", status))).toEqual(status);
+});
+
+test("a notice is the same after its message", () => {
+  const states = ["running", "stopping", "ended"] as const;
+  const pods = states.map((state) => ({ ...a, state, canKeep: true, startedAtMs: 3, host: "n" }));
+  expect(noticeFromMessage(noticeToMessage("uid", { term, pods }))).toEqual({ term, pods });
+});

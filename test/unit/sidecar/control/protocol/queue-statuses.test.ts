@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { ControlEngineRig } from "../../../../support/control-engine-rig.ts";
+import { toldResource } from "../../../../support/told-resource.ts";
+
+const resources = [toldResource({ kind: "Demand", uid: "uid-mails", name: "mails" })];
+const primary = { nodeId: "uid-1", incarnation: 3 };
+const term = { number: 1, queueId: 100, primary, primarySince: 1, backup: undefined };
+const report = { term, replica: undefined, isCurrent: false };
+const request = { after: term, primary, backup: undefined };
+
+function say(rig: ControlEngineRig, status: { request?: typeof request } = {}): void {
+  rig.handle({ type: "queueStatus", demand: "mails", status: { report, ...status } });
+}
+
+/** For each message, whether its status had a request. */
+function requests(rig: ControlEngineRig): boolean[] {
+  return rig.sent("queueStatuses").map(({ queues: [it] }) => it?.request !== undefined);
+}
+
+test("a status is sent at once, and those that follow closely share one message", () => {
+  const rig = new ControlEngineRig().running({ resources });
+  say(rig);
+  expect(rig.sent("queueStatuses")).toMatchObject([{ queues: [{ demandUid: "uid-mails" }] }]);
+  say(rig, { request });
+  say(rig);
+  expect(requests(rig)).toEqual([false]);
+  rig.pass(100);
+  expect(requests(rig)).toEqual([false, true]);
+  rig.pass(5_000);
+  expect(requests(rig)).toHaveLength(2);
+});
+
+test("a new stream gets the report again, but no request that was made without the operator", () => {
+  const rig = new ControlEngineRig().running({ resources });
+  rig.ended();
+  say(rig, { request });
+  rig.pass(5_000);
+  rig.welcome();
+  expect(rig.sent("queueStatuses")).toMatchObject([{ queues: [{ term: { number: 1 } }] }]);
+  expect(requests(rig)).toEqual([false]);
+});
+
+test("a notice waits until its Demand is applied, and one for another Demand is dropped", () => {
+  const rig = new ControlEngineRig().running();
+  rig.config(2, { resources });
+  for (const demandUid of ["uid-mails", "uid-other"]) {
+    rig.say({ case: "termNotice", value: { demandUid, term } });
+  }
+  expect(rig.all("termNotice")).toEqual([]);
+  rig.configured();
+  expect(rig.all("termNotice")).toMatchObject([{ demand: "mails", notice: { term } }]);
+});
