@@ -4,6 +4,7 @@ apps:
     labels: { app: producer }
     # .venv has the Python client. With -u, Python shows each line at once.
     command: [.venv/bin/python, -u, producer.py]
+    replicas: 2
   - name: worker-ts
     labels: { app: worker }
     command: [node, worker.ts]

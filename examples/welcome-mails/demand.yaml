@@ -1,4 +1,4 @@
-# A Demand is a queue of work beside the producer.
+# A Demand is a queue of work beside the producers.
 apiVersion: spillway.dev/v1alpha1
 kind: Demand
 metadata:
@@ -7,8 +7,20 @@ spec:
   # What the items are. Workers with the same contract find this queue.
   contract:
     json: welcome-mail
-  # Every program of apps.yaml with this label is a producer and gets a queue.
+  # Every program of apps.yaml with this label is a producer.
   selector:
     matchLabels: { app: producer }
+  # All producers share one queue. One has it, and another has a replica.
+  queue:
+    durability: Replicated
+  # The mail server takes no more than this, however many workers there are.
+  rateLimit:
+    demand: { perSecond: 2 }
+  # A test mail on the first day of each month.
+  schedules:
+    - name: test-mail
+      cron: "0 9 1 * *"
+      timeZone: Europe/Berlin
+      request: '{"to": "postmaster@example.com", "name": "Postmaster"}'
   # How many workers should serve the queue.
   desiredProviders: 2

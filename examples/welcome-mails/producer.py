@@ -12,9 +12,10 @@ NEW_USERS = {
 mails = spillway.Demand("welcome-mails", spillway.JsonContract("welcome-mail"))
 
 # Adding a mail does not wait for a worker: it returns a ticket.
+# Both replicas of this program add every mail. With the same key they get the same ticket.
 tickets = {}
 for to, name in NEW_USERS.items():
-    tickets[to] = mails.add({"to": to, "name": name})
+    tickets[to] = mails.add({"to": to, "name": name}, idempotency_key=to)
 
 for to, ticket in tickets.items():
     try:
