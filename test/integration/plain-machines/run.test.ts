@@ -179,6 +179,18 @@ test("a change is refused if it is unsafe, and a dead member can be removed", as
   expect(await nodes.cli("ring add r2.yaml r5")).toEqual(refused("majority"));
 });
 
+test("a node refuses a replicated queue, and names the field", async () => {
+  const nodes = await PlainNodes.create(["n1"]);
+  nodes.writeNode("n1", { roles: ["sidecar"], labels: { app: "web" } });
+  const selector = { matchLabels: { app: "web" } };
+  const spec = { contract: { json: "job" }, selector, queue: { durability: "Replicated" } };
+  const demand = { apiVersion, kind: "Demand", metadata: { name: "jobs" }, spec };
+  writeFileSync(nodes.path("demand.yaml"), JSON.stringify(demand));
+  const { code, output } = await nodes.cli("run n1.yaml");
+  expect(code).not.toBe(0);
+  expect(output).toMatch(/demand\.yaml:\d+:\d+: spec\.queue\.durability is Replicated/);
+});
+
 test("SIGHUP applies a changed manifest, and keeps the old one if it is invalid", async () => {
   const nodes = await PlainNodes.create(members, { certificates: { fronts: ["api-*"] } });
   await nodes.startRing();
