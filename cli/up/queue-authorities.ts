@@ -166,7 +166,7 @@ export class QueueAuthorities {
   }
 }
 
-/** A file that is missing or damaged counts as a term that is gone. The pods' reports replace it. */
+/** A missing or damaged file counts as a term that is gone. The pods' reports replace it. */
 function readTerm(file: string): Term | undefined {
   try {
     return termFromMessage(fromJsonString(TermSchema, readFileSync(file, "utf8")));

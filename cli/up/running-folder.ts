@@ -23,7 +23,7 @@ import type { Replica } from "./replica.ts";
 import { recordOf, type RunContext } from "./run-plan.ts";
 import { writeRunRecord } from "./run-record.ts";
 import { drainSidecar } from "./sidecar-client.ts";
-import { authoritySocketIn, removeStateFolder, replaceFile } from "./state-folder.ts";
+import { removeStateFolder, replaceFile } from "./state-folder.ts";
 
 export interface RunningFolderOptions {
   readonly loaded: LoadedFolder;
@@ -87,7 +87,7 @@ export class RunningFolder {
     this.#rosters = new QueueRosters(this.#context, plans, this.#manifests);
     this.#output.names(replicas.flatMap(({ plan, sidecarName }) => [plan.name, sidecarName]));
     this.#writeConfigs();
-    this.#authorities.listen(authoritySocketIn(this.#context.stateFolder));
+    if (plans[0] !== undefined) this.#authorities.listen(plans[0].paths.authoritySocket);
     this.record();
     for (const text of this.#rosters.warnings(this.#manifests)) this.#output.event("warn", text);
   }

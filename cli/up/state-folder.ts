@@ -131,16 +131,11 @@ export function replicaPaths(
     // These are not longer than `appSocket`, whose length was checked.
     redisSocket: join(stateFolder, `${name}.resp`),
     opsSocket: join(stateFolder, `${name}.ops`),
-    authoritySocket: authoritySocketIn(stateFolder),
+    authoritySocket: join(stateFolder, "terms"),
     readyFile: join(own, "ready.json"),
     unsavedFile: join(own, "unsaved.json"),
     sharedMemoryFolder: join(memoryFolder, name),
   };
-}
-
-/** Its path is not longer than that of any replica's socket. */
-export function authoritySocketIn(stateFolder: string): string {
-  return join(stateFolder, "terms");
 }
 
 /** Replaces a file atomically, by writing a temporary file and renaming it. */

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { check, schemas } from "../../../resources/index.ts";
-import { blocksOf } from "../../tidy/page-rules.ts";
-import { top } from "../../tidy/tree.ts";
+import { check, schemas } from "../../resources/index.ts";
+import { blocksOf } from "../tidy/page-rules.ts";
+import { top } from "../tidy/tree.ts";
 
 test.for(["docs/queues.md", "docs/keys-and-limits.md"])("each Demand of %s is valid", (path) => {
   const demands = blocksOf(readFileSync(join(top, path), "utf8")).filter(({ text }) =>
