@@ -1,9 +1,10 @@
 /**
- * `npm run bench -- NAME [PART…] [--size small|real] [--json FILE]`: runs one benchmark, prints its
- * table and saves it. `sessions` and `redis` have parts.
+ * `npm run bench -- NAME [PART…] [--size small|real] [--json FILE [--update]]`: runs one benchmark,
+ * prints its table and saves it. `sessions`, `redis` and `work` have parts. With `--update`, the
+ * figures of other parts stay in the file.
  * Exit 0 also when a goal is missed (the file says so), 1 when it could not run.
  */
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { describeMachine } from "./machine.ts";
 import { type BenchReport, type BenchRun, renderReport } from "./report.ts";
@@ -25,14 +26,18 @@ const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> =
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { size: { type: "string", default: "real" }, json: { type: "string" } },
+    options: {
+      size: { type: "string", default: "real" },
+      json: { type: "string" },
+      update: { type: "boolean" },
+    },
   });
   const [name = "", ...parts] = positionals;
   const load = benches[name];
   const { size } = values;
   if (load === undefined || (size !== "small" && size !== "real")) {
     process.stderr.write(
-      `usage: npm run bench -- NAME [PART…] [--size small|real] [--json FILE]; ` +
+      `usage: npm run bench -- NAME [PART…] [--size small|real] [--json FILE [--update]]; ` +
         `NAME is one of ${Object.keys(benches).join(", ")}\n`,
     );
     return 1;
@@ -42,11 +47,23 @@ async function main(): Promise<number> {
   const report: BenchReport = { bench: name, size, machine: describeMachine(), ...outcome };
   process.stdout.write(renderReport(report));
   if (values.json !== undefined) {
-    await writeFile(values.json, `${JSON.stringify(report, undefined, 2)}\n`);
+    const saved = values.update === true ? await updated(values.json, report) : report;
+    await writeFile(values.json, `${JSON.stringify(saved, undefined, 2)}\n`);
   }
   if (outcome.failedParts === undefined) return 0;
   process.stderr.write(`These parts have failed: ${outcome.failedParts.join(", ")}\n`);
   return 1;
+}
+
+/** @throws {Error} if the saved figures are from another kind of machine, or of another size. */
+async function updated(file: string, report: BenchReport): Promise<BenchReport> {
+  const saved = JSON.parse(await readFile(file, "utf8")) as BenchReport;
+  const kindOf = ({ bench, size, machine: { cpu, cores } }: BenchReport): string =>
+    `${bench}, ${size}, ${cpu}, ${String(cores)} cores`;
+  if (kindOf(saved) !== kindOf(report)) throw new Error(`${file} is of ${kindOf(saved)}`);
+  const rows = saved.rows.filter((it) => !report.rows.some((row) => row.case === it.case));
+  const ratios = saved.ratios.filter((it) => !report.ratios.some(({ name }) => name === it.name));
+  return { ...report, rows: [...rows, ...report.rows], ratios: [...ratios, ...report.ratios] };
 }
 
 main().then(

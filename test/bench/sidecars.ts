@@ -5,8 +5,9 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { stringify } from "yaml";
+import { readRunRecord } from "../../cli/up/run-record.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Json } from "../support/manifests.ts";
 import { type FolderStatus, repository, runCli } from "../support/running-folder.ts";
@@ -62,6 +63,12 @@ export async function startSidecars(
     await close();
     throw error;
   }
+}
+
+/** The running sidecars by the names of their programs. It is much cheaper than the CLI. */
+export function sidecarPids({ socketPaths }: Sidecars): Map<string, number | undefined> {
+  const programs = readRunRecord(dirname(socketPaths[0] ?? ""))?.programs ?? [];
+  return new Map(programs.map(({ name, sidecar }) => [name, sidecar.process?.pid]));
 }
 
 const startup = { what: "the start of the sidecars", intervalMs: 1_000 };

@@ -41,7 +41,7 @@ const scalars: Partial<Record<ScalarType, Scalar>> = {
 
 const writer = new WireWriter();
 
-/** The schema must not be recursive. @throws {Error} if it has a map or a scalar not in `scalars`. */
+/** The schema must not be recursive. @throws {Error} if it has a map, or an unlisted scalar. */
 export function compileCodec<Schema extends DescMessage>(schema: Schema) {
   type Message = MessageShape<Schema>;
   const functions = [...messagesIn(schema)].flatMap((it) => [writerOf(it), readerOf(it)]);

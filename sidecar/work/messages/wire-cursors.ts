@@ -106,7 +106,7 @@ export class WireWriter {
   }
 }
 
-/** Reads one message. Malformed bytes are a `RangeError`. Nothing that it returns refers to them. */
+/** Reads one message. Malformed bytes are a `RangeError`. What it returns is copied. */
 export class WireReader {
   readonly #bytes: Uint8Array;
   readonly #buffer: Buffer;

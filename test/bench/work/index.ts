@@ -15,19 +15,31 @@
  * Then: how much slower are items that outlive their process, at the highest rate that each system
  * reaches, beside JetStream with files? In the real size also: how long does a sidecar take to hand
  * its queue over and end, and what do 100,000 waiting items cost?
+ * The part `replicated` compares `durability: Replicated` on three pods with JetStream on three
+ * servers and with BullMQ on one Redis, which has no replica. Then it runs replicated.ts. The part
+ * `general` is everything else.
  * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { askChild, nextMessage } from "../children.ts";
 import { withCpuTime } from "../cpu-time.ts";
-import { type BenchRow, type BenchRun, type BenchSize, ratio, summarise } from "../report.ts";
+import {
+  type BenchOutcome,
+  type BenchRow,
+  type BenchRun,
+  type BenchSize,
+  ratio,
+  summarise,
+} from "../report.ts";
+import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { measureHandOver } from "./hand-over.ts";
 import { foreignSystems } from "./python.ts";
+import { measureReplicated } from "./replicated.ts";
 import type { RunAnswer, RunRequest } from "./process.ts";
 import type { ForeignSystem, Setup, Spawn, WorkSystem } from "./system.ts";
-import { durableSystems, systems } from "./systems.ts";
+import { durableSystems, replicatedSystems, systems } from "./systems.ts";
 
 const script = fileURLToPath(new URL("./process.ts", import.meta.url));
 const depthScript = fileURLToPath(new URL("./depth-process.ts", import.meta.url));
@@ -49,6 +61,7 @@ const allSystems: Readonly<Record<string, WorkSystem | ForeignSystem>> = {
   ...systems,
   ...foreignSystems,
   ...durableSystems,
+  ...replicatedSystems,
 };
 
 /** Where the processes run. */
@@ -64,7 +77,47 @@ interface Running {
 }
 
 /** Runs the benchmark. */
-export const runBench: BenchRun = async (size, progress) => {
+export const runBench: BenchRun = async (size, progress, chosen) => {
+  const parts = { general: runGeneral, replicated: runReplicated };
+  const unknown = chosen.find((name) => !Object.hasOwn(parts, name));
+  if (unknown !== undefined) throw new Error(`"${unknown}" is not general or replicated`);
+  const outcomes: BenchOutcome[] = [];
+  for (const [name, runPart] of Object.entries(parts)) {
+    if (chosen.length === 0 || chosen.includes(name)) outcomes.push(await runPart(size, progress));
+  }
+  return { rows: outcomes.flatMap((it) => it.rows), ratios: outcomes.flatMap((it) => it.ratios) };
+};
+
+async function runReplicated(
+  size: BenchSize,
+  progress: (line: string) => void,
+): Promise<BenchOutcome> {
+  const names = namesOf({ ...replicatedSystems, bullmq: bullSystem }, progress);
+  const rates = await measure(
+    { size, placement: "free", names, flights: [64], warmUps: 3 },
+    progress,
+  );
+  const rate = (system: string): number => rateOf(rates, caseName(64, "free"), system);
+  const places = { "the primary": "the leader", "a forwarder": "a follower" };
+  const goals = Object.entries(places).flatMap(([ours, theirs]) => {
+    const own = rate(`spillway, SDK, Replicated, at ${ours}`);
+    const jetStream = rate(`nats jetstream, 3 replicas, at ${theirs}`);
+    return [
+      ratio(`Replicated at ${ours} ÷ jetstream with 3 replicas`, own / jetStream, ">= 0.7"),
+      ratio(`Replicated at ${ours} ÷ bullmq`, own / rate("bullmq"), ">= 2"),
+    ];
+  });
+  const { rows, ratios } = await measureReplicated(size, progress);
+  return {
+    rows: [...rates.map((row) => ({ ...row, case: `replicated, ${row.case}` })), ...rows],
+    ratios: [...goals.filter(({ value }) => !Number.isNaN(value)), ...ratios],
+  };
+}
+
+async function runGeneral(
+  size: BenchSize,
+  progress: (line: string) => void,
+): Promise<BenchOutcome> {
   const names = namesOf({ ...systems, ...foreignSystems }, progress);
   const canPin = spawnSync("taskset", ["-c", "0", "true"]).status === 0;
   if (!canPin) progress("taskset is missing (util-linux): the runs on one core are left out");
@@ -95,7 +148,7 @@ export const runBench: BenchRun = async (size, progress) => {
   const goal = ratio("hand-over of 10,000 items, s", handOver.median / 1_000, "<= 2");
   progress("100,000 waiting items");
   return { rows: [...rows, handOver], ratios: [...ratios, goal, ...depthRatios()] };
-};
+}
 
 /** Requests and results of 1 MiB. The ratio of the rates is that of the bytes a second. */
 async function measureLarge(
@@ -143,6 +196,8 @@ async function measure(
     readonly names: readonly string[];
     readonly flights: readonly number[];
     readonly sizeBytes?: number;
+    /** How often each case is run before the rounds. @default 1 */
+    readonly warmUps?: number;
   },
   progress: (line: string) => void,
 ): Promise<BenchRow[]> {
@@ -154,7 +209,8 @@ async function measure(
     for (const name of names) all.push(await startSystem(name, placement, plan.sizeBytes));
     // Each case takes other paths, and a sidecar's compiler needs about 10 s of load in all.
     for (const inFlight of plan.flights.toReversed()) {
-      for (const { producer } of all) await run(producer, { inFlight, durationMs: warmUpMs });
+      const request = { inFlight, durationMs: warmUpMs * (plan.warmUps ?? 1) };
+      for (const { producer } of all) await run(producer, request);
     }
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${placement}: round ${String(round)} of ${String(rounds)}`);

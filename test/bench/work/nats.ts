@@ -8,11 +8,13 @@ import {
   StorageType,
 } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { missingProgram, startServer } from "./server.ts";
+import { eventually } from "../../support/eventually.ts";
+import { freePort, missingProgram, startServer } from "./server.ts";
 import { concurrency, type Setup, type WorkSystem } from "./system.ts";
 
 const program = "nats-server";
 const stream = "work";
+const clusterSize = 3;
 
 /**
  * JetStream with its storage in memory, or in files, which it syncs every two minutes: a work-queue
@@ -31,12 +33,7 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
     }),
   async produce(setup) {
     const connection = await open(setup);
-    await (await jetstreamManager(connection)).streams.add({
-      name: stream,
-      subjects: ["work.*"],
-      retention: RetentionPolicy.Workqueue,
-      storage: StorageType[storage],
-    });
+    await addStream(connection, storage, setup.detail === undefined ? 1 : clusterSize);
     const { publish } = publisher(connection);
     let onResult: (sizeBytes: number) => void = () => undefined;
     connection.subscribe("result.*", {
@@ -55,7 +52,7 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
     };
   },
   async provide(setup, _address, result) {
-    const connection = await open(setup);
+    const connection = await open({ port: Number(setup.detail ?? setup.port) });
     const manager = await jetstreamManager(connection);
     const ack = { ack_policy: AckPolicy.Explicit, max_ack_pending: 4 * concurrency };
     await manager.consumers.add(stream, { durable_name: "provider", ...ack });
@@ -69,6 +66,58 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
     });
   },
 });
+
+/**
+ * The same with three servers, each with a replica in memory. The worker is at the stream's leader,
+ * and the producer at a server with this role.
+ */
+export const natsClusterSystem = (role: "leader" | "follower"): WorkSystem => ({
+  ...natsSystem("Memory"),
+  async prepare(spawn) {
+    const routePorts: number[] = [];
+    while (routePorts.length < clusterSize) routePorts.push(await freePort());
+    const routes = routePorts.map((port) => `nats://127.0.0.1:${String(port)}`);
+    const servers: Awaited<ReturnType<typeof startServer>>[] = [];
+    const close = (): void => servers.forEach((it) => it.close());
+    try {
+      for (const route of routes) {
+        const cluster = ["--cluster_name", stream, "--cluster", route, "--routes", routes.join()];
+        const argsOf = (port: number, folder: string): string[] => [
+          ...["-n", String(port), "-a", "127.0.0.1", "-p", String(port), "-js", "-sd", folder],
+          ...cluster,
+        ];
+        servers.push(await startServer(spawn, program, argsOf));
+      }
+      const ports = servers.map(({ setup }) => setup.port ?? 0);
+      const leader = await eventually(() => leaderPort(ports[0] ?? 0), { intervalMs: 500 });
+      const port = ports.find((it) => (it === leader) === (role === "leader")) ?? 0;
+      const pids = servers.flatMap((it) => it.pids);
+      return { setup: { port, detail: String(leader) }, pids, close };
+    } catch (error) {
+      close();
+      throw error;
+    }
+  },
+});
+
+/** Each server is named after its port. */
+async function leaderPort(port: number): Promise<number> {
+  const connection = await open({ port });
+  const added = addStream(connection, "Memory", clusterSize);
+  const { cluster } = await added.finally(() => connection.close());
+  if (cluster?.leader === undefined) throw new Error("the stream has no leader");
+  return Number(cluster.leader);
+}
+
+async function addStream(connection: NatsConnection, storage: "Memory" | "File", replicas: number) {
+  return (await jetstreamManager(connection)).streams.add({
+    name: stream,
+    subjects: ["work.*"],
+    retention: RetentionPolicy.Workqueue,
+    storage: StorageType[storage],
+    num_replicas: replicas,
+  });
+}
 
 /** Publishes items under numbers that their results come back under. */
 function publisher(connection: NatsConnection): { publish: (request: Uint8Array) => void } {

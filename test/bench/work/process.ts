@@ -1,10 +1,10 @@
 /**
  * One side of one system, in a process of its own: `process.ts SYSTEM produce SETUP` or
- * `… provide SETUP ADDRESS`. The parent asks the producer for a run by a message and gets its figures
- * back.
+ * `… provide SETUP ADDRESS`. The parent asks the producer for a run by a message and gets its
+ * figures back.
  */
 import { payloadBytes as usualBytes, type Producer, type Setup } from "./system.ts";
-import { durableSystems, systems } from "./systems.ts";
+import { durableSystems, replicatedSystems, systems } from "./systems.ts";
 
 /** What the parent asks of the producer's process. */
 export interface RunRequest {
@@ -29,7 +29,7 @@ function payload(sizeBytes: number): Uint8Array {
 }
 
 const [, , name = "", role = "", setup = "", address = ""] = process.argv;
-const system = systems[name] ?? durableSystems[name];
+const system = systems[name] ?? durableSystems[name] ?? replicatedSystems[name];
 if (system === undefined) throw new Error(`no system ${name}`);
 const { sizeBytes: payloadBytes = usualBytes } = JSON.parse(setup) as Setup;
 process.on("disconnect", () => process.exit(0));

@@ -7,38 +7,80 @@ import { Pool } from "undici";
 import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
-import { startSidecars } from "../sidecars.ts";
+import { socketCall } from "../../support/socket-client.ts";
+import { type Sidecars, startSidecars } from "../sidecars.ts";
 import { concurrency, type Producer, type Setup, type Spawn, type WorkSystem } from "./system.ts";
 
 const name = "work";
-const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
+export const contract = { name, request: BytesValueSchema, response: BytesValueSchema };
 
 /** The HTTP worker's loops, which share its concurrency. */
 const loops = 4;
 
-/** Starts two sidecars. `setup.detail` is a JSON list of their sockets, the producer's first. */
-export function sidecarsFor(manifestContract: Json) {
+function manifestsOf(manifestContract: Json): [demand: Json, capability: Json] {
   const rename = (manifest: Json): void => {
     manifest.metadata.name = name;
     manifest.spec.contract = manifestContract;
   };
+  const capability = capabilityManifest(rename);
+  capability.spec.concurrency = concurrency;
+  return [demandManifest(rename), capability];
+}
+
+/** Starts two sidecars. `setup.detail` is a JSON list of their sockets, the producer's first. */
+export function sidecarsFor(manifestContract: Json) {
   return {
     missing: () => undefined,
     async prepare(spawn: Spawn) {
-      const capability = capabilityManifest(rename);
-      capability.spec.concurrency = concurrency;
-      const manifests = [demandManifest(rename), capability];
+      const manifests = manifestsOf(manifestContract);
       const running = await startSidecars(spawn, { programs: ["web", "worker"], manifests });
       return { ...running, setup: { detail: JSON.stringify(running.socketPaths) } };
     },
   };
 }
 
-const sidecars = sidecarsFor({
+const bytesContract = {
   ...demandManifest().spec.contract,
   request: BytesValueSchema.typeName,
   response: BytesValueSchema.typeName,
-});
+};
+const sidecars = sidecarsFor(bytesContract);
+
+/** `socketPaths` has the worker's socket, and then those of the producers in `names`. */
+export interface ReplicatedSidecars extends Sidecars {
+  readonly names: readonly string[];
+}
+
+/** Starts a worker's sidecar, and those of three producers that share a replicated queue. */
+export async function startReplicatedSidecars(spawn: Spawn): Promise<ReplicatedSidecars> {
+  const names = ["web-a", "web-b", "web-c"];
+  const [demand, capability] = manifestsOf(bytesContract);
+  demand.spec.selector = { matchExpressions: [{ key: "app", operator: "In", values: names }] };
+  demand.spec.queue = { durability: "Replicated", maxItems: 20_000 };
+  const plan = { programs: ["worker", ...names], manifests: [demand, capability] };
+  return { ...(await startSidecars(spawn, plan)), names };
+}
+
+/**
+ * Waits until the queue is redundant.
+ * @param frozen a producer that cannot be asked.
+ * @returns the positions in `names`.
+ */
+export function awaitRoles({ socketPaths }: ReplicatedSidecars, frozen?: number) {
+  const viewAt = async (socketPath: string, index: number): Promise<Json> =>
+    index === frozen
+      ? { role: "forwarder" }
+      : JSON.parse((await socketCall(socketPath, { path: `/v1/demands/${name}` })).text)
+          .replication;
+  const roles = async () => {
+    const views = await Promise.all(socketPaths.slice(1).map(viewAt));
+    const primary = views.findIndex((it) => it.role === "primary" && it.isRedundant === true);
+    const forwarder = views.findIndex((it) => it.role === "forwarder");
+    if (primary === -1 || forwarder === -1) throw new Error(JSON.stringify(views));
+    return { primary, forwarder };
+  };
+  return eventually(roles, { what: "a redundant queue", intervalMs: 200 });
+}
 
 /** The sidecars of `sdkSystem`. The producer's is the first. */
 export const startWorkSidecars = (spawn: Spawn) => sidecars.prepare(spawn);
@@ -84,6 +126,22 @@ export const sdkSystem: WorkSystem = {
     return Promise.resolve();
   },
 };
+
+/** The same programs with a replicated queue. The producer is at a pod with this role. */
+export const replicatedSystem = (role: "primary" | "forwarder"): WorkSystem => ({
+  ...sdkSystem,
+  async prepare(spawn) {
+    const running = await startReplicatedSidecars(spawn);
+    const [worker, ...producers] = running.socketPaths;
+    try {
+      const producer = producers[(await awaitRoles(running))[role]];
+      return { ...running, setup: { detail: JSON.stringify([producer, worker]) } };
+    } catch (error) {
+      await running.close();
+      throw error;
+    }
+  },
+});
 
 /** @returns a function that posts JSON on kept-alive connections, and resolves to the answer. */
 function jsonClient(socketPath: string, moreHeaders: Readonly<Record<string, string>> = {}) {

@@ -185,6 +185,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "old-replica-is-dropped",
     checker: "old-replica",
+    firstSeed: 74,
     file: `${folder}queue-pod.ts`,
     from: "if (isPair && this.#log === undefined) this.#replica.drop();",
     to: "this.#replica.drop();",

@@ -1,0 +1,153 @@
+/**
+ * Question: how long do adds wait when the primary of a replicated queue changes, and is the queue
+ * fair and as fast with many fairness keys?
+ * Method: three producer pods and a worker under `spillway up`, all with the SDK. Each producer
+ * adds an item every 10 ms, except while its own sidecar is down, as its program would be. A
+ * rollout sends SIGTERM to each sidecar in turn, and waits until the queue is redundant again. `up`
+ * learns of a SIGKILL at once, so the primary is also frozen, which is what a lost node looks like.
+ * For fairness, a forwarder adds the items while no worker runs.
+ * Not asked: the operator and the API server, which add their delays to each change of the term.
+ */
+import { type ChildProcess, fork, spawn } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
+import { askChild, nextMessage } from "../children.ts";
+import { withCpuTime } from "../cpu-time.ts";
+import { type BenchOutcome, type BenchSize, ratio } from "../report.ts";
+import { Figures } from "../sessions/part.ts";
+import { sidecarPids } from "../sidecars.ts";
+import type { Command } from "./replicated-program.ts";
+import {
+  awaitRoles,
+  type ReplicatedSidecars,
+  startReplicatedSidecars,
+} from "./through-sidecars.ts";
+
+const plans = {
+  small: { rounds: 1, faultRounds: 1, items: 1_000 },
+  real: { rounds: 7, faultRounds: 3, items: 10_000 },
+} as const;
+
+const system = "spillway, SDK, Replicated";
+/** Adds go on for this long before and after each fault. */
+const calmMs = 1_000;
+
+const faults = {
+  rollout: "longest add during a rollout",
+  SIGKILL: "longest add after a SIGKILL of the primary",
+  SIGSTOP: "longest add while the primary is frozen",
+} as const;
+
+interface Pods {
+  readonly sidecars: ReplicatedSidecars;
+  readonly producers: readonly ChildProcess[];
+  readonly worker: ChildProcess;
+}
+
+function ask(program: ChildProcess | undefined, command: Command): Promise<number> {
+  if (program === undefined) throw new Error("there is no such pod");
+  return askChild(program, command, "a program");
+}
+
+export async function measureReplicated(
+  size: BenchSize,
+  progress: (line: string) => void,
+): Promise<BenchOutcome> {
+  const { rounds, faultRounds, items } = plans[size];
+  const figures = new Figures();
+  const sidecars = await startReplicatedSidecars((command, args) =>
+    spawn(command, args, { stdio: "ignore" }),
+  );
+  const script = new URL("./replicated-program.ts", import.meta.url);
+  const programs = sidecars.socketPaths.map((socketPath) =>
+    fork(script, [socketPath], { execArgv: ["--no-warnings"] }),
+  );
+  const count = items.toLocaleString("en");
+  const behind = `wait of a small tenant's item behind ${count} of another`;
+  try {
+    await Promise.all(programs.map((it) => nextMessage(it, "a program")));
+    const [worker = fail(), ...producers] = programs;
+    const pods = { sidecars, worker, producers };
+    // Round 0 warms the sidecars up.
+    for (let round = 0; round <= rounds; round += 1) {
+      progress(`fairness keys: round ${round} of ${rounds}`);
+      for (const keys of [1, items]) {
+        const { eachUs, cpuEachUs } = await grantTime(pods, items, keys);
+        const name =
+          keys === 1 ? "a grant with one fairness key" : `a grant with ${count} fairness keys`;
+        if (round > 0) figures.add(name, system, "µs", eachUs);
+        if (round > 0) figures.add(`${name}, CPU`, system, "µs", cpuEachUs);
+      }
+    }
+    figures.add(behind, system, "grants", await smallTenantsWait(pods, items));
+    await ask(worker, { type: "work" });
+    for (let round = 1; round <= faultRounds; round += 1) {
+      progress(`faults: round ${round} of ${faultRounds}`);
+      for (const fault of ["rollout", "SIGKILL", "SIGSTOP"] as const) {
+        figures.add(faults[fault], system, "s", (await longestAddMs(pods, fault)) / 1_000);
+      }
+    }
+  } finally {
+    for (const program of programs) program.kill("SIGKILL");
+    await sidecars.close();
+  }
+  const { rows } = figures;
+  const worst = (name: string): number => rows.find((it) => it.case === name)?.max ?? Number.NaN;
+  const [many, one] = [`${count} fairness keys`, "one fairness key"];
+  const slowdown =
+    figures.median(`a grant with ${many}`, system) / figures.median(`a grant with ${one}`, system);
+  const ratios = [
+    ratio(`${faults.rollout}, s`, worst(faults.rollout), "<= 2"),
+    ratio(`${faults.SIGKILL}, s`, worst(faults.SIGKILL), "<= 8"),
+    ratio(`${behind}, grants`, worst(behind), "<= 2"),
+    ratio(`a grant with ${many} ÷ with one`, slowdown, "<= 2"),
+  ];
+  return { rows, ratios };
+}
+
+function fail(): never {
+  throw new Error("a pod is missing");
+}
+
+/** The time between grants while a worker empties a full queue, and the sidecars' CPU time. */
+async function grantTime({ sidecars, producers, worker }: Pods, count: number, keys: number) {
+  const { forwarder } = await awaitRoles(sidecars);
+  await ask(producers[forwarder], { type: "fill", count, keys });
+  return withCpuTime(sidecars.pids, async () => {
+    const tookMs = await ask(worker, { type: "drain", count });
+    return { count, eachUs: (1_000 * tookMs) / count };
+  });
+}
+
+/** @returns how many grants it takes from the small tenant's add up to and including its own. */
+async function smallTenantsWait({ sidecars, producers, worker }: Pods, count: number) {
+  const { forwarder } = await awaitRoles(sidecars);
+  await ask(producers[forwarder], { type: "fill", count: count + 1, keys: 1 });
+  await ask(worker, { type: "hold" });
+  await ask(producers[forwarder], { type: "addSmall" });
+  return ask(worker, { type: "release" });
+}
+
+async function longestAddMs({ sidecars, producers }: Pods, fault: keyof typeof faults) {
+  const { primary } = await awaitRoles(sidecars);
+  const waitsMs: number[] = [];
+  for (const producer of producers) await ask(producer, { type: "trickle" });
+  await delay(calmMs);
+  for (const index of fault === "rollout" ? producers.keys() : [primary]) {
+    const pidOf = () => sidecarPids(sidecars).get(sidecars.names[index] ?? "");
+    const pid = pidOf() ?? fail();
+    waitsMs.push(await ask(producers[index], { type: "rest" }));
+    process.kill(pid, fault === "rollout" ? "SIGTERM" : fault);
+    if (fault === "SIGSTOP") {
+      await awaitRoles(sidecars, index).finally(() => process.kill(pid, "SIGKILL"));
+    }
+    await eventually(() => (pidOf() ?? pid) !== pid, { what: "a new sidecar", intervalMs: 200 });
+    await awaitRoles(sidecars);
+    // The SDK reconnects with a backoff, which is not a wait for the queue.
+    await ask(producers[index], { type: "fill", count: 1, keys: 1 });
+    await ask(producers[index], { type: "trickle" });
+    await delay(calmMs);
+  }
+  for (const producer of producers) waitsMs.push(await ask(producer, { type: "rest" }));
+  return Math.max(...waitsMs);
+}
