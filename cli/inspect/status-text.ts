@@ -10,7 +10,8 @@ export interface StatusSections {
     readonly title: string;
     readonly rows: readonly (readonly string[])[];
   };
-  readonly demands: readonly DemandStatus[];
+  /** `live` is false for numbers from the status of a resource. */
+  readonly demands: readonly (DemandStatus & { readonly live?: boolean })[];
   readonly capabilities: readonly (CapabilityStatus & {
     /**
      * Used if only the number of connected demands is known.
@@ -26,7 +27,7 @@ export interface StatusSections {
 export function formatStatus({ hosts, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
     const { name, counts, progress, limited, replication } = demand;
-    const isKnown = replication?.state !== "noPrimary";
+    const isKnown = replication?.state !== "noPrimary" || demand.live === false;
     return [
       name,
       ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),
@@ -82,7 +83,7 @@ function formatProviders({ connectedProviders, desiredProviders }: DemandStatus)
 }
 
 function formatReplication({ state, primary, backup }: ReplicationStatus): string {
-  if (state === "noPrimary") return "no primary";
+  if (state === "noPrimary") return "no report of a primary";
   return `primary ${primary}, ${state === "alone" ? "no backup" : `backup ${backup}`}`;
 }
 

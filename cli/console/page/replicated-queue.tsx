@@ -10,7 +10,7 @@ const states = {
   redundant: { tone: "done", text: "Redundant" },
   alone: { tone: "delayed", text: "No backup" },
   stalled: { tone: "dead", text: "Stalled" },
-  noPrimary: { tone: "dead", text: "No primary" },
+  noPrimary: { tone: "dead", text: "No report of a primary" },
 } as const;
 
 export function ReplicatedQueue({ state, primary, backup, term, forwarders }: ReplicationRow) {

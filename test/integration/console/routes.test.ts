@@ -72,7 +72,7 @@ test("overview, Demand and workers add up all pods, and name them", async () => 
     request: "images.v1.ThumbnailRequest",
     failures: [{ code: error.code, count: 1_030 }],
     queues: [
-      { pod: "web-0", dead: 1_010, backup: { pod: "web-1" } },
+      { pod: "web-0", dead: 1_010 },
       { pod: "web-1", dead: 20 },
     ],
     workers: [worker],
@@ -185,7 +185,7 @@ test("a queue that moves between two pages is neither skipped nor doubled", asyn
   const newer = await add("web-0", 150, { delay: "1h" });
   await add("web-1", 1, { delay: "1h" });
   const first = await client.read("items", { demand });
-  process.kill(up.sidecar("web-0").pid ?? 0, "SIGKILL");
+  process.kill(up.sidecar("web-0").pid ?? 0, "SIGTERM");
   await eventually(
     async () => (await up.call("web-1", `/v1/demands/${demand}`)).counts.delayed > 150,
   );

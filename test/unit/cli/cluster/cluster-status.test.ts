@@ -399,3 +399,22 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
 test.each(problems)("problem: %s", (_name, seen, expected) => {
   expect(clusterStatus(observed(seen)).problems).toEqual(expected);
 });
+
+test("a missing primary or backup is reported once, and not if the primary was not asked", () => {
+  const alone = condition("Redundant", "False", "PrimaryAlone", "Start a second pod.");
+  const statusOf = (role: string, conditions: object[], ...others: ObservedPod[]) => {
+    const primary = role === "primary" ? "uid-web-0" : "uid-web-1";
+    const demands = [{ ...busyDemand, replication: { role, term: 1, primary } }];
+    const pods = [pod("web-0", { report: report({ demands }) }), ...others];
+    const resource = demand({ conditions, items: { ready: 99 } });
+    return clusterStatus(observed({ pods, demands: [resource] }));
+  };
+  expect(statusOf("primary", well).problemCodes).toEqual(["NO_BACKUP"]);
+  expect(statusOf("primary", [...well, alone]).problemCodes).toEqual(["CONDITION"]);
+  expect(statusOf("forwarder", well).problemCodes).toEqual(["NO_PRIMARY"]);
+  const unasked = statusOf("forwarder", well, pod("web-1"));
+  expect(unasked.problemCodes).toEqual(["NOT_ALL_ASKED"]);
+  expect(formatStatus(clusterSections(unasked))).toMatch(
+    /thumbs {2}99 ready .* no report of a primary/,
+  );
+});
