@@ -5,7 +5,6 @@ import {
   apiVersion,
   nearestName,
   type ReadStored,
-  selects,
   type StoredCapability,
   type StoredDemand,
   type StoredSessionTier,
@@ -20,6 +19,7 @@ import {
   type ClusterStatus,
   type ObservedNamespace,
 } from "./cluster-status.ts";
+import { isPodOfDemand } from "./demand-pods.ts";
 import { assertNamespaceExists } from "./namespace-exists.ts";
 import { podEndpoint } from "./pod-endpoint.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
@@ -82,8 +82,9 @@ export class ClusterNamespace {
     const found = demands.find(({ resource }) => resource.metadata.name === name);
     if (demands.length === 0) await this.#assertExists();
     if (found === undefined) throw this.#unknownDemand(name, demands);
-    const selected = found.ok ? selectedBy(found.resource) : () => true;
-    const pods = (await this.#pods()).filter(selected);
+    const pods = (await this.#pods()).filter(
+      (it) => !found.ok || isPodOfDemand(found.resource, it),
+    );
     return this.#endpointsOf(pods, `the Demand ${name} selects no running pod with a sidecar`);
   }
 
@@ -176,10 +177,6 @@ export class ClusterNamespace {
     const remedy = near === undefined ? "Write the name of one of them." : `Did you mean ${near}?`;
     return new ClusterError("UNKNOWN_DEMAND", { text, remedy });
   }
-}
-
-function selectedBy({ spec }: StoredDemand): (pod: Pod) => boolean {
-  return ({ metadata }) => selects(spec.selector, metadata.labels ?? {});
 }
 
 function notInstalled(): ClusterError {

@@ -21,13 +21,13 @@ import {
   isLossShown,
   formatItemLoss,
   type ReadStored,
-  type Selector,
   selects,
   formatSessionLoss,
   type StoredCapability,
   type StoredDemand,
   type StoredSessionTier,
 } from "../../resources/index.ts";
+import { isPodOfDemand } from "./demand-pods.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "./cluster-error.ts";
 import { hasFinished, isOnLostNode, isRunning, type Pod } from "./resources.ts";
@@ -153,20 +153,20 @@ export function whyUnreachable(pod: Pod): string | undefined {
 function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
   const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(
     all: readonly ReadStored<Stored>[],
-    selectorOf: (resource: Stored) => Selector,
+    isOwn: (resource: Stored, pod: Pod) => boolean,
   ): ReadonlySet<string> => {
     const found = all.filter((read) => {
       if (!read.ok) return false;
-      const selector = selectorOf(read.resource);
-      const own = pods.filter(({ pod }) => selects(selector, pod.metadata.labels ?? {}));
+      const own = pods.filter(({ pod }) => isOwn(read.resource, pod));
       return own.length > 0 && own.every(({ pod }) => hasFinished(pod));
     });
     return new Set(found.map(({ resource }) => resource.metadata.name));
   };
+  const labelsOf = ({ metadata }: Pod) => metadata.labels ?? {};
   return {
-    demands: namesOf(demands, ({ spec }) => spec.selector),
-    capabilities: namesOf(capabilities, ({ spec }) => spec.selector),
-    tiers: namesOf(tiers, ({ spec }) => spec.front.selector),
+    demands: namesOf(demands, isPodOfDemand),
+    capabilities: namesOf(capabilities, ({ spec }, pod) => selects(spec.selector, labelsOf(pod))),
+    tiers: namesOf(tiers, ({ spec }, pod) => selects(spec.front.selector, labelsOf(pod))),
   };
 }
 

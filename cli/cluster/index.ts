@@ -18,6 +18,7 @@ export {
   type ClusterStatus,
   whyUnreachable,
 } from "./cluster-status.ts";
+export { isPodOfDemand } from "./demand-pods.ts";
 export { readInjectionSettings } from "./injection-settings.ts";
 export { maxQueriedPods } from "./query-pods.ts";
 export { hasFinished } from "./resources.ts";

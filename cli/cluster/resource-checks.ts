@@ -104,8 +104,8 @@ export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[
   const running = pods.filter(isRunning);
   const names = demands.flatMap(({ metadata, spec }) => {
     const { name, namespace } = metadata;
-    const { selector } = spec ?? {};
-    if (selector === undefined) return [];
+    const { selector, queue } = spec ?? {};
+    if (selector === undefined || queue?.dedicated !== undefined) return [];
     const own = running.filter(
       (pod) => pod.metadata.namespace === namespace && selects(selector, pod.metadata.labels ?? {}),
     );
@@ -113,7 +113,7 @@ export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[
   });
   if (names.length === 0) return [];
   const remedy =
-    "Run two pods that do not end, with the labels that the Demand selects. See docs/queues.md.";
+    "Use queue.dedicated, or run two pods that do not end with the same labels. See docs/queues.md.";
   const which = names.slice(0, maxListed).join(", ");
   return [
     bad("queues", `are lost when their Jobs end: all pods of ${which} belong to Jobs. ${remedy}`),
@@ -155,7 +155,7 @@ function losesItems(deployment: Deployment, demand: OwnResource, pods: readonly 
   const template = deployment.spec?.template?.metadata;
   const { selector, queue } = demand.spec ?? {};
   if (selector === undefined || demand.metadata.namespace !== namespace) return false;
-  if (!selects(selector, template?.labels ?? {})) return false;
+  if (queue?.dedicated !== undefined || !selects(selector, template?.labels ?? {})) return false;
   const hasClaim = template?.annotations?.[annotations.stateVolume] !== undefined;
   if (queue?.durability === "Disk" && hasClaim) return false;
   const isSuccessor = (pod: Pod): boolean => {

@@ -78,7 +78,7 @@ export interface OwnResource extends ApiObject {
   /** Only a Demand or a Capability has these fields. */
   readonly spec?: {
     readonly selector?: Selector;
-    readonly queue?: { readonly durability?: string };
+    readonly queue?: { readonly durability?: string; readonly dedicated?: object };
   };
   readonly status?: { readonly conditions?: readonly Condition[] };
 }

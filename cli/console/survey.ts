@@ -1,6 +1,5 @@
 /** Finds the sidecars of a folder, a node or a namespace, without asking them for reports. */
 import { basename, resolve } from "node:path";
-import { selects } from "../../resources/index.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import {
   type ClusterError,
@@ -9,6 +8,7 @@ import {
   type ListedNamespace,
   whyUnreachable,
   hasFinished,
+  isPodOfDemand,
 } from "../cluster/index.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import type { OpsEndpoint, ProblemLists, SidecarReport, WorkStatus } from "../inspect/index.ts";
@@ -103,9 +103,7 @@ function namespaceSurvey(namespace: ClusterNamespace, listed: ListedNamespace): 
     const spec = read.ok ? read.resource.spec : undefined;
     const { request = "", response = "" } = spec === undefined ? {} : contractNames(spec.contract);
     // The sidecars still run the last valid spec, whose selector is unknown.
-    const own = pods.filter(
-      ({ metadata }) => spec === undefined || selects(spec.selector, metadata.labels ?? {}),
-    );
+    const own = pods.filter((pod) => !read.ok || isPodOfDemand(read.resource, pod));
     const declared = {
       pods: own.map(({ metadata }) => metadata.name),
       hasCounts: read.resource.status?.items !== undefined,

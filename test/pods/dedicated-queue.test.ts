@@ -7,7 +7,7 @@ import { kubectl, kubectlAside, openedRig, readAside } from "./pod-cluster.ts";
 import { signalSidecar } from "./pod-faults.ts";
 import { asksDeployment, Producers, worker } from "./producers.ts";
 import { apply, applyPrograms, podTemplate } from "./program-pods.ts";
-import { applyRoute, ends } from "./route.ts";
+import { applyRoute, ends, send } from "./route.ts";
 
 const waiting = { timeoutMs: 240_000, intervalMs: 1_000 };
 const items = 1_000;
@@ -78,6 +78,8 @@ describe.each([
     expect(new Set(tickets).size).toBe(items);
     await run("delete", "cronjob", "nightly", "--cascade=foreground");
     expect(await readStatus()).toMatchObject({ term });
+    // The command needs no producer.
+    tickets.push(send(namespace));
   });
 
   test("a rollout of the dedicated pods refuses no add", async () => {

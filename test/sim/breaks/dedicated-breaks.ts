@@ -7,6 +7,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "primary-does-not-wait-for-its-disk",
     checker: "item-lost",
+    firstSeed: 11,
     file: `${folder}primary.ts`,
     from: "const write = this.#log?.finishedWrite ?? 0;",
     to: "const write = Infinity;",
@@ -35,6 +36,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "stopping-backup-is-kept",
     checker: "slow-stop",
+    firstSeed: 5,
     file: `${folder}primary.ts`,
     from: "(!hasDisk || this.#witnesses.isStaying(peer)) &&",
     to: "",

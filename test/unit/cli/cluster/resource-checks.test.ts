@@ -92,6 +92,8 @@ test("a Demand whose pods all belong to Jobs is told: its queue ends with them",
   ]);
   expect(checkQueues(found, [pod("a", "Job"), pod("b", "ReplicaSet")])).toEqual([]);
   expect(checkQueues(found, [])).toEqual([]);
+  const dedicated = found.map((it) => ({ ...it, spec: { ...it.spec, queue: { dedicated: {} } } }));
+  expect(checkQueues(dedicated, [pod("a", "Job")])).toEqual([]);
 });
 
 test("strategy: Recreate is warned of, unless another pod or a claim keeps the queue", () => {
