@@ -1,0 +1,21 @@
+import { create } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import { ChangesSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { Replica } from "../../../../../sidecar/work/replication/replica.ts";
+
+test.each([
+  { queueId: 7, primarySince: 4, isTaken: false },
+  { queueId: 6, primarySince: 9, isTaken: false },
+  { queueId: 7, primarySince: 5, isTaken: true },
+  { queueId: 8, primarySince: 1, isTaken: true },
+])("a replica from a disk is never replaced by that of a former primary: %o", (it) => {
+  const { queueId, primarySince, isTaken } = it;
+  const own = { primarySince: 5, tick: 1 };
+  const state = { queueId: 7, version: own, numbers: { lastSequence: 0, lastOutcome: 0 } };
+  const replica = new Replica(undefined, { keepers: [], state, items: new Map() });
+  const version = { primarySince, tick: 99 };
+  const fill = create(ChangesSchema, { index: 1, version, records: { copy: 1, isWhole: true } });
+  const primary = { nodeId: "a", incarnation: 1 };
+  replica.receive(fill, { number: 9, queueId, primary, primarySince, backup: undefined }, 0);
+  expect(replica.version).toEqual(isTaken ? version : own);
+});
