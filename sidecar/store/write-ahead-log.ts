@@ -1,6 +1,6 @@
 /**
- * The write-ahead log of the queues with `durability: Disk` or `dedicated.storage`. All Demands of a
- * node share one log.
+ * The write-ahead log of the queues with `durability: Disk` or `dedicated.storage`. All Demands of
+ * a node share one log.
  *
  * **The problem.** A queue lives in memory, and its acknowledged items must survive a crash of the
  * sidecar. Each item changes several times and is soon deleted, so writes must be cheap and the
