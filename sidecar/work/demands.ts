@@ -79,6 +79,7 @@ export class Demands {
         for (const host of this.#hosts.values()) {
           if (host.removedUntilMs <= nowMs) this.#drop(host);
         }
+        components.onChange();
       },
     });
   }

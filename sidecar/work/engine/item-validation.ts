@@ -34,6 +34,7 @@ export function validateItem(
     validateString("orderingKey", options.orderingKey) ??
     validateString("fairnessKey", options.fairnessKey) ??
     validateString("uniqueKey", options.uniqueKey) ??
+    validateKeyPair(options) ??
     validateString("traceparent", options.traceparent) ??
     validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))
@@ -87,6 +88,15 @@ function validateDelay({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal
     `delay is ${value} and deadline is ${bound}, so the item would expire before it could ` +
     "start. Both count from now. Use a deadline that is longer than the delay.";
   return { code: "INVALID_ARGUMENT", detail, bound, value };
+}
+
+/** A request that replaces an earlier one takes its place, and so would overtake others. */
+function validateKeyPair({ uniqueKey, orderingKey }: AddItemOptions): WorkRefusal | undefined {
+  if (uniqueKey === undefined || orderingKey === undefined) return undefined;
+  const detail =
+    "An item cannot have both uniqueKey and orderingKey, because a replaced request would " +
+    "overtake others. Leave out orderingKey: items of one unique key run one at a time too.";
+  return { code: "INVALID_ARGUMENT", detail };
 }
 
 function validateString(field: string, value: string | undefined): WorkRefusal | undefined {

@@ -7,7 +7,7 @@ import { resultOf } from "../item-pages.ts";
 import { encodeItemJson } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { paginate, type PageQuery } from "../../http/page.ts";
-import type { ItemState, ItemsPage, QueueScope } from "../work-service.ts";
+import type { DemandView, ItemState, ItemsPage, QueueScope } from "../work-service.ts";
 import { jsonMediaType } from "../../http/media-type.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -46,12 +46,18 @@ const scheduleSchema = {
 
 const demandSchema = {
   type: "object",
-  required: ["name", "request", "response", "counts", "desiredProviders", "maxProviders"],
+  required: ["name", "request", "response", "desiredProviders", "maxProviders"],
   properties: {
     name: text,
     request: text,
     response: text,
-    counts: { type: "object", additionalProperties: { type: "integer" } },
+    counts: {
+      type: "object",
+      description:
+        "The items in each state. Absent, like the other numbers, while the primary of a " +
+        "replicated queue does not respond.",
+      additionalProperties: { type: "integer" },
+    },
     oldestReadySeconds: number,
     desiredProviders: number,
     maxProviders: number,
@@ -104,7 +110,7 @@ const demandSchema = {
         "Only with `durability: Replicated`: this pod's role, and the term with its primary and " +
         "backup. `isRedundant`: the backup has every acknowledged change. `isStalled`: the " +
         "primary waits for a silent backup. `countsFrom` names the primary that the numbers of " +
-        "this response are from. If it is absent, no primary responded and they mean nothing.",
+        "this response are from.",
       required: ["role"],
       properties: {
         role: { type: "string", enum: ["primary", "backup", "forwarder"] },
@@ -151,6 +157,16 @@ const demandSchema = {
 
 const demandParams = closedObject({ demand: nameSchema }, ["demand"]);
 
+/** Leaves out the numbers that only a primary knows if none responds, because 0 would be false. */
+async function described({ node }: WorkContext, own: DemandView): Promise<Partial<DemandView>> {
+  const view = await node.work.describe(own);
+  const { name, request, response, desiredProviders, maxProviders, replication } = view;
+  if (replication === undefined || replication.countsFrom !== undefined) return view;
+  const { paused, isEnding, droppedInSeconds } = view;
+  const state = { replication, paused, isEnding, droppedInSeconds };
+  return { name, request, response, desiredProviders, maxProviders, ...state };
+}
+
 /** @param scope with `pod`, only its primary shows the numbers of a replicated queue. */
 export function listDemandsRoute(
   app: FastifyInstance,
@@ -181,7 +197,7 @@ export function listDemandsRoute(
         request.query,
       );
       if (scope === "pod") return reply.send({ demands: entries, next });
-      const demands = await Promise.all(entries.map((own) => context.node.work.describe(own)));
+      const demands = await Promise.all(entries.map((own) => described(context, own)));
       return reply.send({ demands, next });
     },
   });
@@ -205,7 +221,7 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
     handler: async (request, reply) => {
       const found = context.node.work.demand(request.params.demand);
       if (!found.ok) return sendProblem(reply, found.refusal);
-      return reply.send(await context.node.work.describe(found.value));
+      return reply.send(await described(context, found.value));
     },
   });
 }

@@ -166,12 +166,16 @@ export class PrimaryCalls {
     }
   }
 
-  async #attempt<T>({ demand, request, waitMs, read }: Call<T>): Promise<Result<T>> {
-    const host = this.#local.hosts.get(demand);
-    const nodeId = host?.pod?.term?.primary.nodeId;
-    if (!this.#local.isClosed && host?.removedUntilMs !== Infinity) {
-      return refusal("UNKNOWN_DEMAND", `The Demand ${demand} was removed from this pod.`);
-    }
+  /** A removed Demand is retained for its outcomes, but its pod does not wait for a primary. */
+  async #attempt<T>(call: Call<T>): Promise<Result<T>> {
+    const result = await this.#send(call);
+    const isRemoved = this.#local.hosts.get(call.demand)?.removedUntilMs !== Infinity;
+    if (!isAway(result) || !isRemoved || this.#local.isClosed) return result;
+    return refusal("UNKNOWN_DEMAND", `The Demand ${call.demand} was removed from this pod.`);
+  }
+
+  async #send<T>({ demand, request, waitMs, read }: Call<T>): Promise<Result<T>> {
+    const nodeId = this.#local.hosts.get(demand)?.pod?.term?.primary.nodeId;
     if (nodeId === undefined) return { ok: false, refusal: primaryAway(undefined) };
     const primary = { demand, nodeId };
     const response = await this.#components.clientFor(primary).request(request, waitMs);

@@ -83,7 +83,7 @@ export class QueueSharing {
   refresh(): void {
     const queues = this.#components.queues();
     for (const name of this.#pods.keys()) {
-      if (queues.has(name)) continue;
+      if (queues.has(name) || this.#isRetained(name)) continue;
       this.#pods.delete(name);
       this.#served.serve(name, undefined);
       this.#servedToPods.serve(name, undefined);
@@ -163,16 +163,24 @@ export class QueueSharing {
 
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
     const connected = new Set(this.#channels.get(demand)?.values());
+    const term = this.#demands.hosts.get(demand)?.pod?.term;
+    for (const member of [term?.primary, term?.backup]) if (member) connected.add(member.nodeId);
     for (const { nodeId } of staying) connected.delete(nodeId);
     for (const { nodeId } of this.#pods.get(demand) ?? []) {
       if (!connected.has(nodeId)) continue;
       const queue = { demand, nodeId };
       const cancel = this.#components.timers.after(leaveGraceMs, () => {
         this.#leaving.delete(queue);
-        this.#serve(demand);
+        if (!this.#isRetained(demand)) this.#serve(demand);
       });
       this.#leaving.set(queue, cancel);
     }
+  }
+
+  /** The pods of a replicated queue stay connected for as long as a removed Demand is retained. */
+  #isRetained(demand: string): boolean {
+    const host = this.#demands.hosts.get(demand);
+    return host?.pod !== undefined && host.removedUntilMs !== Infinity;
   }
 
   #serve(name: string): void {

@@ -206,6 +206,7 @@ for (const { name, start, suite } of clients) {
       ["a key that is too long", { orderingKey: "k".repeat(257) }],
       ["an empty fairness key", { fairnessKey: "" }],
       ["a unique key that is too long", { uniqueKey: "k".repeat(257) }],
+      ["a unique key beside an ordering key", { uniqueKey: "a", orderingKey: "b" }],
       ["a delay of 8 days", { delayMs: 8 * 24 * hourMs }],
       ["a deadline before the delay", { delayMs: 2_000, deadlineMs: 1_000 }],
     ])("an invalid option is refused: %s", async (_what, options) => {

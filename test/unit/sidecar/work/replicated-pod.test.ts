@@ -251,7 +251,9 @@ describe("a removed Demand", () => {
     const ticket = await pods.add(adder);
     for (const pod of pods.all) pod.configure({ peers: pods.spec.peers ?? [] });
     expect(await pods.code(adder.work.add("echo", noBytes, {}))).toBe("UNKNOWN_DEMAND");
-    await pods.cluster.time.elapse(40_000);
+    await pods.cluster.time.elapse(60_000);
+    expect(pods.role("primary").work.demands()[0]?.replication?.isRedundant).toBe(true);
+    expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
     for (const pod of pods.all) pod.configure(pods.spec);
     await pods.cluster.time.elapse(12_000);
     await pods.kill(pods.role("primary"));

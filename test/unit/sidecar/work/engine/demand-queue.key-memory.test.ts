@@ -19,9 +19,8 @@ test("keys that have come and gone leave only those that retention allows", () =
       rig.effects.length = 0;
       rig.pass(1);
       worker.credit(1);
-      rig.cancel(
-        rig.add({ fairnessKey: key, uniqueKey: key, idempotencyKey: key, orderingKey: key }),
-      );
+      const inLine = count % 2 === 0 ? { uniqueKey: key } : { orderingKey: key };
+      rig.cancel(rig.add({ fairnessKey: key, idempotencyKey: key, ...inLine }));
     }
     collectGarbage();
     return process.memoryUsage().heapUsed;

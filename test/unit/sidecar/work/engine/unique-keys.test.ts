@@ -5,7 +5,7 @@ import { mixedAdds, moveQueue, QueuePlayer, stepsOf } from "../../../../support/
 
 const adds = fc
   .tuple(mixedAdds, fc.constantFrom("x", "y", "z"))
-  .map(([options, uniqueKey]) => ({ ...options, uniqueKey }));
+  .map(([{ orderingKey: _orderingKey, ...options }, uniqueKey]) => ({ ...options, uniqueKey }));
 
 test("a key runs one item at a time, one more waits, and that has the last request", () => {
   const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
@@ -31,7 +31,7 @@ test("a key runs one item at a time, one more waits, and that has the last reque
       }
       for (const key of ["x", "y", "z"]) expect(open(key).length).toBeLessThanOrEqual(2);
     }
-    // Unique keys and ordering keys never block each other for good.
+    // No item stays blocked.
     for (let round = 0; round < 7; round++) {
       player.rig.pass(600_000);
       pull();
@@ -64,6 +64,11 @@ test("a debounced item starts one delay after the last add, and after ten at the
     },
   );
   fc.assert(property);
+});
+
+test("an add that could overtake others of its ordering key is refused", () => {
+  const reply = new DemandRig().tryAdd({ uniqueKey: "x", orderingKey: "account" });
+  expect(reply).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
 });
 
 test("a replacement is recorded, with its deadline, and can end a delay", () => {

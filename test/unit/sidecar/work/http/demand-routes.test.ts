@@ -113,6 +113,16 @@ describe("demands", () => {
     });
   });
 
+  test("have no counts while the primary of a replicated queue does not respond", async () => {
+    const { app, node } = await apiFixture();
+    const replication = { role: "forwarder", term: 1, primary: "web-0" } as const;
+    vi.spyOn(node, "describe").mockImplementation(async (own) => ({ ...own, replication }));
+    const [listed] = (await app.inject("/v1/demands")).json().demands;
+    expect(listed).toMatchObject({ name: "pictures", replication });
+    expect(listed).not.toHaveProperty("counts");
+    expect((await app.inject("/v1/demands/pictures")).json()).toEqual(listed);
+  });
+
   test.each(["limit=0", "limit=1001", "limit=x", "cursor=", "page=2", `cursor=${"x".repeat(257)}`])(
     "?%.20s is refused or means nothing",
     async (query) => {
