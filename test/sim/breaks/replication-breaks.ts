@@ -8,7 +8,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "term-not-compared",
     checker: "item-lost",
-    firstSeed: 15,
+    firstSeed: 525,
     file: "runtime/pure/queue-term.ts",
     from: "after.number !== current.number || ",
     to: "",
@@ -16,7 +16,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "former-primary-is-confirmed",
     checker: "one-ticket",
-    firstSeed: 29,
+    firstSeed: 239,
     file: `${folder}queue-pod.ts`,
     from: "    if (term === undefined || this.#primary !== undefined) return;",
     to: `if (term === undefined) return;
@@ -40,7 +40,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 36,
+    firstSeed: 1046,
     file: `${folder}primary.ts`,
     from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -52,7 +52,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "primary-drops-its-backup",
     checker: "item-lost",
-    firstSeed: 53,
+    firstSeed: 403,
     file: `${folder}primary.ts`,
     from: "it.isNeeded || isGood(it)",
     to: "(it.isNeeded && !isSilent(it, nowMs)) || isGood(it)",
@@ -60,7 +60,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "grants-are-no-records",
     checker: "overlap",
-    firstSeed: 5,
+    firstSeed: 325,
     file: `${engine}granting.ts`,
     from: "state.isReplicated || ",
     to: "",
@@ -68,7 +68,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "attempts-are-forgotten",
     checker: "attempts",
-    firstSeed: 6,
+    firstSeed: 76,
     file: `${engine}adoption.ts`,
     from: "  item.delivery -= adoptionDeliveryGap;",
     to: "  item.delivery -= adoptionDeliveryGap; item.failed = 0;",
@@ -99,7 +99,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "backup-proposed-before-it-is-filled",
     checker: "one-ticket",
-    firstSeed: 14,
+    firstSeed: 84,
     file: `${folder}primary.ts`,
     from: 'if (good?.phase.name === "complete") good.propose(',
     to: "good?.propose(",
@@ -122,7 +122,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "no-witness-needed",
     checker: "wait",
-    firstSeed: 8,
+    firstSeed: 328,
     file: `${folder}witnesses.ts`,
     from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
     to: "true",
@@ -130,7 +130,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "stopping-primary-does-not-stay",
     checker: "queue-lost",
-    firstSeed: 58,
+    firstSeed: 148,
     file: `${folder}queue-pod.ts`,
     from: "primary: successor, backup: self",
     to: "primary: successor, backup: undefined",
@@ -138,7 +138,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "hand-over-waits-for-the-operator",
     checker: "wait",
-    firstSeed: 3,
+    firstSeed: 203,
     file: `${folder}queue-pod.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
@@ -170,7 +170,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "lease-lasts-from-the-sent-renewal",
     checker: "overlap",
-    firstSeed: 127,
+    firstSeed: 447,
     file: `${engine}lease-renewal.ts`,
     from: "if (lease.autoRenewed && sentAtMs === undefined) {",
     to: "if (lease.autoRenewed) {",
@@ -200,7 +200,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "last-time-is-forgotten-in-a-rollout",
     checker: "every-time",
-    firstSeed: 80,
+    firstSeed: 15,
     file: `${engine}schedules.ts`,
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = Math.max(scheduleEpochMs, this.#calendar.nowEpochMs());",
