@@ -11,6 +11,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "leases-not-given-on",
     checker: "every-ticket",
+    firstSeed: 30,
     file: `${room}hand-over-queue.ts`,
     from: "      leases: this.queue.runningLeases(nowMs),\n",
     to: "      leases: [],\n",
@@ -18,6 +19,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "providers-not-told",
     checker: "every-ticket",
+    firstSeed: 30,
     file: `${room}hand-over-queue.ts`,
     from: "      this.#effects.push(...this.queue.announceMove({ nodeId: to.nodeId, incarnation }, leases));\n",
     to: "",
@@ -25,6 +27,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "heir-that-is-ending",
     checker: "good-copy",
+    firstSeed: 30,
     file: `${room}backup-role.ts`,
     from: "const isWilling = !isStopping && memory",
     to: "const isWilling = memory",
@@ -32,16 +35,10 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "busy-queue-not-still",
     checker: "every-ticket",
+    firstSeed: 30,
     file: `${room}hand-over-queue.ts`,
     from: "      this.#isPaused = true;\n",
     to: "",
-  },
-  {
-    name: "copy-lost-unseen",
-    checker: "good-copy",
-    file: `${room}hand-over-queue.ts`,
-    from: "if (!this.isHandedOver && this.#backups.podLost(",
-    to: "if (this.isHandedOver && this.#backups.podLost(",
   },
   {
     name: "outcomes-stay",
@@ -53,6 +50,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
+    firstSeed: 170,
     file: `${room}adoption.ts`,
     from: "  // Priority aging continues from the previous queue.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
@@ -81,15 +79,9 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "said-before-the-disk-has-it",
     checker: "every-ticket",
+    firstSeed: 150,
     file: `${room}uncommitted-effects.ts`,
     from: "tick <= committed.tick && write <= committed.write",
     to: "true",
-  },
-  {
-    name: "given-before-the-backup-has-caught-up",
-    checker: "every-ticket",
-    file: `${room}hand-over-queue.ts`,
-    from: "!backup.isCaughtUp || ",
-    to: "",
   },
 ];

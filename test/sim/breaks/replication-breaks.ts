@@ -115,6 +115,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-does-not-take-over",
     checker: "needless-loss",
+    firstSeed: 1_557,
     file: `${folder}queue-pod.ts`,
     from: "changes.proposedIn === term.number",
     to: "false",
@@ -178,6 +179,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "pause-counts-as-an-attempt",
     checker: "pause-is-no-attempt",
+    firstSeed: 38,
     file: `${engine}settlement.ts`,
     from: "if (isRenewedSinceStall) {",
     to: "if (true) {",

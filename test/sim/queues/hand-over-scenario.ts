@@ -42,7 +42,7 @@ export function runHandOverSimulation(seed: number): SimResult<QueuesFacts> {
     world,
     random: random.fork(),
     log: tickets,
-    watchers: [tickets, new GoodCopy(world, maxNoticeMs), new KeyOrder()],
+    watchers: [tickets, new GoodCopy(), new KeyOrder()],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs },
   });

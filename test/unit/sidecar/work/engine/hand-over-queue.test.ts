@@ -297,6 +297,16 @@ function giving() {
   return { ...it, give: it.tick(4, { type: "handOver" }) };
 }
 
+test("a stopping pod's adds do not wait for its backup, but Give does", () => {
+  const { tick } = queueWith("memory");
+  const pods = { type: "pods", pods: [{ nodeId: "web-1" }] } as const;
+  tick(2, answerTo(tick(1, answerTo(tick(0, add(1), pods, stopping), willing)), kept));
+  const added = tick(3, add(2));
+  expect(added).toContainEqual(expect.objectContaining({ type: "reply", call: 2 }));
+  expect(asked(tick(4, { type: "handOver" }), "give")).toEqual([]);
+  expect(asked(tick(5, answerTo(added, kept)), "give")).toHaveLength(1);
+});
+
 describe("a pod whose Give gets no response", () => {
   function timedOut() {
     const it = giving();
