@@ -26,12 +26,9 @@
  *   from there before the repeat is accepted.
  * - The queue is lost: the receipt is lost with the item, and the repeat rightly adds it again.
  */
-import { create } from "@bufbuild/protobuf";
-import {
-  type Item as ItemRecord,
-  ItemSchema,
-} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
+import { blankRecord } from "./state-records.ts";
 
 /**
  * Beyond `perProducer`, a producer's oldest receipts are evicted. That is safe as long as far fewer
@@ -75,11 +72,9 @@ export interface Receipt extends AddId, AddedTicket, ReceiptSlot {
   readonly expiresAtMs: number;
 }
 
-const blankRecord = create(ItemSchema, { state: "receipt" });
-
 /** Whether a record is a detached receipt, and not an item. */
 export function isReceipt(record: ItemRecord): boolean {
-  return record.state === blankRecord.state;
+  return record.state === "receipt";
 }
 
 /** The ticket that the add of a record got. */
@@ -179,7 +174,11 @@ export class Receipts {
     if (receipt?.key === undefined) return undefined;
     const { key, ticket, producerId, number } = receipt;
     const receiptFor = ticket === key ? "" : ticket;
-    return { ...blankRecord, ticket: key, producerId, addNumber: number, receiptFor };
+    return Object.assign(blankRecord(key, "receipt"), {
+      producerId,
+      addNumber: number,
+      receiptFor,
+    });
   }
 
   #detach(receipt: Receipt, key: string): void {

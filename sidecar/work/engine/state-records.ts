@@ -3,11 +3,7 @@
  * the last times of schedules. Each has a sequence and a ticket of its own and the form of an
  * item's record, so replication and the write-ahead log carry them without knowing of them.
  */
-import { create } from "@bufbuild/protobuf";
-import {
-  type Item as ItemRecord,
-  ItemSchema,
-} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Tickets } from "./ticket.ts";
 
@@ -28,7 +24,19 @@ export interface AdoptedRecord {
   readonly sequence: number;
 }
 
-const blankRecord = create(ItemSchema);
+const noBytes = new Uint8Array(0);
+
+/** A record with only its ticket and state. `create`, and copies of its result, are much slower. */
+export function blankRecord(ticket: string, state: string): ItemRecord {
+  // biome-ignore format: one line for each field would hide that all are empty.
+  return {
+    $typeName: "spillway.queues.v1.Item", ticket, state, request: noBytes, errors: [],
+    digest: "", traceparent: "", producerId: "", receiptFor: "", worker: "",
+    priority: 0, acquired: 0, failed: 0, run: 0, delivery: 0, position: 0, interrupted: 0,
+    addNumber: 0, contractTag: 0,
+    createdMsAgo: 0, readyInMs: 0, readyMsAgo: 0, startedMsAgo: 0, durationMs: 0,
+  };
+}
 
 export function isStateRecord({ state }: ItemRecord): boolean {
   return kinds.some((kind) => kind === state);
@@ -64,7 +72,7 @@ export class StateRecords {
     const fields = this.#bySequence.get(sequence)?.fields(nowMs);
     if (fields === undefined) return undefined;
     const ticket = this.#adoptedTickets.get(sequence) ?? this.#tickets.write(sequence);
-    return { ...blankRecord, ...fields, ticket };
+    return Object.assign(blankRecord(ticket, fields.state), fields, { ticket });
   }
 
   /** Has a new or changed record written. @returns its sequence. */

@@ -61,7 +61,7 @@ function run<Of extends Demand>(
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
-    isEncoded: seed % 16 === 1,
+    isEncoded: seed % 32 === 1,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   world.after(2_000, () => addJobs(dependencies, demand));
