@@ -33,7 +33,7 @@ function runCommand(...args: readonly string[]): Promise<{
 describe.concurrent("a damaged engine is noticed", () => {
   const breaks = [
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
-    ...handOverBreaks.map((it) => ({ firstSeed: 10, ...it, simulation: "queues" })),
+    ...handOverBreaks.map((it) => ({ firstSeed: 50, ...it, simulation: "queues" })),
     ...dedicatedBreaks.map((it) => ({ ...it, simulation: "dedicated" })),
     ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
     ...replicationBreaks.map((it) => ({ ...it, simulation: "queues" })),
@@ -45,7 +45,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
     // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
     const isSessions = simulation === "sessions" || simulation === "valkey";
-    const step = isSessions ? "1000" : handOverBreaks.some((it) => it.name === name) ? "10" : "1";
+    const step = isSessions ? "1000" : handOverBreaks.some((it) => it.name === name) ? "50" : "1";
     const run = await runCommand(
       ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--step", step],
       ...["--break", name],

@@ -11,7 +11,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "leases-not-given-on",
     checker: "every-ticket",
-    firstSeed: 30,
+    firstSeed: 150,
     file: `${room}hand-over-queue.ts`,
     from: "      leases: this.queue.runningLeases(nowMs),\n",
     to: "      leases: [],\n",
@@ -19,7 +19,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "providers-not-told",
     checker: "every-ticket",
-    firstSeed: 30,
+    firstSeed: 150,
     file: `${room}hand-over-queue.ts`,
     from: "      this.#effects.push(...this.queue.announceMove({ nodeId: to.nodeId, incarnation }, leases));\n",
     to: "",
@@ -27,7 +27,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "heir-that-is-ending",
     checker: "good-copy",
-    firstSeed: 30,
+    firstSeed: 150,
     file: `${room}backup-role.ts`,
     from: "const isWilling = !isStopping && memory",
     to: "const isWilling = memory",
@@ -35,7 +35,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "busy-queue-not-still",
     checker: "every-ticket",
-    firstSeed: 30,
+    firstSeed: 150,
     file: `${room}hand-over-queue.ts`,
     from: "      this.#isPaused = true;\n",
     to: "",
@@ -50,7 +50,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
-    firstSeed: 170,
+    firstSeed: 850,
     file: `${room}adoption.ts`,
     from: "  // Priority aging continues from the previous queue.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
@@ -79,7 +79,7 @@ export const handOverBreaks: readonly SourceBreak[] = [
   {
     name: "said-before-the-disk-has-it",
     checker: "every-ticket",
-    firstSeed: 150,
+    firstSeed: 750,
     file: `${room}uncommitted-effects.ts`,
     from: "tick <= committed.tick && write <= committed.write",
     to: "true",
