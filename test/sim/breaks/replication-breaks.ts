@@ -106,8 +106,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "proposed-backup-need-not-confirm",
-    checker: "item-lost",
-    firstSeed: 39,
+    checker: "one-ticket",
+    firstSeed: 177,
     file: `${folder}primary.ts`,
     from: 'if (phase.name !== "filling") tick',
     to: 'if (phase.name === "named") tick',
