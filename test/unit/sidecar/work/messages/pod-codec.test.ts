@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { isTicket } from "../../../../../sidecar/work/engine/index.ts";
 import {
   decodePodMessage,
   encodePodMessage,
@@ -83,6 +84,19 @@ function carried(message: PodMessage): PodMessage | undefined {
   }
 }
 
+/** A deadline that is no number makes a timer spin. Programs need tickets and valid dates. */
+function expectSane(rig: PodsRig): void {
+  const pods = ["a", "b", "c"].map((it) => rig.pod(it));
+  expect(pods.map((it) => it.nextDeadlineMs())).not.toContain(NaN);
+  const items = [
+    ...pods.flatMap(({ queue }) => queue?.list({ limit: 100 }).items ?? []),
+    ...rig.all("addedItemEnded").flatMap(({ item }) => item ?? []),
+  ];
+  const replies = rig.all("reply").flatMap(({ reply }) => (reply.kind === "added" ? reply : []));
+  expect([...items, ...replies].filter(({ ticket }) => !isTicket(ticket))).toEqual([]);
+  expect(items.map(({ createdAtMs }) => new Date(createdAtMs).getTime())).not.toContain(NaN);
+}
+
 test("pods accept all messages of healthy pods", () => {
   const rig = new PodsRig({ retention: { maxItems: 1 } });
   useQueue(rig);
@@ -96,7 +110,7 @@ test("pods accept all messages of healthy pods", () => {
   );
 });
 
-test("no message that is accepted makes a pod throw, hang, or send what cannot be encoded", () => {
+test("no message that is accepted makes a pod throw, hang, or show an invalid item", () => {
   const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), {
     minLength: 10,
     maxLength: 30,
@@ -121,6 +135,7 @@ test("no message that is accepted makes a pod throw, hang, or send what cannot b
         return result;
       };
       useQueue(rig);
+      expectSane(rig);
     }),
     { numRuns: 100, endOnFailure: true },
   );
