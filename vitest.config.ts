@@ -49,6 +49,7 @@ export default defineConfig({
                   "test/integration/sessions-under-faults.test.ts",
                   "test/integration/sidecar-memory.test.ts",
                   "test/integration/thumbnails-faults.test.ts",
+                  "test/integration/up/queues-dedicated.test.ts",
                   "test/integration/up/queues-on-disk.test.ts",
                   "test/integration/up/what-can-break.test.ts",
                   "test/integration/valkey-losses.test.ts",
