@@ -28,7 +28,7 @@ export const conditionReasons = {
   CopiesMissing:
     "Some relief pods of a SessionTier do not run, are still copying, or are cut off from the others. Look at the pods that the message names, and at the events of their StatefulSet.",
   NoPrimary:
-    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended or does not report, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
+    "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended, does not report or is no longer selected, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
   NoEligiblePod:
     "No pod may keep the queue of a Demand with durability Replicated, so adds fail with `QUEUE_AWAY`. Pods of Jobs never keep it. Start other pods, or use `queue.dedicated`.",
   PrimaryAlone:
@@ -58,7 +58,7 @@ export const conditionReasons = {
   SpecInvalid:
     "The stored spec breaks a rule that is newer than the resource. Correct the fields that the message names.",
   ScheduleInvalid:
-    "A schedule of a Demand has a wrong cron expression or time zone, or a request that does not fit the contract. Correct the field that the message names.",
+    "A schedule of a Demand has a wrong cron expression or time zone, or a request that does not fit the contract. Such a schedule adds no items, and the rest of the spec is in use. Correct the field that the message names.",
   ContractUnresolved:
     "The messages of the contract were not found where the spec says. Create the ConfigMap with `spillway contract`, and compare the names.",
   NoPods:

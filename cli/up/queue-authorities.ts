@@ -33,6 +33,8 @@ interface Queue {
   readonly authority: TermAuthority;
   /** The replicas that have the Demand. */
   readonly replicas: readonly Replica[];
+  /** All others. They may still have its queue. */
+  readonly others: readonly Replica[];
   /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
   readonly file: string | undefined;
   /** The notice that each sidecar got last. */
@@ -79,7 +81,8 @@ export class QueueAuthorities {
       const { authority, sent } = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
       if (known === undefined && file !== undefined) authority.stored(readTerm(file));
       const own = replicas.filter((it) => hasDemand(it, demand.resource));
-      this.#queues.set(metadata.name, { authority, sent, file, replicas: own });
+      const others = replicas.filter((it) => !own.includes(it));
+      this.#queues.set(metadata.name, { authority, sent, file, replicas: own, others });
     }
     this.#decide();
   }
@@ -111,9 +114,10 @@ export class QueueAuthorities {
   }
 
   #decide(): void {
-    for (const [demand, { authority, replicas, sent, file }] of this.#queues) {
+    for (const [demand, { authority, replicas, others, sent, file }] of this.#queues) {
       const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
-      authority.setPods(replicas.flatMap((it) => this.#podOf(it, dedicatedTo) ?? []));
+      const podOf = (replica: Replica) => this.#podOf(replica, dedicatedTo) ?? [];
+      authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf));
       const decision = authority.decide(performance.now(), Date.now());
       if (decision !== undefined) {
         if (file !== undefined) this.#writeTerm(file, decision.term);

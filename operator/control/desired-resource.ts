@@ -40,6 +40,8 @@ export interface ResolvedResource<T extends Demand | Capability | SessionTier> {
   readonly spec: T["spec"];
   /** `noDescriptors` if there is no protobuf contract. */
   readonly descriptorSet: DescriptorSetBytes;
+  /** The names of a Demand's schedules that sidecars do not get. */
+  readonly invalidSchedules?: readonly string[] | undefined;
 }
 
 /** A resource that cannot be sent now, for example because its contract is missing. */
@@ -84,6 +86,8 @@ export type Desired = DesiredDemand | DesiredCapability | DesiredTier;
 
 /** Builds a Demand for sidecars. Call it once per generation and share the result among pods. */
 export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand {
+  const { spec, invalidSchedules = [] } = resource;
+  const schedules = spec.schedules?.filter(({ name }) => !invalidSchedules.includes(name));
   return {
     kind: "Demand",
     ...commonFields(resource),
@@ -91,7 +95,7 @@ export function desiredDemand(resource: ResolvedResource<Demand>): DesiredDemand
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
     isReplicated: resource.spec.queue.durability === "Replicated",
-    part: partOf("Demand", resource),
+    part: partOf("Demand", { ...resource, spec: { ...spec, ...(schedules && { schedules }) } }),
   };
 }
 

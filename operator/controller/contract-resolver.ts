@@ -53,8 +53,20 @@ export type ResolvedContract = {
   readonly recheckAfterMs: number;
 } & (
   | { readonly ok: true; readonly descriptorSet: DescriptorSetBytes }
-  | { readonly ok: false; readonly problem: string; readonly reason?: "ScheduleInvalid" }
+  | { readonly ok: false; readonly problem: string; readonly reason?: undefined }
+  | ({
+      readonly ok: false;
+      readonly reason: "ScheduleInvalid";
+      readonly descriptorSet: DescriptorSetBytes;
+    } & InvalidSchedules)
 );
+
+interface InvalidSchedules {
+  /** The first field that is refused, and what to do. */
+  readonly problem: string;
+  /** The names of all invalid schedules. The Demand is served without them. */
+  readonly invalidSchedules: readonly string[];
+}
 
 /** The poll interval for a ConfigMap that is not watched. */
 const unwatchedReadMs = 300_000;
@@ -141,7 +153,10 @@ export class ContractResolver {
   /** By hash. */
   readonly #sets = new LRUCache<string, DecodedSet>({ maxSize: maxRecentSetBytes });
   /** By cached spec, with the hash of the set that the requests were checked against. */
-  readonly #schedules = new WeakMap<object, { hash: string; problem: string | undefined }>();
+  readonly #schedules = new WeakMap<
+    object,
+    { hash: string; found: InvalidSchedules | undefined }
+  >();
   readonly #decodingTime: DecodingTime;
   /** Recently fetched ConfigMaps. Hundreds of resources may refer to one that has changed. */
   readonly #recent = new LRUCache<string, CachedConfigMap>({ max: maxRecentMaps });
@@ -205,26 +220,32 @@ export class ContractResolver {
   /**
    * Validates the schedules of a Demand whose contract is resolved.
    * @param demand.identity the same object for as long as the spec is the same.
-   * @returns the field that is refused and what to do, or undefined if all are valid.
+   * @returns undefined if all are valid.
    * @throws {LaterError} if the namespace has used up its time.
    */
   validateSchedules(
     namespace: string,
     demand: Pick<Demand["spec"], "contract" | "schedules"> & { readonly identity: object },
     { hash, content }: DescriptorSetBytes,
-  ): string | undefined {
+  ): InvalidSchedules | undefined {
     const { contract, schedules = [], identity } = demand;
     if (schedules.length === 0) return undefined;
     const known = this.#schedules.get(identity);
-    if (known?.hash === hash) return known.problem;
-    const problem = this.#decodingTime.spend(namespace, content, () => {
+    if (known?.hash === hash) return known.found;
+    const found = this.#decodingTime.spend(namespace, content, () => {
       const resolved = resolveContract(contractNames(contract), content);
-      if (!resolved.ok) return resolved.failure.message;
-      const encoded = encodeSchedules(schedules, resolved.contract.request, Date.now());
-      return encoded.ok ? undefined : encoded.message;
+      const problemOf = (some: typeof schedules): string | undefined => {
+        if (!resolved.ok) return resolved.failure.message;
+        const encoded = encodeSchedules(some, resolved.contract.request, Date.now());
+        return encoded.ok ? undefined : encoded.message;
+      };
+      const problem = problemOf(schedules);
+      if (problem === undefined) return undefined;
+      const invalid = schedules.filter((it) => problemOf([it]) !== undefined);
+      return { problem, invalidSchedules: invalid.map(({ name }) => name) };
     });
-    this.#schedules.set(identity, { hash, problem });
-    return problem;
+    this.#schedules.set(identity, { hash, found });
+    return found;
   }
 
   async #lookUp(namespace: string, configMapRef: MapKey, signal: AbortSignal): Promise<Lookup> {

@@ -12,6 +12,7 @@ interface Reconciled<Resource extends AnyResource, Desired> {
   readonly spec: CachedSpec<Resource["spec"]>;
   /** Undefined if sidecars should retain what they have. */
   readonly set: DescriptorSetBytes | undefined;
+  readonly invalidSchedules: readonly string[] | undefined;
   message: Desired | undefined;
 }
 
@@ -57,6 +58,7 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
       cachedSpec,
     }: { readonly metadata: StoredMetadata; readonly cachedSpec?: CachedSpec<Resource["spec"]> },
     set: DescriptorSetBytes | undefined,
+    invalidSchedules?: readonly string[],
   ): boolean {
     if (cachedSpec?.summary === undefined) return false;
     const { uid, generation, namespace, name } = metadata;
@@ -68,7 +70,13 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
     const names = { uid, generation, namespace, name };
     const shared = set && this.served.add(namespace, set);
     if (before?.set !== undefined) this.served.remove(namespace, before.set);
-    this.#all.set(uid, { names, spec: cachedSpec, set: shared, message: undefined });
+    this.#all.set(uid, {
+      names,
+      spec: cachedSpec,
+      set: shared,
+      invalidSchedules,
+      message: undefined,
+    });
     return true;
   }
 
@@ -121,13 +129,13 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
     return { desired, unreadUids };
   }
 
-  #build({ names, spec, set }: Reconciled<Resource, Desired>): Desired {
+  #build({ names, spec, set, invalidSchedules }: Reconciled<Resource, Desired>): Desired {
     const validated = spec.validated.read();
     if (!validated.ok) throw new Error(`${names.name} was decided about and cannot be read`);
     const resource = { ...names, spec: validated.spec };
     return set === undefined
       ? this.#builders.retained(resource)
-      : this.#builders.served({ ...resource, descriptorSet: set });
+      : this.#builders.served({ ...resource, descriptorSet: set, invalidSchedules });
   }
 }
 

@@ -178,10 +178,7 @@ export class OperatorLoops {
         this.#enqueueScalers([demand]);
       },
     });
-    this.#terms = this.#controller(
-      "term",
-      quota.unlessFull(cluster.demands, (key, context) => this.#termLoop.reconcile(key, context)),
-    );
+    this.#terms = this.#controller("term", (key, at) => this.#termLoop.reconcile(key, at));
     this.#demands = this.#demandController(shared);
     this.#capabilities = this.#capabilityController(shared);
     this.#tiers = this.#tierController(shared);

@@ -1,6 +1,6 @@
 /** The steps that the loops of all kinds share, before and after the pure reconcile function. */
 import type { Action, ContractState, Outcome, WritableStatus } from "../reconcile/index.ts";
-import { type DescriptorSetBytes, noDescriptors } from "../control/index.ts";
+import { noDescriptors } from "../control/index.ts";
 import type { EventRecorder, ReconcileResult } from "../kubernetes/index.ts";
 import { annotations, reconcilePaused } from "../manifests/index.ts";
 import { apiVersion, type ReadStored, type StoredMetadata } from "../../resources/index.ts";
@@ -83,9 +83,9 @@ export async function resolveContract<Resource extends AnyResource>(
         : await contracts.resolve({ kind, namespace, name }, spec.contract, { served, signal });
     if (!resolved.ok) return resolved;
     const { descriptorSet, recheckAfterMs } = resolved;
-    const problem = contracts.validateSchedules(namespace, { ...spec, identity }, descriptorSet);
-    if (problem === undefined) return resolved;
-    return { ok: false, problem, reason: "ScheduleInvalid", recheckAfterMs };
+    const invalid = contracts.validateSchedules(namespace, { ...spec, identity }, descriptorSet);
+    if (invalid === undefined) return resolved;
+    return { ok: false, reason: "ScheduleInvalid", ...invalid, descriptorSet, recheckAfterMs };
   } catch (error) {
     updateAssignments(components, object, undefined);
     throw error;
@@ -112,20 +112,18 @@ export function serve<Resource extends AnyResource>(
   const serves =
     actions.some(({ type }) => type === "serve") ||
     (isReconcilePaused(metadata) && !assignments.serves(metadata.uid));
-  updateAssignments(
-    components,
-    object,
-    serves && contract?.ok === true ? contract.descriptorSet : undefined,
-  );
+  const isUsable = contract !== undefined && "descriptorSet" in contract;
+  updateAssignments(components, object, serves && isUsable ? contract : undefined);
 }
 
-/** If `set` is undefined, the resource is served as before. */
+/** If `contract` is undefined, the resource is served as before. */
 function updateAssignments<Resource extends AnyResource>(
   { assignments, enqueuePods, cluster }: ServingComponents<Resource>,
   object: ServedObject<Resource>,
-  set: DescriptorSetBytes | undefined,
+  contract: Extract<ResolvedContract, { readonly descriptorSet: unknown }> | undefined,
 ): void {
-  if (!assignments.update(object, set)) return;
+  const invalidSchedules = contract?.ok === false ? contract.invalidSchedules : undefined;
+  if (!assignments.update(object, contract?.descriptorSet, invalidSchedules)) return;
   const names = cluster.podsSelectedBy(object).map(({ metadata }) => metadata.name);
   enqueuePods(object.metadata.namespace, names);
 }

@@ -2,12 +2,14 @@
  * The operator as the authority of replicated queues. `TermAuthority` decides,
  * `sidecar/work/replication/queue-pod.ts` explains the protocol, and `term-store.ts` has the
  * compare-and-set. This loop has its own work queue, so a term never waits for a contract or for
- * the pacing of statuses. It also runs while the Demand's reconcile is paused.
+ * the pacing of statuses. It also runs while the Demand's reconcile is paused, and for an
+ * existing queue while its namespace is full.
  *
  * **Invariants.**
  * - Pods hear only of terms that the API server has returned.
  * - A member of a term has ended only if the API server says so. If it is missing from the cache
  *   and its removal was not seen, the API server is asked, because the cache may be behind.
+ * - A queue is not given up while a member that is no longer selected may still have it.
  * - A new leader gives the sidecars time to reconnect before it gives a queue up for lost.
  */
 import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -29,6 +31,7 @@ import type { CachedDemand } from "./cached-resource.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
 import type { Sidecars } from "./ports.ts";
 import { demandPodOf } from "./queue-pods.ts";
+import { reloadMs } from "./quota/namespace-quota.ts";
 import { recordEvents, requeue } from "./resource-loop.ts";
 import { isNewer } from "./status-writer.ts";
 import {
@@ -54,6 +57,8 @@ export interface TermLoopComponents {
 const reconnectMs = 40_000;
 /** How soon to look again if the cache lacks the pod of a member. */
 const cacheRetryMs = 1_000;
+/** The end of a pod that is not selected does not enqueue the Demand, so it is polled. */
+const unselectedPollMs = 5_000;
 
 interface Queue {
   readonly authority: TermAuthority;
@@ -63,6 +68,8 @@ interface Queue {
   /** The uids of members whose pods are known not to exist. */
   gone: readonly string[];
   pods: readonly DemandPod[];
+  /** The pods that were selected before, and still exist. */
+  unselected: readonly DemandPod[];
   /** The last report of a primary. */
   report?: DemandReport | undefined;
   loss?: ItemLoss;
@@ -105,11 +112,16 @@ export class TermLoop {
     if (isNewer(demand.metadata.resourceVersion, queue.stored.resourceVersion)) {
       this.#learn(demand, queue, versionOf(demand));
     }
-    if (await this.#isCacheBehind(demand, queue, signal)) return requeue(cacheRetryMs);
+    // The cache of a full namespace may lack the pods that have the queue. Only a term names them.
+    const isFull = cluster.quota.isFull(demand.metadata.namespace);
+    if (isFull && queue.stored.term === undefined) return requeue(reloadMs);
+    const isBehind = await this.#isCacheBehind(demand, queue, signal);
+    if (isBehind) return requeue(isFull ? reloadMs : cacheRetryMs);
     this.#observePods(demand, queue);
     const decision = queue.authority.decide(cluster.nowMs(), cluster.nowMs());
     this.#publish(demand, queue);
     if (decision === undefined) {
+      if (queue.observed?.awaitsSelector === true) return requeue(unselectedPollMs);
       const waitMs = queue.authority.nextDeadlineMs() - cluster.nowMs();
       return requeue(waitMs > 0 ? waitMs : Infinity);
     }
@@ -128,7 +140,7 @@ export class TermLoop {
     if (known !== undefined) return known;
     const authority = new TermAuthority(this.#components.leaderSinceMs() + reconnectMs);
     authority.stored(demand.term && termFromStored(demand.term));
-    const queue = { authority, stored: versionOf(demand), gone: [], pods: [] };
+    const queue = { authority, stored: versionOf(demand), gone: [], pods: [], unselected: [] };
     this.#queues.set(demand.metadata.uid, queue);
     return queue;
   }
@@ -183,8 +195,10 @@ export class TermLoop {
       const pod = demandPodOf(demand, { cached, state }, members.includes(uid));
       return pod === undefined ? [] : [{ pod, status: state?.queues?.get(demand.metadata.uid) }];
     });
-    queue.pods = found.map(({ pod }) => pod);
-    queue.authority.setPods(queue.pods);
+    const pods = found.map(({ pod }) => pod);
+    queue.unselected = this.#unselectedPods(demand, queue, pods);
+    queue.pods = pods;
+    queue.authority.setPods(pods, queue.unselected);
     for (const { pod, status } of found) {
       if (status === undefined || this.#heard.has(status)) continue;
       this.#heard.add(status);
@@ -196,7 +210,21 @@ export class TermLoop {
     // The next term may be far away, and the loss is certain now.
     const isAbandoned = queue.authority.isReviewing && !queue.pods.some(({ canKeep }) => canKeep);
     const hasDisks = demand.cachedSpec?.summary?.dedicated?.storage !== undefined;
-    if (isAbandoned && !hasDisks) this.#recordLoss(queue, term, false);
+    const mayReturn = hasDisks || queue.authority.awaitsSelector(cluster.nowMs());
+    if (isAbandoned && !mayReturn) this.#recordLoss(queue, term, false);
+  }
+
+  #unselectedPods(demand: CachedDemand, queue: Queue, selected: readonly DemandPod[]): DemandPod[] {
+    const { cluster, sidecars } = this.#components;
+    const uids = new Set([...queue.pods, ...queue.unselected].map(({ nodeId }) => nodeId));
+    for (const { uid } of membersOf(queue)) uids.add(uid);
+    for (const { nodeId } of selected) uids.delete(nodeId);
+    return [...uids].flatMap((uid) => {
+      const cached = cluster.podOf(uid);
+      if (cached === undefined || cached.metadata.namespace !== demand.metadata.namespace)
+        return [];
+      return demandPodOf(demand, { cached, state: sidecars.stateOf(uid) }, true) ?? [];
+    });
   }
 
   /** The primary's last report as such. Its pod may be gone, or its sidecar may have restarted. */
@@ -219,7 +247,7 @@ export class TermLoop {
   }
 
   #publish(demand: CachedDemand, queue: Queue): void {
-    const { sidecars, onChange } = this.#components;
+    const { cluster, sidecars, onChange } = this.#components;
     const { uid } = demand.metadata;
     // The Demand may have been deleted during a request.
     if (this.#queues.get(uid) !== queue) return;
@@ -244,7 +272,9 @@ export class TermLoop {
     });
     const eligiblePods = queue.pods.filter(({ canKeep }) => canKeep).length;
     const sharesNode = notice !== undefined && isNeedlesslyTogether(notice);
-    const observed = { term: queue.stored.term, ended, eligiblePods, sharesNode, loss: queue.loss };
+    const awaitsSelector = queue.authority.awaitsSelector(cluster.nowMs());
+    const { stored, loss } = queue;
+    const observed = { term: stored.term, ended, eligiblePods, sharesNode, awaitsSelector, loss };
     if (deepEqual(observed, queue.observed)) return;
     queue.observed = observed;
     onChange(demand);

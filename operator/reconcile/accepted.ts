@@ -16,7 +16,7 @@ const maxNamedFields = 3;
 /** The condition `Accepted`, and the actions that follow from it. */
 export interface Acceptance {
   readonly condition: ConditionValue;
-  /** Empty if the resource is refused. The sidecars then continue with the last accepted spec. */
+  /** If it is empty, the sidecars continue with the last accepted spec. */
   readonly actions: readonly Action[];
 }
 
@@ -35,7 +35,10 @@ export function acceptance(
     return refused("SpecInvalid", formatList(fields));
   }
   if (contract?.ok === false) {
-    return refused(contract.reason ?? "ContractUnresolved", contract.problem);
+    if (contract.reason === undefined) return refused("ContractUnresolved", contract.problem);
+    // A new leader could not give new pods the last accepted spec, and the queue needs them.
+    const message = `${contract.problem} Until then the Demand runs without its invalid schedules.`;
+    return { ...refused(contract.reason, message), actions: [{ type: "serve" }] };
   }
   const { spec } = read.resource;
   const message =

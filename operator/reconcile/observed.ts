@@ -50,6 +50,8 @@ export interface ObservedTerm {
   readonly eligiblePods: number;
   /** Primary and backup share a node, although such a pod runs on another one. */
   readonly sharesNode: boolean;
+  /** Only pods that the Demand no longer selects have the queue. @default false */
+  readonly awaitsSelector?: boolean;
   /** The last loss of unfinished items that this leader has seen. */
   readonly loss: ItemLoss | undefined;
 }

@@ -50,6 +50,9 @@ export interface AuthorityLink {
 /** Every pod gets every notice, so its size must not grow with the Demand. */
 const maxNoticePods = 64;
 
+/** How long a pod keeps the queue of a Demand that no longer selects it, maybe by mistake. */
+export const removedRetentionMs = 600_000;
+
 /**
  * After each input, and at `nextDeadlineMs`, call `decide`. Store its term with a
  * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods.
@@ -57,6 +60,7 @@ const maxNoticePods = 64;
 export class TermAuthority {
   #term: Term | undefined;
   #pods: readonly DemandPod[] = [];
+  #unselected: readonly DemandPod[] = [];
   readonly #statuses = new Map<NodeId, PodStatus & { readonly from: Member }>();
   readonly #patientUntilMs: number;
   #reviewSinceMs: number | undefined;
@@ -75,6 +79,17 @@ export class TermAuthority {
     return needsReview({ current: this.#current, pods: this.#allPods() });
   }
 
+  /**
+   * Whether only pods that the Demand no longer selects still have the queue. No other queue begins
+   * meanwhile, because a restored selector continues this one. Poll `decide` while it is true.
+   */
+  awaitsSelector(nowMs: number): boolean {
+    const isKept = (member: Member | undefined): boolean =>
+      this.#unselected.some((it) => it.nodeId === member?.nodeId && !hasEnded(member, it));
+    const isRetained = nowMs < (this.#reviewSinceMs ?? nowMs) + removedRetentionMs;
+    return [this.#term?.primary, this.#term?.backup].some(isKept) && isRetained && this.isReviewing;
+  }
+
   /** When a review stops waiting for silent pods. It may be in the past. */
   nextDeadlineMs(): number {
     return Math.max((this.#reviewSinceMs ?? Infinity) + reportsWaitMs, this.#patientUntilMs);
@@ -86,12 +101,20 @@ export class TermAuthority {
     this.#term = term;
   }
 
-  /** @param pods all that exist. A member of a term that is not among them has ended. */
-  setPods(pods: readonly DemandPod[]): void {
+  /**
+   * @param pods all that the Demand selects. Any other member of a term counts as ended, so that
+   *   its partner goes on without it.
+   * @param unselected those that it has selected before, and that still exist.
+   */
+  setPods(pods: readonly DemandPod[], unselected: readonly DemandPod[] = []): void {
     this.#pods = pods;
+    this.#unselected = unselected;
     const known = new Set(pods.map(({ nodeId }) => nodeId));
-    for (const nodeId of this.#statuses.keys()) {
-      if (!known.has(nodeId)) this.#statuses.delete(nodeId);
+    const mayReturn = new Set(unselected.map(({ nodeId }) => nodeId));
+    for (const [nodeId, { from, report }] of this.#statuses) {
+      // A pod that is selected again does not repeat its report.
+      if (mayReturn.has(nodeId)) this.#statuses.set(nodeId, { from, report });
+      else if (!known.has(nodeId)) this.#statuses.delete(nodeId);
     }
   }
 
@@ -110,7 +133,9 @@ export class TermAuthority {
     this.#reviewSinceMs ??= nowMs;
     const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
     const waitedMs = nowMs < this.#patientUntilMs ? 0 : nowMs - this.#reviewSinceMs;
-    return reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
+    const decision = reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
+    const isLoss = decision?.cause === "empty" || decision?.cause === "oldReplica";
+    return isLoss && this.awaitsSelector(nowMs) ? undefined : decision;
   }
 
   notice(): TermNotice | undefined {
@@ -142,12 +167,19 @@ export class TermAuthority {
       if (request === undefined) continue;
       this.#statuses.set(from.nodeId, { from, report });
       const term = grantTerm(current, request, from);
-      if (term === undefined) continue;
+      if (term === undefined || this.#addsUnfitPod(current, term)) continue;
       // The primary may not know yet that the backup with which it changes places has ended.
       const pod = this.#allPods().find(({ nodeId }) => nodeId === term.primary.nodeId);
       if (!hasEnded(term.primary, pod)) return { term, cause: "requested" };
     }
     return undefined;
+  }
+
+  /** Whether `next` has a new member that is known not to be allowed to keep the queue. */
+  #addsUnfitPod(current: Term, next: Term): boolean {
+    const isIn = ({ primary, backup }: Term, { nodeId }: Member): boolean =>
+      nodeId === primary.nodeId || nodeId === backup?.nodeId;
+    return this.#pods.some((pod) => !pod.canKeep && isIn(next, pod) && !isIn(current, pod));
   }
 
   #reportOf(pod: Member): PodReport | undefined {

@@ -1,4 +1,5 @@
 import { isNodeId } from "../../runtime/pure/node-id.ts";
+import { removedRetentionMs } from "../../runtime/pure/term-authority.ts";
 import { type Result, refusal } from "../http/refusal.ts";
 import type {
   AddOptions,
@@ -31,9 +32,6 @@ import type { HostComponents } from "./host-components.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
 import type { OtherQueue } from "./sharing/queue-directory.ts";
 import type { PreparedDemand } from "./work-options.ts";
-
-/** How long the items of a removed Demand are retained. Its manifest may be missing by mistake. */
-const removedRetentionMs = 600_000;
 
 /**
  * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.

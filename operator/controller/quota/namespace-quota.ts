@@ -9,7 +9,8 @@
  * - within its quota: the caches have all its objects, and it is reconciled.
  * - full: a cache has left out an object that did not fit, or a charge has exceeded the quota.
  *   Nothing is reconciled there, because a Demand that is missing from the cache would look deleted
- *   and its queues would be closed. The sidecars continue as they do without an operator.
+ *   and its queues would be closed. The sidecars continue as they do without an operator. Only
+ *   the terms of existing replicated queues still change (`term-loop.ts`).
  *
  * A watch does not repeat what was left out. So every 30 s the caches that lack objects list the
  * namespace again. It leaves the state `full` when all these lists fit and the total is within the

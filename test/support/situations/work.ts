@@ -252,7 +252,7 @@ const resources: readonly Situation[] = [
   },
   {
     name: "unscheduled",
-    what: "A schedule has a wrong cron expression or time zone, or a request that does not fit the contract.",
+    what: "A schedule has a wrong cron expression or time zone, or a request that does not fit the contract. The Demand runs without it.",
     says: {
       condition: "Accepted=False ScheduleInvalid",
       status: ["CONDITION", "(ScheduleInvalid)"],

@@ -370,7 +370,7 @@ test("a schedule is checked against the contract, and again when its descriptors
       "shop",
       { contract: contract(), schedules: [schedule, { ...schedule, ...change }], identity },
       { hash: String(content.length), content },
-    );
+    )?.problem;
   expect(problemOf({ timeZone: "Mars" })).toMatch(/^spec\.schedules\[1\]\.timeZone is "Mars"/);
   expect(problemOf({ request: '{"size": 1}' })).toMatch(/^spec\.schedules\[1\]\.request .*size/);
   const identity = {};

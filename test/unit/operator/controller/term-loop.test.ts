@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
@@ -12,6 +13,7 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
+  shopTier,
 } from "../../../support/controller-rig.ts";
 import { eventually } from "../../../support/eventually.ts";
 
@@ -35,9 +37,10 @@ function putPod(name: string, metadata: object = {}): StoredTerm["primary"] {
   return { pod: name, uid: stored.metadata.uid ?? "", incarnation: 1 };
 }
 
-function putDemand(term?: StoredTerm): void {
+function putDemand(term?: StoredTerm, spec: object = {}): void {
   const demand = shopDemand("mails", (it) => {
     it.spec.queue = { durability: "Replicated" };
+    Object.assign(it.spec, spec);
     if (term !== undefined) it.status = { term };
   });
   demandUid = rig.server.put(shopPaths.demands, demand).metadata.uid ?? "";
@@ -155,6 +158,69 @@ test("when primary and backup are gone, the loss is counted and a new queue begi
   const first = rig.sidecars.notices.find((it) => it.term.number === 8)?.term;
   expect(first?.primary.nodeId).toBe(c.uid);
   expect(first?.queueId).toBeGreaterThan(100);
+});
+
+function relabel(app: string): void {
+  for (const name of ["a", "b", "c"])
+    putPod(name, { labels: shopPod(name, { app }).metadata.labels });
+}
+
+test("a queue whose pods are no longer selected waits, says why, and continues", async () => {
+  const { a, b, c, term } = threePods();
+  await rig.lead();
+  says(a, { term, primaryTerm: 7n });
+  for (const pod of [b, c]) says(pod, { term });
+  const keepers = () => lastNotice()?.pods.filter(({ canKeep }) => canKeep).length;
+  await rig.until(() => keepers() === 3, "the reports");
+  relabel("other");
+  await rig.until(() => written("selector no longer matches").length > 0, "the condition");
+  says(putPod("d"), { term });
+  await rig.until(() => keepers() === 1, "the other pod");
+  await rig.time.elapse(60_000);
+  relabel("web");
+  await rig.until(() => keepers() === 4, "the old pods");
+  expect(lastNotice()?.term).toEqual(term);
+  expect(written("PairEnded")).toEqual([]);
+});
+
+test("the loss is recorded when members that are no longer selected end", async () => {
+  const { a, term } = threePods();
+  await rig.lead();
+  says(a, { term, primaryTerm: 7n });
+  await noticed(7);
+  await rig.time.elapse(60_000);
+  relabel("other");
+  await rig.until(() => written("selector no longer matches").length > 0, "the condition");
+  for (const name of ["a", "b"]) rig.server.remove(`${shopPaths.pods}/${name}`);
+  await rig.until(() => written('"cause":"PairEnded","items":9').length > 0, "the record");
+});
+
+test("a new leader serves a Demand without its invalid schedules, and says so", async () => {
+  putPod("a");
+  const crons = { typo: "61 2 * * *", nightly: "@daily", nonsense: "often" };
+  const schedules = Object.entries(crons).map(([name, cron]) => ({ name, cron }));
+  putDemand(undefined, { schedules });
+  await rig.lead();
+  await rig.until(() => written("spec.schedules[0].cron").length > 0, "the condition");
+  await rig.until(() => rig.sidecars.told("a") !== undefined, "the assignment");
+  expect(rig.sidecars.told("a")).toEqual(["mails"]);
+  const sent = inspect(rig.sidecars.assigned.get("a")?.demands[0]?.part, { depth: null });
+  expect(Object.keys(crons).filter((name) => sent.includes(name))).toEqual(["nightly"]);
+});
+
+test("a backup takes over while the namespace is full", async () => {
+  await rig.stop();
+  rig = await controllerRig([], 2 ** 20);
+  const { b, term } = threePods();
+  await rig.lead();
+  await noticed(7);
+  for (let index = 0; index < 200; index += 1)
+    rig.server.put(shopPaths.tiers, shopTier(`t${index}`));
+  await rig.until(() => written("NamespaceFull").length > 0, "the event");
+  const primary = { nodeId: b.uid, incarnation: 1 };
+  says(b, { term, request: { after: term, primary, backup: undefined } });
+  await noticed(8);
+  expect(lastNotice()?.term.primary).toEqual(primary);
 });
 
 test("scaling counts the primary's items that can run, and no other pod", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type DemandPod, reportsWaitMs, type Term } from "../../../../runtime/pure/queue-term.ts";
-import { TermAuthority } from "../../../../runtime/pure/term-authority.ts";
+import { removedRetentionMs, TermAuthority } from "../../../../runtime/pure/term-authority.ts";
 
 const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
 const [a, b, c] = [member("a"), member("b"), member("c")];
@@ -52,4 +52,40 @@ test("a notice has at most 64 pods: the members, and then those that can become 
   expect(pods).toHaveLength(64);
   expect(pods.filter(({ canKeep }) => canKeep)).toEqual([pod("c")]);
   expect(pods.slice(0, 2)).toMatchObject([a, { ...b, state: "ended" }]);
+});
+
+test("no other queue begins while members that are no longer selected retain theirs", () => {
+  const causeAt = (nowMs: number, unselected: readonly DemandPod[]) => {
+    const authority = authorityOf([]);
+    authority.setPods([pod("c")], [pod("a"), pod("b")]);
+    authority.heard(c, { report });
+    expect(authority.decide(0, 200)).toBeUndefined();
+    authority.setPods([pod("c")], unselected);
+    return authority.decide(nowMs, 200)?.cause;
+  };
+  expect(causeAt(removedRetentionMs - 1, [pod("b")])).toBeUndefined();
+  expect(causeAt(removedRetentionMs, [pod("a"), pod("b")])).toBe("empty");
+  expect(causeAt(1, [pod("a", { incarnation: 2 }), pod("b", { state: "ended" })])).toBe("empty");
+});
+
+test("the partner of a member that is no longer selected goes on at once", () => {
+  const authority = authorityOf([]);
+  authority.setPods([pod("b")], [pod("a")]);
+  expect(authority.notice()?.pods).toContainEqual(
+    expect.objectContaining({ ...a, state: "ended" }),
+  );
+  authority.heard(b, { report, request: { after: term, primary: b, backup: undefined } });
+  expect(authority.awaitsSelector(0)).toBe(false);
+  expect(authority.decide(0, 200)?.term.primary).toEqual(b);
+});
+
+test("a request cannot add a pod that may not keep the queue", () => {
+  const grants = (from: typeof a, backup: typeof a | undefined, unfit: string) => {
+    const authority = authorityOf(["a", "b", "c"].map((it) => pod(it, { canKeep: it !== unfit })));
+    authority.heard(from, { report, request: { after: term, primary: from, backup } });
+    return authority.decide(0, 200) !== undefined;
+  };
+  expect([grants(a, c, "c"), grants(c, undefined, "c")]).toEqual([false, false]);
+  // The new backup has not reported, and the primary is a member already.
+  expect(grants(a, c, "a")).toBe(true);
 });
