@@ -11,6 +11,7 @@ import {
   type History,
   type HistoryLine,
   historyOf,
+  itemsOutOfOrder,
   keysWithTwoTickets,
   lostItems,
   mostAtOnce,
@@ -28,7 +29,7 @@ import { applyRoute, ends } from "./route.ts";
 const rounds = Number(process.env["ROUNDS"] ?? 1);
 const namespace = "replicated";
 const maxRunning = 6;
-const rate = { perSecond: 20, burst: 5 };
+const rate = { perSecond: 15, burst: 5 };
 const slotsPerWorker = 5;
 const workers = ["does-0", "does-1"];
 const producers = new Producers(namespace);
@@ -207,6 +208,18 @@ function printAdds({ adds }: History, periods: readonly Period[]): void {
   }
 }
 
+/** A limit that was never reached would prove nothing, so that fails too. */
+function expectPromises(history: History): void {
+  expect(keysWithTwoTickets(history)).toEqual([]);
+  expect(itemsOutOfOrder(history)).toEqual([]);
+  expect(overlappingLeases(history, maxRunning)).toEqual([]);
+  expect(mostAtOnce(history.leases), "the most leases at once").toBe(maxRunning);
+  const limit = { ...rate, slots: workers.length * slotsPerWorker };
+  expect(excessGrants(history, limit)).toEqual([]);
+  const lower = { ...limit, perSecond: 0.75 * rate.perSecond };
+  expect(excessGrants(history, lower), "grants above 3/4 of the rate").not.toEqual([]);
+}
+
 test("a replicated queue keeps its promises through rollouts, forced deletions and lost nodes", {
   timeout: 300_000 + rounds * 600_000,
 }, async () => {
@@ -214,6 +227,8 @@ test("a replicated queue keeps its promises through rollouts, forced deletions a
   const { queueId } = settled.term;
   const periods: Period[] = [];
   for (let round = 0; round < rounds; round += 1) {
+    // The producers stay below the limits. This backlog makes the queue work at them.
+    await producers.add(settled.term.primary.pod, 100);
     for (const fault of [rollOut, deleteMember, loseNode]) {
       if (fault === loseNode) settled = await placePrimary(settled, round);
       const fromMs = Date.now();
@@ -250,9 +265,7 @@ test("a replicated queue keeps its promises through rollouts, forced deletions a
   process.stdout.write(
     `${tickets.length} items, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
   );
-  expect(keysWithTwoTickets(history)).toEqual([]);
-  expect(overlappingLeases(history, maxRunning)).toEqual([]);
-  expect(excessGrants(history, { ...rate, slots: workers.length * slotsPerWorker })).toEqual([]);
+  expectPromises(history);
   await eventually(() => {
     expect(producers.look(producers.pod(), tickets)).toEqual({ done: tickets.length });
     return true;

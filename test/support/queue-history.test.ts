@@ -4,6 +4,7 @@ import {
   excessGrants,
   type HistoryLine,
   historyOf,
+  itemsOutOfOrder,
   keysWithTwoTickets,
   type LeaseLine,
   lostItems,
@@ -12,8 +13,8 @@ import {
   scheduleViolations,
 } from "./queue-history.ts";
 
-function add(key: string, result: Pick<AddLine, "ticket" | "code">): AddLine {
-  return { what: "add", pod: "web-0", key, atMs: 0, tookMs: 1, ...result };
+function add(key: string, result: Pick<AddLine, "ticket" | "code">, atMs = 0): AddLine {
+  return { what: "add", pod: "web-0", key, atMs, notBeforeMs: atMs, tookMs: 1, ...result };
 }
 
 /** A lease of 100 ms, whose key is named like its ticket. */
@@ -33,6 +34,7 @@ const scheduled = { key: "schedule" };
 const correct: readonly HistoryLine[] = [
   add("a", { ticket: "a" }),
   add("a", { ticket: "a" }),
+  add("b", { ticket: "b" }, 10),
   add("refused", { code: "QUEUE_AWAY" }),
   lease("a", 1_000, ordered),
   lease("b", 1_100, ordered),
@@ -48,6 +50,7 @@ function violationsOf(lines: readonly HistoryLine[]): string[] {
   return [
     ...lostItems(history),
     ...keysWithTwoTickets(history),
+    ...itemsOutOfOrder(history),
     ...overlappingLeases(history, 2),
     ...excessGrants(history, { perSecond: 1, burst: 2, slots: 3 }),
     ...scheduleViolations(history),
@@ -66,6 +69,11 @@ test.each<[string, readonly HistoryLine[], string]>([
   ["an item that was only begun", [add("d", { ticket: "d" }), abandoned], "never done"],
   ["a second ticket in a response", [add("a", { ticket: "b" })], "has the tickets a and b"],
   ["a second item of a key", [lease("d", 9_000, { key: "a" })], "has the tickets a and d"],
+  [
+    "an item that overtakes",
+    [add("d", { ticket: "d" }, 5), lease("d", 500, ordered)],
+    "d ran before a",
+  ],
   ["two leases of an ordering key", [lease("d", 950, ordered)], "o had two valid leases"],
   ["two leases of an item", [lease("c", 1_220)], "c had two valid leases"],
   ["too many leases", [lease("d", 1_160)], "3 leases were valid at once"],

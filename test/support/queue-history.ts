@@ -10,6 +10,8 @@ export interface AddLine {
   readonly key: string;
   readonly atMs: number;
   readonly tookMs: number;
+  /** No pod has sent this key earlier, not even one whose last lines were lost. */
+  readonly notBeforeMs: number;
   readonly ticket?: string;
   readonly code?: string;
 }
@@ -18,7 +20,7 @@ export interface AddLine {
 export interface LeaseLine {
   readonly what: "lease";
   readonly ticket: string;
-  /** The idempotency key, or `schedule`. */
+  /** The idempotency key, `schedule`, or empty if the item has none. */
   readonly key: string;
   /** Empty if the item has none. */
   readonly orderingKey: string;
@@ -65,11 +67,31 @@ export function lostItems({ adds, leases }: History): string[] {
 /** Leases count too, because an add whose response was lost may have made a second item. */
 export function keysWithTwoTickets({ adds, leases }: History): string[] {
   const uses = [...adds, ...leases].filter(
-    (it) => it.ticket !== undefined && it.key !== "schedule",
+    (it) => it.ticket !== undefined && !["", "schedule"].includes(it.key),
   );
   return [...Map.groupBy(uses, ({ key }) => key)].flatMap(([key, ofKey]) => {
     const tickets = new Set(ofKey.map(({ ticket }) => ticket));
     return tickets.size > 1 ? `${key} has the tickets ${[...tickets].join(" and ")}` : [];
+  });
+}
+
+/** Of an ordering key, an item that was acknowledged before another's add began goes first. */
+export function itemsOutOfOrder({ adds, leases }: History): string[] {
+  const addsByKey = Map.groupBy(adds, ({ key }) => key);
+  const ordered = leases.filter(({ orderingKey }) => orderingKey !== "");
+  return [...Map.groupBy(ordered, ({ orderingKey }) => orderingKey).values()].flatMap((group) => {
+    // Of the items that have started so far, the one whose add began last.
+    let latest = { key: "", notBeforeMs: -Infinity };
+    return [...new Set(group.map(({ key }) => key))].flatMap((key) => {
+      const ofKey = addsByKey.get(key) ?? [];
+      const before = latest;
+      const [first] = ofKey;
+      if (first !== undefined && first.notBeforeMs > latest.notBeforeMs) latest = first;
+      const isOvertaken = ofKey.some(
+        (it) => it.ticket !== undefined && it.atMs + it.tookMs < before.notBeforeMs,
+      );
+      return isOvertaken ? `${before.key} ran before ${key}` : [];
+    });
   });
 }
 

@@ -14,8 +14,9 @@ function print(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-async function add(key: string, orderingKey = ""): Promise<void> {
+async function add(prefix: string, slot: number, orderingKey = ""): Promise<void> {
   const ordering = orderingKey === "" ? undefined : { "spillway-ordering-key": orderingKey };
+  const key = `${prefix}-${slot}`;
   const atMs = Date.now();
   const response = await call({
     method: "POST",
@@ -25,7 +26,15 @@ async function add(key: string, orderingKey = ""): Promise<void> {
   }).catch(() => undefined);
   const { status = 0, body = { code: "NO_SIDECAR" } } = response ?? {};
   const result = status === 200 || status === 202 ? { ticket: body.ticket } : { code: body.code };
-  print({ what: "add", pod, key, atMs, tookMs: Date.now() - atMs, ...result });
+  print({
+    what: "add",
+    pod,
+    key,
+    atMs,
+    notBeforeMs: slot * slotMs,
+    tookMs: Date.now() - atMs,
+    ...result,
+  });
 }
 
 async function readSchedule(): Promise<void> {
@@ -41,7 +50,7 @@ function start(task: Promise<void>): void {
   void task.finally(() => pending.delete(task));
 }
 
-const addShared = (slot: number) => add(`shared-${slot}`, `order-${slot % 5}`);
+const addShared = (slot: number) => add("shared", slot, `order-${slot % 5}`);
 
 let lastSlot = 0;
 const timer = setInterval(() => {
@@ -49,7 +58,7 @@ const timer = setInterval(() => {
   if (slot === lastSlot) return;
   lastSlot = slot;
   start(addShared(slot));
-  if (slot % 4 === 0) start(add(`${pod}-${slot}`));
+  if (slot % 4 === 0) start(add(pod, slot));
   if (slot % 4 === 2) start(addShared(slot - 20_000 / slotMs));
   if (slot % 8 === 1) start(readSchedule());
 }, slotMs / 2);
