@@ -717,7 +717,7 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 2048
-                        description: "The request of each item, as a string of JSON that fits the contract: `'{\"days\": 7}'`."
+                        description: The request of each item, as a string of JSON that fits the contract.
                         default: "{}"
                 paused:
                   description: If true, providers get no items. Items can still be added.

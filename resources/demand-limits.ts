@@ -67,7 +67,7 @@ const schedule = z
     timeZone: text(64, "The time zone of `cron`, such as `Europe/Berlin`.").default("UTC"),
     request: text(
       2_048,
-      "The request of each item, as a string of JSON that fits the contract: `'{\"days\": 7}'`.",
+      "The request of each item, as a string of JSON that fits the contract.",
     ).default("{}"),
   })
   .meta({ description: "One schedule." });

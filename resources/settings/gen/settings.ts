@@ -105,7 +105,7 @@ export interface DemandSettings {
     readonly cron: string;
     /** The time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
     readonly timeZone: string;
-    /** The request of each item, as a string of JSON that fits the contract: `'{"days": 7}'`. @default "{}" */
+    /** The request of each item, as a string of JSON that fits the contract. @default "{}" */
     readonly request: string;
   }[];
   /** If true, providers get no items. Items can still be added. @default false */
