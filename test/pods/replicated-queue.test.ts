@@ -105,7 +105,17 @@ interface Settled {
   readonly nodes: ReadonlyMap<string, string>;
 }
 
-/** Waits until three producers run, and two of them keep the queue in a later term. */
+/** A new pod may be ready before its program adds, and must not be the next victim by then. */
+async function expectRecentAdd(pod: string): Promise<void> {
+  const args = ["-n", namespace, "logs", pod, "-c", "app-0", "--tail=5"];
+  const recentMs = Date.now() - 2_000;
+  const last = (await kubectlAside(args)).split("\n").filter((line) => /^\{.*\}$/.test(line));
+  const { adds } = historyOf(last.map((it) => JSON.parse(it) as HistoryLine));
+  const isAdding = adds.some(({ ticket, atMs }) => ticket !== undefined && atMs >= recentMs);
+  expect(isAdding, `a recent add of ${pod}`).toBe(true);
+}
+
+/** Waits until three producers add, and two of them keep the queue in a later term. */
 async function redundant(afterTerm: number): Promise<Settled> {
   const probe = async (): Promise<Settled> => {
     const { term, conditions = [] } = await readStatus();
@@ -118,6 +128,7 @@ async function redundant(afterTerm: number): Promise<Settled> {
     expect(new Set(places).size, "the nodes of primary and backup").toBe(2);
     if (term === undefined || term.number <= afterTerm) expect.fail("the term is the old one");
     expect([nodes.size, producers.pods().length]).toEqual([3, 3]);
+    await Promise.all([...nodes.keys()].map(expectRecentAdd));
     return { term, nodes };
   };
   const settled = await eventually(probe, { ...waiting, what: "a redundant queue" });
@@ -191,11 +202,13 @@ async function readHistory(pods: Iterable<string>): Promise<History> {
 /** Prints the longest add and the refused ones, for each kind of fault. */
 function printAdds({ adds }: History, periods: readonly Period[]): void {
   for (const [how, ofKind] of Map.groupBy(periods, (it) => it.how)) {
-    const during = adds.filter(({ pod, atMs, tookMs }) =>
-      ofKind.some(
-        (it) => atMs + tookMs >= it.fromMs && atMs <= it.untilMs && !it.victims.includes(pod),
-      ),
-    );
+    // An add that is pending when the next fault begins belongs to that one.
+    const during = adds.filter(({ pod, atMs, tookMs }) => {
+      const endMs = atMs + tookMs;
+      return ofKind.some(
+        (it) => endMs >= it.fromMs && endMs <= it.untilMs && !it.victims.includes(pod),
+      );
+    });
     const longestMs = during.reduce((most, { tookMs }) => Math.max(most, tookMs), 0);
     const codes = Map.groupBy(
       during.flatMap(({ code }) => code ?? []),
