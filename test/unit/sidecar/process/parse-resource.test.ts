@@ -73,7 +73,7 @@ describe("a resource that is told", () => {
     expect(parseResource(toldResource({ name: "a", ...told }))).toEqual({ refused });
   });
 
-  test.each(["", "{", "5", "null", "[]", `{"a":"${"x".repeat(65_536)}"}`])(
+  test.each(["", "{", "5", "null", "[]", `{"a":"${"x".repeat(262_144)}"}`])(
     "is refused when its spec is %.10s",
     (spec) => {
       const told = { ...toldResource({ name: "a" }), spec };

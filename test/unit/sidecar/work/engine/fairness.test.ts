@@ -17,9 +17,12 @@ test("while a key waits, no other key of its priority is granted twice", () => {
     const player = new QueuePlayer();
     /** For each waiting lane, the lanes that were served since it began to wait. */
     const overtakers = new Map<string, string[]>();
+    let waiting: SeenItem[] = [];
     for (const step of steps) {
-      const waiting = unblockedItems(player);
-      const lanes = new Set(waiting.map(laneOf));
+      const before = new Set(waiting);
+      waiting = unblockedItems(player);
+      // A lane begins to wait anew if its only item was cancelled, and that has unblocked the next.
+      const lanes = new Set(waiting.filter((it) => before.has(it)).map(laneOf));
       for (const lane of overtakers.keys()) if (!lanes.has(lane)) overtakers.delete(lane);
       const item = player.play(step);
       if (step.is === "move") overtakers.clear();
