@@ -27,6 +27,8 @@ const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bafter \d+ ms/g, "after N ms"],
   [/\S+\/spillway-[^/\s]+\//g, "STATE/"],
   [/\b(pid|sidecar) \d+/g, "$1 N"],
+  // Either producer may become the primary.
+  [/\b(primary|backup|queue of) producer-\d/g, "$1 producer"],
   // Whichever worker is free takes the next mail.
   [/\bworker[.-](ts|sh)(-0(\.[0-9a-f]{8})?)?/g, "worker"],
   [/ +/g, " "],
