@@ -39,7 +39,7 @@ const waiting = { timeoutMs: 180_000, intervalMs: 500 };
 let farNode = "";
 /** What the programs have printed. The same line may be read several times. */
 const lines = new Set<string>();
-const followers = new Map<string, Promise<void>>();
+const followers = new Map<string, Promise<unknown>>();
 
 function producerDeployment(): object {
   const { metadata, spec } = podTemplate({ run: ["steady-producer.ts"], labels: ends.asks });
@@ -88,10 +88,12 @@ afterAll(async () => {
   await Promise.all(followers.values());
 });
 
-async function readLog(pod: string, ...flags: readonly string[]): Promise<void> {
+async function readLog(pod: string, ...flags: readonly string[]): Promise<string[]> {
   const args = ["-n", namespace, "logs", pod, "-c", "app-0", ...flags];
   const text = await kubectlAside(args, { mayFail: flags.length > 0, timeoutMs: 3_600_000 });
-  for (const line of text.split("\n")) if (/^\{.*\}$/.test(line)) lines.add(line);
+  const printed = text.split("\n").filter((line) => /^\{.*\}$/.test(line));
+  for (const line of printed) lines.add(line);
+  return printed;
 }
 
 async function readStatus(): Promise<Partial<DemandStatus>> {
@@ -105,12 +107,12 @@ interface Settled {
   readonly nodes: ReadonlyMap<string, string>;
 }
 
-/** A new pod may be ready before its program adds, and must not be the next victim by then. */
+/** A new pod may be the next victim, so it must have added by then, and its log must be read. */
 async function expectRecentAdd(pod: string): Promise<void> {
-  const args = ["-n", namespace, "logs", pod, "-c", "app-0", "--tail=5"];
   const recentMs = Date.now() - 2_000;
-  const last = (await kubectlAside(args)).split("\n").filter((line) => /^\{.*\}$/.test(line));
-  const { adds } = historyOf(last.map((it) => JSON.parse(it) as HistoryLine));
+  // Its log ends with the pod, so it is followed. A lost node may break that stream.
+  if (!followers.has(pod)) followers.set(pod, readLog(pod, "--follow"));
+  const { adds } = historyOf((await readLog(pod)).map((it) => JSON.parse(it) as HistoryLine));
   const isAdding = adds.some(({ ticket, atMs }) => ticket !== undefined && atMs >= recentMs);
   expect(isAdding, `a recent add of ${pod}`).toBe(true);
 }
@@ -131,12 +133,7 @@ async function redundant(afterTerm: number): Promise<Settled> {
     await Promise.all([...nodes.keys()].map(expectRecentAdd));
     return { term, nodes };
   };
-  const settled = await eventually(probe, { ...waiting, what: "a redundant queue" });
-  for (const pod of settled.nodes.keys()) {
-    // Its log ends with the pod, so it is followed. A lost node may break that stream.
-    if (!followers.has(pod)) followers.set(pod, readLog(pod, "--follow"));
-  }
-  return settled;
+  return await eventually(probe, { ...waiting, what: "a redundant queue" });
 }
 
 /** Causes a fault. @returns what it did, and the pods whose adds cannot succeed meanwhile. */
@@ -254,10 +251,7 @@ test("a replicated queue keeps its promises through rollouts, forced deletions a
     }
     // A new stream replaces any that the lost node has broken.
     for (const pod of settled.nodes.keys()) {
-      followers.set(
-        pod,
-        Promise.all([followers.get(pod), readLog(pod, "--follow")]).then(() => {}),
-      );
+      followers.set(pod, Promise.all([followers.get(pod), readLog(pod, "--follow")]));
     }
   }
   // The producers go on, so later adds are left out.

@@ -164,8 +164,10 @@ export class SimDemand {
     const [name, strike] = random.pick(this.#faults(pod, backup.nodeId, forMs));
     world.note(() => `fault at ${id} for ${String(forMs)} ms: ${name}`);
     this.counts.faults += 1;
-    // A worker that is cut off alone loses its leases while the queue works.
-    if (name.endsWith(" cut off")) this.#dependencies.promises.mayCountLapses = true;
+    // A worker that is cut off alone, or with a forwarder, loses its leases while the queue works.
+    const isForwarder = id !== primary.nodeId && id !== backup.nodeId;
+    const isWorkerCut = name.endsWith(" cut off") || (isForwarder && name.includes("cut off with"));
+    if (isWorkerCut) this.#dependencies.promises.mayCountLapses = true;
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.
