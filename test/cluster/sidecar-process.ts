@@ -94,7 +94,8 @@ export async function startSidecar(
       "--no-multicast",
     ],
     logFile: join(folder, "sidecar.log"),
-    isReady: async () => existsSync(files.ready),
+    // The file is empty for a moment after it was created.
+    isReady: async () => existsSync(files.ready) && readFileSync(files.ready).length > 0,
   });
   const sidecar = new SidecarProcess(pod, server, folder);
   await sidecar.start();
