@@ -146,7 +146,7 @@ export class QueueAuthorities {
     }
   }
 
-  #podOf({ nodeId, dedicatedTo }: Replica, keepersOf: string | undefined): DemandPod | undefined {
+  #podOf({ nodeId, dedicatedTo }: Replica, ownerName: string | undefined): DemandPod | undefined {
     const sidecar = this.#sidecars.get(nodeId);
     if (sidecar === undefined) return undefined;
     const { incarnation, startedAtMs, socket } = sidecar;
@@ -156,7 +156,7 @@ export class QueueAuthorities {
       incarnation,
       startedAtMs,
       state,
-      canKeep: dedicatedTo === keepersOf,
+      canKeep: dedicatedTo === ownerName,
       host: "",
     };
   }

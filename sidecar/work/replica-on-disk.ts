@@ -59,14 +59,14 @@ export class ReplicaOnDisk {
     const [found] = [0, 1]
       .flatMap((generation) => this.#readSlot(generation) ?? [])
       .sort((one, other) => other.header.generation - one.header.generation);
-    if (found === undefined) return { keepers: [], state: undefined, items: new Map() };
+    if (found === undefined) return { writers: [], state: undefined, items: new Map() };
     const { generation, queueId, version: at, lastSequence, lastOutcome } = found.header;
     this.#generation = generation;
     const version = at && { primarySince: at.primarySince, tick: at.tick };
     const state = version && { queueId, version, numbers: { lastSequence, lastOutcome } };
-    // A damaged replica is better than none, but it must not pass for that of its last keeper.
-    const keepers = this.#components.store.isDamaged ? [] : found.header.keepers;
-    return { keepers, state, items: found.items };
+    // A damaged replica is better than none, but it may lack acknowledged changes.
+    const writers = this.#components.store.isDamaged ? [] : found.header.writers;
+    return { writers, state, items: found.items };
   }
 
   /** Never rejects. */
@@ -126,11 +126,11 @@ export class ReplicaOnDisk {
     return `${this.#demand.name}/${String(generation % 2)}`;
   }
 
-  #encode({ keepers, state }: ReplicaHeader, generation: number): Uint8Array {
+  #encode({ writers, state }: ReplicaHeader, generation: number): Uint8Array {
     const header = create(ReplicaHeaderSchema, {
       demandUid: this.#demand.uid(),
       generation,
-      keepers: [...keepers],
+      writers: [...writers],
       ...(state && { queueId: state.queueId, version: state.version, ...state.numbers }),
     });
     return toBinary(ReplicaHeaderSchema, header);

@@ -153,7 +153,7 @@ export class QueuePod {
   get canEnd(): boolean {
     if (this.#isIdle) return true;
     // The disk has the queue, and no pod is left that could go on with it meanwhile.
-    const isLast = this.#isStopping && !this.#witnesses.hasKeeperBesides(this.#components.self);
+    const isLast = this.#isStopping && !this.#witnesses.hasSuccessorTo(this.#components.self);
     return isLast && this.#log !== undefined && this.#forwarder.pendingAdds === 0;
   }
 

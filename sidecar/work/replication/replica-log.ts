@@ -9,7 +9,7 @@
  * whole or not at all. A `fill` builds a second replica beside the stored one, and replaces it
  * with its last write.
  *
- * **Succession.** A disk names the pods that have used it, its `keepers`. A new pod adds itself
+ * **Succession.** A disk names the pods that have used it, its `writers`. A new pod adds itself
  * before it reports. If a term names one of its predecessors, it has all that was said, and nothing
  * more can be said without that member. So it acts like a proposed backup: it may take over, and
  * the same queue goes on with its leases. If no pod is in that position, the authority waits for
@@ -36,7 +36,7 @@ import {
 /** A failed write is repeated after this time, and one that takes longer counts as failing. */
 const retryMs = 5_000;
 /** Only a pod that is restarted this often without a new term loses its claim to the queue. */
-const maxKeepers = 32;
+const maxWriters = 32;
 
 /** Which state of which queue a replica has. */
 export interface ReplicaState {
@@ -47,7 +47,7 @@ export interface ReplicaState {
 
 export interface ReplicaHeader {
   /** The pods that have used the disk, the latest last. */
-  readonly keepers: readonly Member[];
+  readonly writers: readonly Member[];
   /** Undefined if the disk has no replica. */
   readonly state: ReplicaState | undefined;
 }
@@ -81,7 +81,7 @@ interface Batch extends Pick<ReplicaWrite, "kind" | "header"> {
 
 export class ReplicaLog {
   readonly #predecessors: readonly Member[];
-  readonly #keepers: readonly Member[];
+  readonly #writers: readonly Member[];
   #waiting: Batch[] = [];
   #inFlight: Batch | undefined;
   #lastWrite = 0;
@@ -93,9 +93,9 @@ export class ReplicaLog {
   /** The bytes of adds that `#roomBytes` does not count yet. */
   readonly #admittedBytes = { waiting: 0, inFlight: 0 };
 
-  constructor(self: Member, { keepers, state }: ReplicaHeader) {
-    this.#predecessors = keepers;
-    this.#keepers = [...keepers, self].slice(-maxKeepers);
+  constructor(self: Member, { writers, state }: ReplicaHeader) {
+    this.#predecessors = writers;
+    this.#writers = [...writers, self].slice(-maxWriters);
     this.write("change", [], state);
   }
 
@@ -104,7 +104,7 @@ export class ReplicaLog {
     return this.#lastWrite;
   }
 
-  /** The disk has all writes up to this one. From 1 on, it names this pod as a keeper. */
+  /** The disk has all writes up to this one. From 1 on, it names this pod as a writer. */
   get finishedWrite(): number {
     return this.#finishedWrite;
   }
@@ -137,7 +137,7 @@ export class ReplicaLog {
   /** @param state what the replica is afterwards. Undefined for a fill that is not complete. */
   write(kind: Batch["kind"], records: readonly QueueRecord[], state: ReplicaState | undefined) {
     const isWhole = kind === "change" || state !== undefined;
-    const header = isWhole ? { keepers: this.#keepers, state } : undefined;
+    const header = isWhole ? { writers: this.#writers, state } : undefined;
     const bySequence = new Map(records.map((it) => [it.sequence, it]));
     this.#lastWrite += 1;
     this.#append({ kind, header, records: bySequence, lastWrite: this.#lastWrite });
@@ -180,7 +180,7 @@ export class ReplicaLog {
 
   #append(batch: Batch): void {
     const last = this.#waiting.at(-1);
-    // What follows a complete fill changes the replica that it has made.
+    // After a complete fill, later changes apply to the new replica.
     const continuation = last?.header === undefined ? "fill" : "change";
     if (last === undefined || batch.kind !== continuation) {
       this.#waiting.push(batch);

@@ -34,8 +34,8 @@ export class Witnesses {
   }
 
   setPods(pods: readonly DemandPod[]): void {
-    const keepers = pods.filter(({ canKeep, state }) => canKeep && state === "running");
-    this.#spansHosts = new Set(keepers.map(({ host }) => host)).size > 1;
+    const eligible = pods.filter(({ canKeep, state }) => canKeep && state === "running");
+    this.#spansHosts = new Set(eligible.map(({ host }) => host)).size > 1;
     this.#pods = new Map(pods.map((it) => [it.nodeId, it]));
     this.#living = pods.filter(({ state }) => state !== "ended").length;
   }
@@ -56,7 +56,7 @@ export class Witnesses {
   }
 
   /** Whether another pod that may keep the queue is running, and not stopping. */
-  hasKeeperBesides({ nodeId }: Member): boolean {
+  hasSuccessorTo({ nodeId }: Member): boolean {
     return [...this.pods].some(
       (it) => it.nodeId !== nodeId && it.canKeep && it.state === "running",
     );

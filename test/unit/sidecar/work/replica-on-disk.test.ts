@@ -12,7 +12,7 @@ import { NodeCluster } from "../../../support/node-cluster.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const mebibyte = 1_048_576;
-const keeper = { nodeId: "queue-0", incarnation: 1 };
+const writer = { nodeId: "queue-0", incarnation: 1 };
 
 function openLog(folder: string, volumeBytes?: number): WriteAheadLog {
   const log = new WriteAheadLog(folder, silentLogger, volumeBytes);
@@ -25,8 +25,8 @@ function open(folder: string, uid = "uid") {
   const clocks = { clock: realClock, wallClock: realWallClock };
   const components = { store: openLog(folder), ...clocks, logger: silentLogger };
   const disk = new ReplicaOnDisk({ name: "mails", uid: () => uid }, components);
-  const { keepers, state, items } = disk.read();
-  return { disk, found: { keepers, tick: state?.version.tick, items: [...items.keys()].sort() } };
+  const { writers, state, items } = disk.read();
+  return { disk, found: { writers, tick: state?.version.tick, items: [...items.keys()].sort() } };
 }
 
 /** @param tick undefined for a fill that is not complete. */
@@ -35,7 +35,7 @@ function write(kind: ReplicaWrite["kind"], sequences: number[], tick?: number): 
   const records = sequences.map((it) => create(RecordSchema, { sequence: BigInt(it), item }));
   const numbers = { lastSequence: 9, lastOutcome: 0 };
   const state = { queueId: 1, version: { primarySince: 1, tick: tick ?? 0 }, numbers };
-  const header = tick === undefined ? undefined : { keepers: [keeper], state };
+  const header = tick === undefined ? undefined : { writers: [writer], state };
   return { type: "writeReplica", kind, records, header };
 }
 
@@ -61,19 +61,19 @@ test("a fill replaces the stored replica only when it is complete", async () => 
 test("a torn change leaves the tick before it, however large it is", async () => {
   const folder = await folderWith(write("newFill", [1], 1), write("change", [2, 3, 4], 2));
   changeFile(folder, (bytes) => bytes.subarray(0, -10));
-  expect(open(folder).found).toMatchObject({ keepers: [keeper], tick: 1, items: [1] });
+  expect(open(folder).found).toMatchObject({ writers: [writer], tick: 1, items: [1] });
 });
 
-test("a disk that has lost a completed write does not pass for that of its last keeper", async () => {
+test("a disk that has lost a completed write does not pass for that of its last writer", async () => {
   const changes = [write("change", [2], 2), write("change", [3], 3)];
   const folder = await folderWith(write("newFill", [1], 1), ...changes);
   changeFile(folder, (bytes) => bytes.fill(7, 900_000, 900_001));
-  expect(open(folder).found).toEqual({ keepers: [], tick: 3, items: [1, 3] });
+  expect(open(folder).found).toEqual({ writers: [], tick: 3, items: [1, 3] });
 });
 
 test("the replica of an earlier Demand of the same name counts as nothing", async () => {
   const folder = await folderWith(write("newFill", [1], 1));
-  expect(open(folder, "other").found).toEqual({ keepers: [], tick: undefined, items: [] });
+  expect(open(folder, "other").found).toEqual({ writers: [], tick: undefined, items: [] });
 });
 
 /** A primary whose disk has a capacity of 12 MiB. It never reaches the other pod. */

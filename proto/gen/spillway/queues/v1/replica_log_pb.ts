@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replica_log.proto.
  */
 export const file_spillway_queues_v1_replica_log: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYV9sb2cucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLRAQoNUmVwbGljYUhlYWRlchISCgpkZW1hbmRfdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAESKwoHa2VlcGVycxgDIAMoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISEAoIcXVldWVfaWQYBCABKAESLAoHdmVyc2lvbhgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBYgZwcm90bzM", [file_spillway_queues_v1_replication]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYV9sb2cucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLRAQoNUmVwbGljYUhlYWRlchISCgpkZW1hbmRfdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAESKwoHd3JpdGVycxgDIAMoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISEAoIcXVldWVfaWQYBCABKAESLAoHdmVyc2lvbhgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBYgZwcm90bzM", [file_spillway_queues_v1_replication]);
 
 /**
  * The entry that says which replica the records beside it are.
@@ -40,9 +40,9 @@ export type ReplicaHeader = Message<"spillway.queues.v1.ReplicaHeader"> & {
   /**
    * The pods that have used the disk, the latest last.
    *
-   * @generated from field: repeated spillway.queues.v1.Member keepers = 3;
+   * @generated from field: repeated spillway.queues.v1.Member writers = 3;
    */
-  keepers: Member[];
+  writers: Member[];
 
   /**
    * See Term.queue_id.

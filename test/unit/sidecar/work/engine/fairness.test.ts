@@ -21,7 +21,7 @@ test("while a key waits, no other key of its priority is granted twice", () => {
     for (const step of steps) {
       const before = new Set(waiting);
       waiting = unblockedItems(player);
-      // A lane begins to wait anew if its only item was cancelled, and that has unblocked the next.
+      // A lane starts to wait again if cancelling its only item has unblocked the next.
       const lanes = new Set(waiting.filter((it) => before.has(it)).map(laneOf));
       for (const lane of overtakers.keys()) if (!lanes.has(lane)) overtakers.delete(lane);
       const item = player.play(step);
