@@ -143,8 +143,10 @@ test("a stream's repeats get their first tickets after its sidecar, the backup, 
   expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(done.sort());
 }, 90_000);
 
-describe.runIf(process.env["CI_FULL"] === "1").each(["primary", "backup"])("the %s", (role) => {
-  test.each(["SIGSTOP", "SIGTERM"] as const)(
+const signals = process.env["CI_FULL"] === "1" ? ["SIGSTOP", "SIGTERM"] : ["SIGTERM"];
+
+describe.each(["primary", "backup"])("the %s", (role) => {
+  test.each(signals)(
     "gets %s, and no add fails or is lost",
     async (signal) => {
       const victim = role === "primary" ? primary : backup;
