@@ -143,7 +143,19 @@ test("a stream's repeats get their first tickets after its sidecar, the backup, 
   expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(done.sort());
 }, 90_000);
 
-const signals = process.env["CI_FULL"] === "1" ? ["SIGSTOP", "SIGTERM"] : ["SIGTERM"];
+/** Each fault returns a function that resolves when the sidecar is running again. */
+const faults = {
+  SIGTERM(sidecar: Sidecar) {
+    const restarted = restart(sidecar, "SIGTERM");
+    return () => restarted;
+  },
+  SIGSTOP({ pid }: Sidecar) {
+    process.kill(pid, "SIGSTOP");
+    return async () => void process.kill(pid, "SIGCONT");
+  },
+};
+const signals: (keyof typeof faults)[] =
+  process.env["CI_FULL"] === "1" ? ["SIGSTOP", "SIGTERM"] : ["SIGTERM"];
 
 describe.each(["primary", "backup"])("the %s", (role) => {
   test.each(signals)(
@@ -152,9 +164,8 @@ describe.each(["primary", "backup"])("the %s", (role) => {
       const victim = role === "primary" ? primary : backup;
       const nodeId = (await call(forwarder, demandPath)).replication[role];
       const tickets = [await add(victim)];
-      process.kill(victim.pid, signal);
-      const resume = (): void => void (signal === "SIGSTOP" && process.kill(victim.pid, "SIGCONT"));
-      onTestFinished(resume);
+      const recover = faults[signal](victim);
+      onTestFinished(recover);
       const isReplaced = async (): Promise<boolean> => {
         const { replication } = await call(forwarder, demandPath);
         return ![replication.primary, replication.backup].includes(nodeId);
@@ -162,7 +173,7 @@ describe.each(["primary", "backup"])("the %s", (role) => {
       while (tickets.length < 2 || (tickets.length < 200 && !(await isReplaced()))) {
         tickets.push(await add(forwarder));
       }
-      resume();
+      await recover();
       await eventually(() => call(victim, `/v1/items/${tickets.at(-1)}`).then((it) => it.ticket));
       for (const ticket of tickets) expect(await work()).toBe(ticket);
       expect(await call(victim, demandPath)).toMatchObject({ counts: { ready: 0, leased: 0 } });
