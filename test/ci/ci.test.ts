@@ -14,7 +14,7 @@ const failure = {
 };
 
 test("the last line is the sum of all suites, after each failure with its command", () => {
-  const record = { passed: 5, skipped: 0, files: [], failures: [failure], unfinished: [] };
+  const record = { passed: 5, skipped: [], files: [], failures: [failure], unfinished: [] };
   const { lines } = runReport([
     { command: "npm test", tookMs: 2_000, failure: "ended with 1", record },
     { command: "npm run test:cluster", tookMs: 9_000, record: { ...record, failures: [] } },
@@ -30,7 +30,7 @@ test("steps and files are listed, the slowest first", () => {
     { path: "quick.test.ts", tookMs: 100 },
     { path: "slow.test.ts", tookMs: 61_000 },
   ];
-  const record = { passed: 2, skipped: 0, files, failures: [], unfinished: [] };
+  const record = { passed: 2, skipped: [], files, failures: [], unfinished: [] };
   const { lines } = runReport([
     { command: "npm ci", tookMs: 1_000 },
     { command: "npm test", tookMs: 62_000, record },
@@ -63,7 +63,7 @@ test("a failed test is named by a command that a shell and a regular expression 
 test("a suite that hangs is a failure beside those that it had found, and names its files", () => {
   const record = {
     passed: 3,
-    skipped: 0,
+    skipped: [],
     files: [],
     failures: [failure],
     unfinished: ["b.test.ts"],
@@ -73,10 +73,12 @@ test("a suite that hangs is a failure beside those that it had found, and names 
   expect(lines.at(-2)).toContain("b.test.ts");
 });
 
-test("skipped tests are a failure, though their suite ended well", () => {
-  const record = { passed: 3, skipped: 2, files: [], failures: [], unfinished: [] };
+test("skipped tests are a failure that names them, though their suite ended well", () => {
+  const skipped = ["a.test.ts: adds", "b.test.ts: removes"];
+  const record = { passed: 3, skipped, files: [], failures: [], unfinished: [] };
   const { lines, hasFailed } = runReport([{ command: "npm test", tookMs: 1, record }]);
   expect([hasFailed, lines.at(-1)]).toEqual([true, "3 passed, 1 failed, 2 skipped"]);
+  for (const title of skipped) expect(lines.at(-2)).toContain(title);
 });
 
 const { PATH } = process.env;

@@ -28,6 +28,7 @@ export function runReport(steps: readonly StepResult[]): RunReport {
   const failures = steps.flatMap(failuresOf);
   const sum = (count: (record: SuiteRecord) => number) =>
     records.reduce((total, record) => total + count(record), 0);
+  const skipped = sum((it) => it.skipped.length);
   const files = records.flatMap((it) => it.files);
   const lines = [
     "Steps, the slowest first:",
@@ -35,7 +36,7 @@ export function runReport(steps: readonly StepResult[]): RunReport {
     `The slowest ${slowestFiles} test files, with their hooks and imports:`,
     ...slowest(files.map(({ path, tookMs }) => [path, tookMs])).slice(0, slowestFiles),
     ...failures.map(failureText),
-    `${sum((it) => it.passed)} passed, ${failures.length} failed, ${sum((it) => it.skipped)} skipped`,
+    `${sum((it) => it.passed)} passed, ${failures.length} failed, ${skipped} skipped`,
   ];
   return { lines, hasFailed: failures.length > 0 };
 }
@@ -50,9 +51,9 @@ function failuresOf({ command, failure, record }: StepResult): readonly Failure[
   }
   if (failures.length > 0) return failures;
   if (failure !== undefined) return [{ title: command, message: failure, command }];
-  const { skipped = 0 } = record ?? {};
-  if (skipped === 0) return [];
-  const message = `${skipped} tests were skipped. Search the log for "skipped" or "↓".`;
+  const { skipped = [] } = record ?? {};
+  if (skipped.length === 0) return [];
+  const message = ["Every test must run in CI, but these were skipped:", ...skipped].join("\n");
   return [{ title: command, message, command }];
 }
 

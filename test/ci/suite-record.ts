@@ -3,7 +3,8 @@
 /** One run of a suite, such as `npm run test:cluster`, or the part of it that ended. */
 export interface SuiteRecord {
   readonly passed: number;
-  readonly skipped: number;
+  /** Each with its file. */
+  readonly skipped: readonly string[];
   readonly files: readonly FileTime[];
   readonly failures: readonly Failure[];
   /** Files that had begun and not ended: one of them may hang. */

@@ -47,11 +47,11 @@ function recordOf(
   errors: readonly SerializedError[],
 ): Omit<SuiteRecord, "unfinished"> {
   const tests = modules.flatMap((it) => [...it.children.allTests()]);
-  const count = (state: string) => tests.filter((it) => it.result().state === state).length;
+  const inState = (state: string) => tests.filter((it) => it.result().state === state);
   const failures = [...modules.flatMap(failuresOf), ...errors.map(failureBetweenTests)];
   return {
-    passed: count("passed"),
-    skipped: count("skipped"),
+    passed: inState("passed").length,
+    skipped: inState("skipped").map((it) => `${pathOf(it.module)}: ${it.fullName}`),
     files: modules.map((it) => ({ path: pathOf(it), tookMs: tookMs(it) })),
     failures,
   };
