@@ -156,7 +156,7 @@ export class QueueAuthorities {
       incarnation,
       startedAtMs,
       state,
-      canKeep: dedicatedTo === ownerName,
+      isEligible: dedicatedTo === ownerName,
       host: "",
     };
   }

@@ -6,7 +6,7 @@ import { dedicatedDemandOf, observedPod } from "./pod-view.ts";
 import type { PodState } from "./reported.ts";
 
 /** Whether a selected pod may be the primary or the backup of the Demand's queue. */
-export function mayKeepQueue({ cachedSpec }: CachedDemand, pod: CachedPod): boolean {
+export function isEligiblePod({ cachedSpec }: CachedDemand, pod: CachedPod): boolean {
   if (cachedSpec?.summary?.dedicated !== undefined) return dedicatedDemandOf(pod) !== undefined;
   return pod.isOfJob !== true;
 }
@@ -28,7 +28,7 @@ export function demandPodOf(
     nodeId: uid,
     incarnation: Number(state?.incarnation ?? 0),
     state: deleted || state?.report?.draining === true ? "stopping" : "running",
-    canKeep: mayKeepQueue(demand, cached),
+    isEligible: isEligiblePod(demand, cached),
     startedAtMs: createdAtMs,
     host: state?.kubeNode ?? "",
   };

@@ -208,7 +208,8 @@ export class TermLoop {
     if (term === undefined) return;
     queue.report = this.#lastReportOf(demand, term) ?? queue.report;
     // The next term may be far away, and the loss is certain now.
-    const isAbandoned = queue.authority.isReviewing && !queue.pods.some(({ canKeep }) => canKeep);
+    const isAbandoned =
+      queue.authority.isReviewing && !queue.pods.some(({ isEligible }) => isEligible);
     const hasDisks = demand.cachedSpec?.summary?.dedicated?.storage !== undefined;
     const mayReturn = hasDisks || queue.authority.awaitsSelector(cluster.nowMs());
     if (isAbandoned && !mayReturn) this.#recordLoss(queue, term, false);
@@ -270,7 +271,7 @@ export class TermLoop {
         )
       );
     });
-    const eligiblePods = queue.pods.filter(({ canKeep }) => canKeep).length;
+    const eligiblePods = queue.pods.filter(({ isEligible }) => isEligible).length;
     const sharesNode = notice !== undefined && isNeedlesslyTogether(notice);
     const awaitsSelector = queue.authority.awaitsSelector(cluster.nowMs());
     const { stored, loss } = queue;
@@ -285,8 +286,8 @@ function isNeedlesslyTogether({ term, pods }: TermNotice): boolean {
   const [primary, backup] = [term.primary, term.backup].map(
     (member) => pods.find(({ nodeId }) => nodeId === member?.nodeId)?.host,
   );
-  const isApart = ({ canKeep, state, host }: DemandPod) =>
-    canKeep && state === "running" && host !== primary;
+  const isApart = ({ isEligible, state, host }: DemandPod) =>
+    isEligible && state === "running" && host !== primary;
   return primary === backup && pods.some(isApart);
 }
 

@@ -13,7 +13,7 @@ export interface Member {
   readonly incarnation: Incarnation;
 }
 
-/** Which pods keep a queue. */
+/** The primary and the backup of a queue. */
 export interface Term {
   readonly number: number;
   /** Grows only when the queue was lost, which ends all its leases. */
@@ -38,7 +38,7 @@ export interface DemandPod extends Member {
   /** `ended` only if the API server says so. Silence proves nothing. */
   readonly state: "running" | "stopping" | "ended";
   /** Whether it may be primary or backup. The pod of a Job may not. */
-  readonly canKeep: boolean;
+  readonly isEligible: boolean;
   readonly startedAtMs: number;
   /** Its Kubernetes node. */
   readonly host: string;
@@ -50,12 +50,12 @@ export interface QueueVersion {
   readonly tick: number;
 }
 
-/** What a pod tells the authority. */
+/** What a pod reports to the authority. */
 export interface PodReport {
   readonly term: Term | undefined;
   /** The version of its complete replica. */
   readonly replica: QueueVersion | undefined;
-  /** In `term`, the primary says nothing before this replica has it. */
+  /** In `term`, the primary acknowledges no change before this replica has it. */
   readonly isCurrent: boolean;
   /** The sidecar has begun to stop, which the authority may not know otherwise. */
   readonly isStopping?: boolean;
@@ -74,7 +74,7 @@ export const reportsWaitMs = 5_000;
 
 const diskCount = 2;
 
-/** Numbers begin again at 1 if a Demand is made anew, so the queue's id counts first. */
+/** Numbers begin again at 1 if a Demand is recreated, so the queue's id counts first. */
 export function isLaterTerm(one: TermId, other: TermId | undefined): boolean {
   return other === undefined || (one.queueId - other.queueId || one.number - other.number) > 0;
 }
@@ -152,7 +152,11 @@ export function reviewTerm(review: DemandReview): TermDecision | undefined {
   }
   const { current } = review;
   if (!isComplete && review.waitedMs < reportsWaitMs) return undefined;
-  return nameFittest(heard.filter(({ canKeep }) => canKeep).sort(byFitness), current, queueId);
+  return nameFittest(
+    heard.filter(({ isEligible }) => isEligible).sort(byFitness),
+    current,
+    queueId,
+  );
 }
 
 /** @param candidates the fittest first. */
@@ -180,7 +184,7 @@ function nameFittest(
 
 /**
  * A report, taken as one about the latest term that any pod knows. Without a stored term nobody
- * tells that one to a new pod. A disk may have missed later terms that only the dead knew.
+ * sends that one to a new pod. A disk may have missed later terms that only terminated pods knew.
  */
 function asOf(term: Term, report: PodReport): PodReport {
   const isCurrent = report.isCurrent && !report.hasDisk && !isLaterTerm(term, report.term);

@@ -50,7 +50,7 @@ export interface AuthorityLink {
 /** Every pod gets every notice, so its size must not grow with the Demand. */
 const maxNoticePods = 64;
 
-/** How long a pod keeps the queue of a Demand that no longer selects it, maybe by mistake. */
+/** How long a pod retains the queue of a Demand that no longer selects it, maybe by mistake. */
 export const removedRetentionMs = 600_000;
 
 /**
@@ -103,7 +103,7 @@ export class TermAuthority {
 
   /**
    * @param pods all that the Demand selects. Any other member of a term counts as ended, so that
-   *   its partner goes on without it.
+   *   its partner continues without it.
    * @param unselected those that it has selected before, and that still exist.
    */
   setPods(pods: readonly DemandPod[], unselected: readonly DemandPod[] = []): void {
@@ -144,12 +144,12 @@ export class TermAuthority {
     // A pod that has not reported yet would not respond to a primary that tries to fill it.
     const pods = this.#allPods().map((pod) => ({
       ...pod,
-      canKeep: pod.canKeep && this.#reportOf(pod) !== undefined,
+      isEligible: pod.isEligible && this.#reportOf(pod) !== undefined,
     }));
-    const rankOf = ({ nodeId, canKeep, state }: DemandPod): number =>
+    const rankOf = ({ nodeId, isEligible, state }: DemandPod): number =>
       nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId
         ? 2
-        : Number(canKeep && state === "running");
+        : Number(isEligible && state === "running");
     pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
     return { term, pods: pods.slice(0, maxNoticePods) };
   }
@@ -175,11 +175,11 @@ export class TermAuthority {
     return undefined;
   }
 
-  /** Whether `next` has a new member that is known not to be allowed to keep the queue. */
+  /** Whether `next` has a new member that is known to be ineligible. */
   #addsUnfitPod(current: Term, next: Term): boolean {
     const isIn = ({ primary, backup }: Term, { nodeId }: Member): boolean =>
       nodeId === primary.nodeId || nodeId === backup?.nodeId;
-    return this.#pods.some((pod) => !pod.canKeep && isIn(next, pod) && !isIn(current, pod));
+    return this.#pods.some((pod) => !pod.isEligible && isIn(next, pod) && !isIn(current, pod));
   }
 
   #reportOf(pod: Member): PodReport | undefined {
@@ -197,7 +197,7 @@ export class TermAuthority {
     for (const term of [this.#term, ...reported]) {
       for (const member of [term?.primary, term?.backup]) {
         if (member === undefined || pods.has(member.nodeId)) continue;
-        const gone = { state: "ended", canKeep: false, startedAtMs: 0, host: "" } as const;
+        const gone = { state: "ended", isEligible: false, startedAtMs: 0, host: "" } as const;
         pods.set(member.nodeId, { ...member, ...gone });
       }
     }

@@ -68,9 +68,9 @@ export function noticeToMessage(demandUid: string, { term, pods }: TermNotice): 
 export function noticeFromMessage(message: NoticeMessage): TermNotice | undefined {
   const term = message.term && termFromMessage(message.term);
   const pods = message.pods.map((pod): DemandPod => {
-    const { hasEnded, isStopping, canKeep, startedAtMs, host } = pod;
+    const { hasEnded, isStopping, isEligible, startedAtMs, host } = pod;
     const state = hasEnded ? "ended" : isStopping ? "stopping" : "running";
-    return { ...memberOf(pod), state, canKeep, startedAtMs, host };
+    return { ...memberOf(pod), state, isEligible, startedAtMs, host };
   });
   return term && { term, pods };
 }

@@ -389,7 +389,7 @@ export class Demands {
 
 /**
  * A removed Demand that is added again with other message types is a new Demand. So is one whose
- * durability differs in `Replicated`, which cannot be changed: it was deleted and made anew.
+ * durability differs in `Replicated`, which cannot be changed: it was deleted and recreated.
  */
 function isContinuedBy(host: DemandHost, demand: PreparedDemand): boolean {
   const { removedUntilMs, contract, pod } = host;

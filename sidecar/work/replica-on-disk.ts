@@ -33,7 +33,7 @@ export interface Commit extends ChangedItems {
 
 export interface StoredDemand {
   readonly name: string;
-  /** It changes if the Demand is made anew while its queue is still here. */
+  /** It changes if the Demand is recreated while its queue is still here. */
   readonly uid: () => string;
 }
 
@@ -110,7 +110,7 @@ export class ReplicaOnDisk {
     if (header !== undefined) this.#generation = generation;
   }
 
-  /** Empties the other slot, unless a fill is under way. */
+  /** Empties the other slot, unless a fill is in progress. */
   *cleanUpAfter({ header }: ReplicaWrite): Iterable<Commit> {
     if (header === undefined || !this.#hasLeftovers) return;
     yield { slot: this.#slot(this.#generation + 1), items: [], isSnapshot: true };

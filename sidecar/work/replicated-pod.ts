@@ -147,12 +147,12 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
 
   /** The adds that wait for the primary, and the effects that wait for the backup. */
   get uncommittedBytes(): number {
-    return this.queue === undefined ? 0 : this.#pod.held.bytes;
+    return this.queue === undefined ? 0 : this.#pod.pendingBytes;
   }
 
   /** What this pod holds besides its queue. The primary's outcomes share their results with it. */
   get bytes(): DemandQueue["bytes"] {
-    return this.queue?.bytes ?? { open: this.#pod.held.bytes, ended: this.outcomes.bytes };
+    return this.queue?.bytes ?? { open: this.#pod.pendingBytes, ended: this.outcomes.bytes };
   }
 
   /** Only at the primary. */
@@ -169,16 +169,16 @@ export class ReplicatedPod implements BatchEngine<PodInput, QueuePodEffect> {
     return isSaved || this.isOnDisk ? 0 : (this.queue?.openItems ?? 0);
   }
 
-  /** Whether another pod that stays could keep the queue. */
+  /** Whether another eligible pod is running, and not stopping. */
   get hasSuccessor(): boolean {
     const { nodeId } = this.#components.self;
-    return this.#pods.some((it) => it.nodeId !== nodeId && it.canKeep && it.state === "running");
+    return this.#pods.some((it) => it.nodeId !== nodeId && it.isEligible && it.state === "running");
   }
 
   /** Whether a pod that drains may end. The last one ends when its work is done. */
   get isDrained(): boolean {
     if (!this.#isDraining) return false;
-    const isDone = this.queue?.openItems === 0 && this.#pod.held.bytes === 0;
+    const isDone = this.queue?.openItems === 0 && this.#pod.pendingBytes === 0;
     return this.#pod.canEnd || (isDone && !this.hasSuccessor);
   }
 

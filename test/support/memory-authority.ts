@@ -32,10 +32,10 @@ export class MemoryAuthority {
   }
 
   /** The link for `startNode`, which must be given the same `incarnation`. */
-  linkOf(nodeId: string, incarnation: number, { canKeep = true } = {}): AuthorityLink {
+  linkOf(nodeId: string, incarnation: number, { isEligible = true } = {}): AuthorityLink {
     const from = { nodeId, incarnation };
     const startedAtMs = this.#time.nowMs() + this.#pods.size;
-    const pod: DemandPod = { ...from, state: "running", canKeep, startedAtMs, host: "" };
+    const pod: DemandPod = { ...from, state: "running", isEligible, startedAtMs, host: "" };
     this.#pods.set(nodeId, pod);
     return {
       send: (demand, status) => {

@@ -204,7 +204,7 @@ export class NodeCluster {
       self,
       neighbourhood: new Neighbourhood({ ...components, self, transport }),
       receiveBudget: transport.receiveBudget,
-      authority: this.authority.linkOf(nodeId, self.incarnation, { canKeep: !spec.isJob }),
+      authority: this.authority.linkOf(nodeId, self.incarnation, { isEligible: !spec.isJob }),
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,

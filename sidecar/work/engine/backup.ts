@@ -84,8 +84,8 @@ export class Backup {
       if (this.#inFlight.size >= maxInFlightMessages && !isFull) return;
       const { records, bytes } = this.#takeBatch(queue, nowMs);
       const $typeName = "spillway.queues.v1.Records";
-      const isWhole = this.#unsent.size === 0;
-      const call = send({ $typeName, copy: this.number, records, isWhole });
+      const isCaughtUp = this.#unsent.size === 0;
+      const call = send({ $typeName, copy: this.number, records, isCaughtUp });
       this.#inFlight.set(call, { bytes, isFilling: this.#unfilled > 0 });
       this.#inFlightBytes += bytes;
       this.#unfilled -= records.length;

@@ -10,9 +10,9 @@ const maxInFlightMessages = 2;
 export type StreamPhase =
   /** The queue's records are being sent, and nothing waits for this pod. */
   | { readonly name: "filling" }
-  /** Effects wait for this pod, which still lacks what was said up to `tick`. */
+  /** Effects wait for this pod, which still lacks the changes up to `tick`. */
   | { readonly name: "catchingUp"; readonly tick: number }
-  /** The replica has everything that was said. The primary may still give it up. */
+  /** The replica has every committed change. The primary may still give it up. */
   | { readonly name: "complete" }
   /** The authority may have agreed, so the pod confirms everything until the term changes. */
   | { readonly name: "proposed"; readonly inTerm: number }
@@ -89,7 +89,7 @@ export class BackupStream {
     const isDue = this.#sentTick < version.tick || (at.isHeartbeat && this.#inFlight.length === 0);
     if (isDue && this.#backup.unsentItems === 0 && this.#inFlight.length < maxInFlightMessages) {
       const empty = { $typeName: "spillway.queues.v1.Records", copy: this.number } as const;
-      this.#add({ ...empty, records: [], isWhole: true }, queue, version);
+      this.#add({ ...empty, records: [], isCaughtUp: true }, queue, version);
     }
     if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = at.nowMs;
     return this.#inFlight.slice(first);
@@ -101,7 +101,7 @@ export class BackupStream {
     if (!(count > 0)) return;
     for (const { index: call, records, version } of this.#inFlight.splice(0, count)) {
       this.#backup.acknowledge(call);
-      if (records?.isWhole === true && version !== undefined) this.confirmedTick = version.tick;
+      if (records?.isCaughtUp === true && version !== undefined) this.confirmedTick = version.tick;
     }
     this.#silentSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
     // Only now, so that a pod that never responds holds nothing up.
@@ -115,7 +115,7 @@ export class BackupStream {
 
   /** @returns the index of the new message. */
   #add(records: Records, queue: DemandQueue, version: QueueVersion): number {
-    if (records.isWhole) this.#sentTick = version.tick;
+    if (records.isCaughtUp) this.#sentTick = version.tick;
     this.#lastIndex += 1;
     this.#inFlight.push({
       $typeName: "spillway.queues.v1.Changes",

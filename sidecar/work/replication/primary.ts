@@ -22,7 +22,7 @@ import type { ReplicaLog } from "./replica-log.ts";
 import { patience, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */
-const restMs = 10_000;
+const cooldownMs = 10_000;
 
 /** After this long without a tick or a confirmation, workers may miss their renewals. */
 const stallMs = 1_500;
@@ -35,7 +35,7 @@ export class Primary {
   readonly #witnesses: Witnesses;
   readonly #log: ReplicaLog | undefined;
   readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
-  readonly #restsUntilMs = new Map<NodeId, number>();
+  readonly #cooldownsUntilMs = new Map<NodeId, number>();
   /** The channels and calls whose other ends must learn it if this pod loses the queue. */
   readonly #channels = new Set<number>();
   readonly #calls = new Set<number>();
@@ -181,7 +181,8 @@ export class Primary {
     const isGood = (it: BackupStream): boolean =>
       !isSilent(it, nowMs) && this.#witnesses.isStaying(it.peer);
     for (const stream of this.#streams) {
-      if (isSilent(stream, nowMs)) this.#restsUntilMs.set(stream.peer.nodeId, nowMs + restMs);
+      if (isSilent(stream, nowMs))
+        this.#cooldownsUntilMs.set(stream.peer.nodeId, nowMs + cooldownMs);
     }
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
     const first = this.#streams.find(isGood);
@@ -233,17 +234,17 @@ export class Primary {
 
   /** Prefers a pod on another host, and then the one that started last, which will stay longest. */
   #fillAnother(nowMs: number, mustBeApart: boolean): BackupStream | undefined {
-    for (const [nodeId, untilMs] of this.#restsUntilMs) {
-      if (untilMs <= nowMs) this.#restsUntilMs.delete(nodeId);
+    for (const [nodeId, untilMs] of this.#cooldownsUntilMs) {
+      if (untilMs <= nowMs) this.#cooldownsUntilMs.delete(nodeId);
     }
     const self = this.#term.primary.nodeId;
     const isFree = (pod: DemandPod): boolean =>
       pod.nodeId !== self &&
-      !this.#restsUntilMs.has(pod.nodeId) &&
+      !this.#cooldownsUntilMs.has(pod.nodeId) &&
       !this.#streams.some(({ peer }) => isSameMember(peer, pod));
     const isNear = ({ host }: DemandPod): number => Number(host === this.#witnesses.hostOf(self));
     const [best] = [...this.#witnesses.pods]
-      .filter((pod) => pod.canKeep && pod.state === "running" && isFree(pod))
+      .filter((pod) => pod.isEligible && pod.state === "running" && isFree(pod))
       .sort((one, other) => isNear(one) - isNear(other) || other.startedAtMs - one.startedAtMs);
     if (best === undefined || (mustBeApart && isNear(best) === 1)) return undefined;
     return this.#open(memberOf(best));

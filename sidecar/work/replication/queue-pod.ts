@@ -25,24 +25,24 @@
  * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits.
  *
- * **Disks.** Dedicated pods may also keep the queue on disks (replica-log.ts).
+ * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
  *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
  * - `handingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
- *   have the same version, so nothing is copied. It goes on if the authority is silent for 2 s.
+ *   have the same version, so nothing is copied. It resumes if the authority is silent for 2 s.
  *   Afterwards it stays as the backup until there is another.
  *
  * **Invariants.**
- * - Every pod that may take over has all that the primary has said.
- * - A pod keeps an old replica until a term has a backup again.
+ * - Every pod that may take over has every committed change.
+ * - A pod retains an old replica until a term has a backup again.
  *
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
- * - The authority is away: the pair goes on. If one of them fails too, the queue waits.
+ * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
  *   The queue gets a new id, and what that replica lacks is lost.
  *
@@ -152,7 +152,7 @@ export class QueuePod {
   /** Whether the Demand would lose nothing if this pod ended now. It changes only in a tick. */
   get canEnd(): boolean {
     if (this.#isIdle) return true;
-    // The disk has the queue, and no pod is left that could go on with it meanwhile.
+    // The disk has the queue, and no pod is left that could take it over meanwhile.
     const isLast = this.#isStopping && !this.#witnesses.hasSuccessorTo(this.#components.self);
     return isLast && this.#log !== undefined && this.#forwarder.pendingAdds === 0;
   }
@@ -167,10 +167,14 @@ export class QueuePod {
     return isNamed || pair.every((it) => it !== undefined && this.#witnesses.isStaying(it));
   }
 
-  /** What this pod holds besides its queue. */
-  get held(): { readonly bytes: number; readonly replicaRecords: number } {
-    const bytes = this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
-    return { bytes, replicaRecords: this.#replica.size };
+  /** The adds that wait for the primary, and the effects that wait for the backup. */
+  get pendingBytes(): number {
+    return this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
+  }
+
+  /** The number of records in this pod's replicas. */
+  get replicaRecords(): number {
+    return this.#replica.size;
   }
 
   /** Whether this pod is the primary, and its backup confirms. */

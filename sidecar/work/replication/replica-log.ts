@@ -3,20 +3,20 @@
  * written, and sidecar/work/replica-on-disk.ts writes it.
  *
  * **Commit.** A primary holds the effects of a tick, and a backup its confirmation, until the disk
- * has the tick. So the disks of a term's members have everything that was said in it.
+ * has the tick. So the disks of a term's members have every change committed in it.
  *
  * **Atomicity.** A disk always has the queue as it was after some tick. A `change` is written
  * whole or not at all. A `fill` builds a second replica beside the stored one, and replaces it
  * with its last write.
  *
  * **Succession.** A disk names the pods that have used it, its `writers`. A new pod adds itself
- * before it reports. If a term names one of its predecessors, it has all that was said, and nothing
- * more can be said without that member. So it acts like a proposed backup: it may take over, and
- * the same queue goes on with its leases. If no pod is in that position, the authority waits for
- * both disks, and names the newer (runtime/pure/queue-term.ts).
+ * before it reports. If a term names one of its predecessors, it has every committed change, and
+ * nothing more can be committed without that member. So it acts like a proposed backup: it may take
+ * over, and the same queue continues with its leases. If no pod is in that position, the authority
+ * waits for both disks, and names the newer (runtime/pure/queue-term.ts).
  *
  * **Failures.** A failed write is repeated. Meanwhile a backup confirms nothing, so the primary
- * goes on without it. A primary refuses adds and changes places with its backup. If it has none,
+ * continues without it. A primary refuses adds and changes places with its backup. If it has none,
  * the queue waits.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -60,7 +60,7 @@ export interface StoredReplica extends ReplicaHeader {
 /** There is one at a time. Give `replicaWritten` once it would survive a power cut. */
 export interface ReplicaWrite {
   readonly type: "writeReplica";
-  /** `newFill` begins the second replica anew, and `fill` continues it. */
+  /** `newFill` restarts the second replica, and `fill` continues it. */
   readonly kind: "change" | "newFill" | "fill";
   readonly records: readonly QueueRecord[];
   /** A change always has one. A fill with one replaces the stored replica. */
@@ -136,8 +136,8 @@ export class ReplicaLog {
 
   /** @param state what the replica is afterwards. Undefined for a fill that is not complete. */
   write(kind: Batch["kind"], records: readonly QueueRecord[], state: ReplicaState | undefined) {
-    const isWhole = kind === "change" || state !== undefined;
-    const header = isWhole ? { writers: this.#writers, state } : undefined;
+    const isComplete = kind === "change" || state !== undefined;
+    const header = isComplete ? { writers: this.#writers, state } : undefined;
     const bySequence = new Map(records.map((it) => [it.sequence, it]));
     this.#lastWrite += 1;
     this.#append({ kind, header, records: bySequence, lastWrite: this.#lastWrite });

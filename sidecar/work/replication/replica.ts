@@ -42,7 +42,7 @@ export class Replica {
     return this.#snapshot?.version;
   }
 
-  /** The number of records, for the memory accounts. */
+  /** The number of records, including those of a replica that is being filled. */
   get size(): number {
     const [complete, filling] = [this.#snapshot?.items, this.#stream?.items];
     return (complete?.size ?? 0) + (filling === complete ? 0 : (filling?.size ?? 0));
@@ -80,7 +80,7 @@ export class Replica {
       stream.staged.push({ records: records.records, atMs: nowMs });
       const numbers = { lastSequence: changes.lastSequence, lastOutcome: changes.lastOutcome };
       const at = { queueId: term.queueId, version: { primarySince, tick: version.tick }, numbers };
-      this.#apply(stream, records.isWhole ? at : undefined);
+      this.#apply(stream, records.isCaughtUp ? at : undefined);
     }
     return { ...response, index: stream.index };
   }

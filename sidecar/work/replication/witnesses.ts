@@ -28,13 +28,13 @@ export class Witnesses {
     return this.#pods.values();
   }
 
-  /** Whether the pods that could keep the queue are on more than one host. */
+  /** Whether the eligible pods are on more than one host. */
   get spansHosts(): boolean {
     return this.#spansHosts;
   }
 
   setPods(pods: readonly DemandPod[]): void {
-    const eligible = pods.filter(({ canKeep, state }) => canKeep && state === "running");
+    const eligible = pods.filter(({ isEligible, state }) => isEligible && state === "running");
     this.#spansHosts = new Set(eligible.map(({ host }) => host)).size > 1;
     this.#pods = new Map(pods.map((it) => [it.nodeId, it]));
     this.#living = pods.filter(({ state }) => state !== "ended").length;
@@ -55,10 +55,10 @@ export class Witnesses {
     return !hasEnded(member, pod) && pod?.state !== "stopping";
   }
 
-  /** Whether another pod that may keep the queue is running, and not stopping. */
+  /** Whether another eligible pod is running, and not stopping. */
   hasSuccessorTo({ nodeId }: Member): boolean {
     return [...this.pods].some(
-      (it) => it.nodeId !== nodeId && it.canKeep && it.state === "running",
+      (it) => it.nodeId !== nodeId && it.isEligible && it.state === "running",
     );
   }
 

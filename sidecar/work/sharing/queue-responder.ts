@@ -108,8 +108,8 @@ export class QueueResponder implements ChannelHandler {
   }
 
   /**
-   * The backup first confirms what was read. So a primary that was replaced says nothing, and no
-   * failover takes a response back.
+   * The backup first confirms what was read. So a primary that was replaced does not respond, and
+   * no failover takes a response back.
    */
   async #respondAsPrimary(host: DemandHost, kind: ToQueue["kind"]): Promise<QueueResponse> {
     const { queue, pod } = host;

@@ -76,7 +76,7 @@ export class DedicatedDemand {
       reportChanged: operator.report.bind(operator),
       canEnd: (from: SimPod) => this.#end(from, 2_000),
     };
-    const pod = new SimPod(self, this.#dependencies, listener, { canKeep: !!disk, disk });
+    const pod = new SimPod(self, this.#dependencies, listener, { isEligible: !!disk, disk });
     this.#dependencies.world.note(() => `${nodeId} starts`);
     this.#dependencies.network.add(pod);
     operator.list(pod, "running");

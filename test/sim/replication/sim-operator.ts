@@ -73,7 +73,7 @@ export class SimOperator {
     } else if (state === "running") {
       const { nowMs: startedAtMs } = this.#dependencies.world;
       const host = `host-${String(this.#dependencies.random.integer(1, 3))}`;
-      const entry = { ...pod.self, state, canKeep: pod.canKeep, startedAtMs, host };
+      const entry = { ...pod.self, state, isEligible: pod.isEligible, startedAtMs, host };
       this.#pods.set(pod.id, { pod, entry, report: undefined, isReportDue: true });
     }
     this.#setPods();

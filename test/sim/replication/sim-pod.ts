@@ -59,7 +59,7 @@ function skewedSchedule({ world, random }: Dependencies) {
 export class SimPod extends SimProcess {
   readonly self: Member;
   readonly engine: QueuePod;
-  readonly canKeep: boolean;
+  readonly isEligible: boolean;
   isStopping = false;
   hurtUntilMs = 0;
   /** The last term in which a primary has told this pod that it is proposed, and since when. */
@@ -77,15 +77,15 @@ export class SimPod extends SimProcess {
     dependencies: Dependencies,
     listener: PodListener,
     {
-      canKeep = true,
+      isEligible = true,
       disk,
-    }: { readonly canKeep?: boolean; readonly disk?: SimDisk | undefined } = {},
+    }: { readonly isEligible?: boolean; readonly disk?: SimDisk | undefined } = {},
   ) {
     super(self.nodeId, dependencies.world);
     this.self = self;
     this.#dependencies = dependencies;
     this.#listener = listener;
-    this.canKeep = canKeep;
+    this.isEligible = isEligible;
     this.#disk = disk;
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };

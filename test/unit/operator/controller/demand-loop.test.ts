@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { transformDemand } from "../../../../operator/controller/cached-resource.ts";
-import { mayKeepQueue } from "../../../../operator/controller/queue-pods.ts";
+import { isEligiblePod } from "../../../../operator/controller/queue-pods.ts";
 import {
   type ControllerRig,
   controllerRig,
@@ -82,7 +82,7 @@ test("only the dedicated pods may keep the queue", () => {
   const metadata = { ...stored.metadata, uid: "uid", resourceVersion: "1" };
   const demand = transformDemand({ ...stored, metadata });
   const pods = [dedicatedPod("mails-queue-0", "mails"), shopPod("web-0")];
-  expect(pods.map((it) => mayKeepQueue(demand, it))).toEqual([true, false]);
+  expect(pods.map((it) => isEligiblePod(demand, it))).toEqual([true, false]);
 });
 
 test("the conditions say why the dedicated pods cannot be made", async () => {

@@ -82,7 +82,7 @@ test("the pod of a Job never gets the queue", async () => {
   says(web, {});
   await noticed(1);
   expect(lastNotice()?.term.primary.nodeId).toBe(web.uid);
-  expect(lastNotice()?.pods.map(({ canKeep }) => canKeep)).toEqual([true, false]);
+  expect(lastNotice()?.pods.map(({ isEligible }) => isEligible)).toEqual([true, false]);
 });
 
 test("pods do not hear of a term that was not stored, and a takeover has an event", async () => {
@@ -170,15 +170,15 @@ test("a queue whose pods are no longer selected waits, says why, and continues",
   await rig.lead();
   says(a, { term, primaryTerm: 7n });
   for (const pod of [b, c]) says(pod, { term });
-  const keepers = () => lastNotice()?.pods.filter(({ canKeep }) => canKeep).length;
-  await rig.until(() => keepers() === 3, "the reports");
+  const eligiblePods = () => lastNotice()?.pods.filter(({ isEligible }) => isEligible).length;
+  await rig.until(() => eligiblePods() === 3, "the reports");
   relabel("other");
   await rig.until(() => written("selector no longer matches").length > 0, "the condition");
   says(putPod("d"), { term });
-  await rig.until(() => keepers() === 1, "the other pod");
+  await rig.until(() => eligiblePods() === 1, "the other pod");
   await rig.time.elapse(60_000);
   relabel("web");
-  await rig.until(() => keepers() === 4, "the old pods");
+  await rig.until(() => eligiblePods() === 4, "the old pods");
   expect(lastNotice()?.term).toEqual(term);
   expect(written("PairEnded")).toEqual([]);
 });

@@ -17,7 +17,7 @@ type Pod = DemandReview["pods"][number];
 
 function pod(nodeId: string, over: Partial<Pod> = {}, report: Partial<PodReport> = {}): Pod {
   return {
-    ...{ ...member(nodeId), state: "running", canKeep: true, startedAtMs: 0, host: "host" },
+    ...{ ...member(nodeId), state: "running", isEligible: true, startedAtMs: 0, host: "host" },
     report: { term, replica: undefined, isCurrent: false, ...report },
     ...over,
   };
@@ -95,7 +95,7 @@ describe("when primary and backup have ended", () => {
   });
 
   test("the pod of a Job is never named", () => {
-    expect(review([...pairEnded, pod("c", { canKeep: false })])).toBeUndefined();
+    expect(review([...pairEnded, pod("c", { isEligible: false })])).toBeUndefined();
   });
 
   test("the queue's id grows even if the clock has gone back", () => {
@@ -154,7 +154,7 @@ describe("with disks", () => {
 
   test("new pods are named although only a producer knows the last term", () => {
     const fresh = [disk("d", { ...newer, term: undefined }), disk("e", { term: undefined })];
-    const pods = [...pairEnded, pod("producer", { canKeep: false }), ...fresh];
+    const pods = [...pairEnded, pod("producer", { isEligible: false }), ...fresh];
     expect(review(pods, { current: undefined })?.term.primary).toEqual(member("d"));
   });
 });

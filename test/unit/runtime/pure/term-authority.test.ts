@@ -8,7 +8,14 @@ const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backu
 const report = { term, replica: undefined, isCurrent: false };
 
 function pod(nodeId: string, over: Partial<DemandPod> = {}): DemandPod {
-  return { ...member(nodeId), state: "running", canKeep: true, startedAtMs: 0, host: "", ...over };
+  return {
+    ...member(nodeId),
+    state: "running",
+    isEligible: true,
+    startedAtMs: 0,
+    host: "",
+    ...over,
+  };
 }
 
 function authorityOf(pods: readonly DemandPod[], patientUntilMs?: number): TermAuthority {
@@ -50,7 +57,7 @@ test("a notice has at most 64 pods: the members, and then those that can become 
   authority.heard(c, { report });
   const pods = authority.notice()?.pods ?? [];
   expect(pods).toHaveLength(64);
-  expect(pods.filter(({ canKeep }) => canKeep)).toEqual([pod("c")]);
+  expect(pods.filter(({ isEligible }) => isEligible)).toEqual([pod("c")]);
   expect(pods.slice(0, 2)).toMatchObject([a, { ...b, state: "ended" }]);
 });
 
@@ -81,7 +88,9 @@ test("the partner of a member that is no longer selected goes on at once", () =>
 
 test("a request cannot add a pod that may not keep the queue", () => {
   const grants = (from: typeof a, backup: typeof a | undefined, unfit: string) => {
-    const authority = authorityOf(["a", "b", "c"].map((it) => pod(it, { canKeep: it !== unfit })));
+    const authority = authorityOf(
+      ["a", "b", "c"].map((it) => pod(it, { isEligible: it !== unfit })),
+    );
     authority.heard(from, { report, request: { after: term, primary: from, backup } });
     return authority.decide(0, 200) !== undefined;
   };

@@ -21,6 +21,12 @@ test("a status is the same after its message", () => {
 
 test("a notice is the same after its message", () => {
   const states = ["running", "stopping", "ended"] as const;
-  const pods = states.map((state) => ({ ...a, state, canKeep: true, startedAtMs: 3, host: "n" }));
+  const pods = states.map((state) => ({
+    ...a,
+    state,
+    isEligible: true,
+    startedAtMs: 3,
+    host: "n",
+  }));
   expect(noticeFromMessage(noticeToMessage("uid", { term, pods }))).toEqual({ term, pods });
 });

@@ -204,8 +204,8 @@ export const VersionSchema: GenMessage<Version> = /*@__PURE__*/
  */
 export type Changes = Message<"spillway.queues.v1.Changes"> & {
   /**
-   * `copy` is the number of the stream. `is_whole` says that no change is left unsent, so that the
-   * replica is the queue at `version`. The backup applies the messages up to such a one together.
+   * `copy` is the number of the stream. `is_caught_up` says that no change is left unsent, so
+   * the replica is the queue at `version`. The backup applies the messages up to this one together.
    *
    * @generated from field: spillway.queues.v1.Records records = 1;
    */

@@ -199,7 +199,7 @@ test("a pod cannot give away more than some queues hold", () => {
   const peer = { nodeId: "web-1", incarnation: 3 };
   const answers = Array.from({ length: 10 }, (_, index) => {
     const record = { ...told, sequence: BigInt(index + 1) };
-    const value = create(RecordsSchema, { copy: 1, records: [record], isWhole: true });
+    const value = create(RecordsSchema, { copy: 1, records: [record], isCaughtUp: true });
     const request = { case: "records", value } as const;
     const [answer] = tick(index, { type: "podRequest", peer, call: index, request, memory: "ok" });
     return answer?.type === "sendResponse" ? answer.response.case : undefined;
@@ -212,7 +212,7 @@ test("a pod that gives its queue again and again gets one list of leases, not co
   const peer = { nodeId: "web-1", incarnation: 3 };
   const records = keptBy(queueWith().tick(0, add(1)));
   const asked = { type: "podRequest", peer, memory: "ok" } as const;
-  const whole = create(RecordsSchema, { copy: 1, records: [...records], isWhole: true });
+  const whole = create(RecordsSchema, { copy: 1, records: [...records], isCaughtUp: true });
   tick(0, { ...asked, call: 1, request: { case: "records", value: whole } });
   const request = { case: "give", value: create(GiveSchema, { copy: 1 }) } as const;
   const lists = [2, 3]
@@ -231,7 +231,7 @@ test("a pod that gives under ever new starts leaves only its last list of leases
   const records = create(RecordsSchema, {
     copy: 1,
     records: [{ sequence: 1n, item }],
-    isWhole: true,
+    isCaughtUp: true,
   });
   const leases = [{ sequence: 1n, nodeId: "worker", capability: "resize" }];
   const give = create(GiveSchema, { copy: 1, leases });

@@ -59,7 +59,7 @@ export class PodsRig {
           { ...shared, random, queueId: id, digestOf: (it) => it.join(), compareContracts },
         );
       const engine = new QueuePod({ ...shared, random, options: () => options, createQueue });
-      const entry = { ...self, canKeep: true, startedAtMs: index, host: nodeId };
+      const entry = { ...self, isEligible: true, startedAtMs: index, host: nodeId };
       this.#pods.set(nodeId, { engine, entry: { ...entry, state: "running" } });
     }
     const primary = { nodeId: "a", incarnation: 1 };

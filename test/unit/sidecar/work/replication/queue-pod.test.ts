@@ -95,10 +95,10 @@ describe("the next primary", () => {
   test("gets no part of a tick whose changes have not all arrived", () => {
     const rig = new PodsRig();
     rig.isHeld = (_, to, { kind }) =>
-      to === "c" && kind.case === "changes" && kind.value.records?.isWhole === true;
+      to === "c" && kind.case === "changes" && kind.value.records?.isCaughtUp === true;
     rig.effects.length = 0;
     rig.give("a", rig.addInput({}, 200_000), rig.addInput({}, 200_000));
-    expect(changesOf(rig).map(({ records }) => records?.isWhole)).toEqual([false, true]);
+    expect(changesOf(rig).map(({ records }) => records?.isCaughtUp)).toEqual([false, true]);
     expect(rig.all("reply")).toEqual([]);
     rig.set("ended", "a");
     expect(rig.queue.size).toBe(0);
@@ -154,7 +154,7 @@ describe("backups", () => {
     rig.wait(2_000);
     expect(rig.term).toMatchObject({ primary: { nodeId: "c" }, backup: { nodeId: "b" } });
     expect(rig.pod("a").canEnd).toBe(true);
-    expect(rig.pod("b").held.replicaRecords).toBe(2_000);
+    expect(rig.pod("b").replicaRecords).toBe(2_000);
   });
 
   test("a third pod is settled while the pair stays, and else only once it is named", () => {
@@ -205,7 +205,7 @@ describe("backups", () => {
     expect(rig.add("a")()).toMatchObject({ kind: "added" });
     rig.wait(20_000);
     expect(rig.term.backup).toBeUndefined();
-    expect(rig.pod("b").held.replicaRecords).toBe(0);
+    expect(rig.pod("b").replicaRecords).toBe(0);
   });
 
   test("an old replica continues as a new queue when the lone primary is lost", () => {

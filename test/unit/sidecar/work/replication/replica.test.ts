@@ -14,7 +14,7 @@ test.each([
   const state = { queueId: 7, version: own, numbers: { lastSequence: 0, lastOutcome: 0 } };
   const replica = new Replica(undefined, { writers: [], state, items: new Map() });
   const version = { primarySince, tick: 99 };
-  const fill = create(ChangesSchema, { index: 1, version, records: { copy: 1, isWhole: true } });
+  const fill = create(ChangesSchema, { index: 1, version, records: { copy: 1, isCaughtUp: true } });
   const primary = { nodeId: "a", incarnation: 1 };
   replica.receive(fill, { number: 9, queueId, primary, primarySince, backup: undefined }, 0);
   expect(replica.version).toEqual(isTaken ? version : own);

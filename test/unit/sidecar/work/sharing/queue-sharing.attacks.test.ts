@@ -34,7 +34,10 @@ test("a pod that gives an item with an impossible delivery does not end who take
     sequence: BigInt(at),
     item: create(ItemSchema, { ticket, state: "leased", acquired: 0 }),
   }));
-  await ask({ case: "records", value: create(RecordsSchema, { copy: 1, isWhole: true, records }) });
+  await ask({
+    case: "records",
+    value: create(RecordsSchema, { copy: 1, isCaughtUp: true, records }),
+  });
   // Two starts of one node: only one of them can have its item.
   const leases = [7n, 8n].map((incarnation, at) => ({
     sequence: BigInt(at),
@@ -76,7 +79,10 @@ test("a burst of requests for a large item of another pod is served completely",
   const result = new Uint8Array(1_048_576);
   const outcome = { run: 1, kind: { case: "result", value: result } } as const;
   const records = [{ sequence: 1n, item: create(ItemSchema, { ticket, state: "done", outcome }) }];
-  await ask({ case: "records", value: create(RecordsSchema, { copy: 1, isWhole: true, records }) });
+  await ask({
+    case: "records",
+    value: create(RecordsSchema, { copy: 1, isCaughtUp: true, records }),
+  });
   await ask({ case: "give", value: create(GiveSchema, { copy: 1 }) });
 
   const looks = Array.from({ length: 100 }, () => evil.node.sharing.items.item(ticket));
