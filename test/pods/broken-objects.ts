@@ -153,6 +153,8 @@ export const firstObjects: readonly object[] = [
     },
   }),
   demand("unscheduled", {
+    // Two pods, so that the queue has a backup and the schedule is its only problem.
+    selector: { matchExpressions: [{ key: "app", operator: "In", values: ["asks", "works"] }] },
     queue: { durability: "Replicated" },
     schedules: [{ name: "nightly", cron: "61 2 * * *" }],
   }),
