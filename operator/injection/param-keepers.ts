@@ -24,7 +24,7 @@ const matchConstraints = {
 const metadata = { name: `parameters.${apiGroup}` };
 const shared = { failurePolicy: "Ignore", paramKind, matchConstraints } as const;
 
-/** For validating policies, which both the policy mode and the webhook mode use. */
+/** For validating policies, which every injection mode has. */
 export function validatingParamKeeper(operatorNamespace: string): Manifest[] {
   const spec = { ...shared, validations: [{ expression: "true" }] };
   return withBinding("ValidatingAdmissionPolicy", spec, operatorNamespace);
@@ -42,7 +42,7 @@ export function mutatingParamKeeper(operatorNamespace: string): Manifest[] {
 /** The keepers that an injection mode needs. */
 export function paramKeepers(mode: InjectionMode, operatorNamespace: string): Manifest[] {
   return [
-    ...(mode === "none" ? [] : validatingParamKeeper(operatorNamespace)),
+    ...validatingParamKeeper(operatorNamespace),
     ...(mode === "policy" ? mutatingParamKeeper(operatorNamespace) : []),
   ];
 }

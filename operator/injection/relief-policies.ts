@@ -118,6 +118,8 @@ const freeFields = [
   "nodeSelector",
   "tolerations",
   "imagePullSecrets",
+  // It only changes a scheduling preference, and Kubernetes 1.30 drops it before admission.
+  "matchLabelKeys",
 ];
 
 /** Defaults that the API server fills in before admission. Source: Kubernetes, `defaults.go`. */
@@ -234,7 +236,7 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
   const matches = matchesSamples("dyn(object.spec)", samples, "variables.old");
   return enforcedPolicy({
     name: `${kind.policy}.${apiGroup}`,
-    settingsNamespace: operator.namespace,
+    settings: { namespace: operator.namespace, labels: ownerships.map(({ label }) => label) },
     resourceRules: [{ apiGroups: [group], apiVersions: ["v1"], operations, resources: [resource] }],
     matchConditions: [isOperator(operator)],
     variables: [

@@ -93,13 +93,18 @@ function schedulingOf(options: ReliefPodOptions = {}): JsonObject {
  * cannot say this: the scheduler ignores a node that lacks any of their keys, so a rule for zones
  * switches the rule for nodes off where nodes have no zone. A required rule would leave pods
  * pending in clusters with fewer nodes than pods.
+ *
+ * The pods of a Deployment's own revision count twice. Otherwise a rollout on two nodes may put the
+ * last new pod beside the first one, because the other node still has an old pod. Kubernetes 1.30
+ * ignores `matchLabelKeys`.
  */
 function antiAffinity(labelSelector: Json): Json {
-  const weights = { "kubernetes.io/hostname": 100, [zoneLabel]: 50 };
-  const terms = Object.entries(weights).map(([topologyKey, weight]) => ({
-    weight,
-    podAffinityTerm: { topologyKey, labelSelector },
-  }));
+  const ofNode = { topologyKey: "kubernetes.io/hostname", labelSelector };
+  const terms = [
+    { weight: 100, podAffinityTerm: ofNode },
+    { weight: 100, podAffinityTerm: { ...ofNode, matchLabelKeys: ["pod-template-hash"] } },
+    { weight: 50, podAffinityTerm: { topologyKey: zoneLabel, labelSelector } },
+  ];
   return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms } };
 }
 

@@ -12,7 +12,7 @@ interface Validation {
 }
 
 export interface Policy {
-  /** The name of both the policy and its binding. */
+  /** The name of both the policy and its first binding. */
   readonly name: string;
   /** The requests that the policy matches, each a NamedRuleWithOperations. */
   readonly resourceRules: readonly object[];
@@ -26,45 +26,51 @@ export interface Policy {
   /** All must hold. */
   readonly validations: readonly Validation[];
   /**
-   * The namespace of the injection ConfigMap, which CEL sees as `params`.
+   * CEL sees the injection ConfigMap of this namespace as `params`, but only for objects that have
+   * one of these labels. For all others `params` is null, and the first validation must refuse them.
    * @default no parameters
    */
-  readonly settingsNamespace?: string;
+  readonly settings?: { readonly namespace: string; readonly labels: readonly string[] };
 }
 
-/** A policy and the binding that enforces it in the whole cluster. */
-export function enforcedPolicy({
-  name,
-  resourceRules,
-  settingsNamespace,
-  ...rules
-}: Policy): Manifest[] {
-  const paramKind = { apiVersion: "v1", kind: "ConfigMap" };
-  const param = { name: ownObjects.injection, namespace: settingsNamespace };
-  const paramRef = { ...param, parameterNotFoundAction: "Deny" };
-  const hasParams = settingsNamespace !== undefined;
+const apiVersion = "admissionregistration.k8s.io/v1";
+
+/** A policy and the bindings that enforce it in the whole cluster. */
+export function enforcedPolicy({ name, resourceRules, settings, ...rules }: Policy): Manifest[] {
+  const policy = {
+    apiVersion,
+    kind: "ValidatingAdmissionPolicy",
+    metadata: { name },
+    spec: {
+      failurePolicy: "Fail",
+      ...(settings && { paramKind: { apiVersion: "v1", kind: "ConfigMap" } }),
+      matchConstraints: { resourceRules },
+      ...rules,
+    },
+  };
+  const binding = (prefix: string, scope: object = {}): Manifest => ({
+    apiVersion,
+    kind: "ValidatingAdmissionPolicyBinding",
+    metadata: { name: `${prefix}${name}` },
+    spec: { policyName: name, ...scope, validationActions: ["Deny"] },
+  });
+  if (settings === undefined) return [policy, binding("")];
+  // The API server loads a binding's parameters before it evaluates the match conditions. Without
+  // these selectors, a missing ConfigMap would refuse every user's requests in the whole cluster.
+  const { namespace, labels } = settings;
+  const paramRef = { name: ownObjects.injection, namespace, parameterNotFoundAction: "Deny" };
+  const where = (operator: string, keys: readonly string[]) => ({
+    objectSelector: { matchExpressions: keys.map((key) => ({ key, operator })) },
+  });
   return [
-    {
-      apiVersion: "admissionregistration.k8s.io/v1",
-      kind: "ValidatingAdmissionPolicy",
-      metadata: { name },
-      spec: {
-        failurePolicy: "Fail",
-        ...(hasParams ? { paramKind } : {}),
-        matchConstraints: { resourceRules },
-        ...rules,
-      },
-    },
-    {
-      apiVersion: "admissionregistration.k8s.io/v1",
-      kind: "ValidatingAdmissionPolicyBinding",
-      metadata: { name },
-      spec: {
-        policyName: name,
-        ...(hasParams ? { paramRef } : {}),
-        validationActions: ["Deny"],
-      },
-    },
+    policy,
+    binding("", { matchResources: where("DoesNotExist", labels) }),
+    ...labels.map((label) =>
+      binding(`${label.replace(/.*\//, "")}.`, {
+        paramRef,
+        matchResources: where("Exists", [label]),
+      }),
+    ),
   ];
 }
 

@@ -4,7 +4,12 @@ import { dedicatedObjects } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
 import { demandManifest, type Json } from "../support/manifests.ts";
-import { deniedBy, refusingPolicies, relayRefusals } from "../support/policy-refusals.ts";
+import {
+  deniedBy,
+  ofAnyBinding,
+  refusingPolicies,
+  relayRefusals,
+} from "../support/policy-refusals.ts";
 import {
   type Cluster,
   createOperatorPod,
@@ -53,7 +58,9 @@ describe.each([
     for (const { name, change } of relayRefusals) {
       const changed = structuredClone(workload) as Json;
       change(changed);
-      await expect(create(workloads, changed), name).rejects.toThrow(deniedBy(policy));
+      expect(await create(workloads, changed).catch(ofAnyBinding), name).toContain(
+        deniedBy(policy),
+      );
     }
   });
 });

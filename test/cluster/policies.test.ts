@@ -13,6 +13,7 @@ import {
   deletionCost,
   deniedBy,
   deputyRefusals,
+  ofAnyBinding,
   podRefusals,
   type PolicyRefusal,
   refusalNamespace,
@@ -335,7 +336,8 @@ describe("of StatefulSets the operator may make", () => {
     const changed = setOf("bad");
     change(changed);
     const denied = `${deniedBy(refusingPolicies.reliefs)}${says}`;
-    expect(await said(operator.api.create(`${sets}?dryRun=All`, changed))).toContain(denied);
+    const refusal = await said(operator.api.create(`${sets}?dryRun=All`, changed));
+    expect(ofAnyBinding(refusal)).toContain(denied);
   });
 
   test.each([
@@ -385,6 +387,24 @@ describe("of StatefulSets the operator may make", () => {
     const path = `${sets}/${String(own.metadata.name)}`;
     const marks = { metadata: { labels: { "spillway.dev/relief": "mine" } } };
     expect(await said(operator.api.merge(path, marks))).toContain(refusingPolicies.reliefs);
+  });
+
+  test("and none while the settings are missing, which refuses nothing of other users", async () => {
+    const maps = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`;
+    await cluster.admin.api.delete(`${maps}/spillway-injection`);
+    const tryAs = ({ api }: User, set: Json) => said(api.create(`${sets}?dryRun=All`, set));
+    await eventually(async () => (await tryAs(operator, setOf("new"))).includes("no params found"));
+    const plain = setOf("plain");
+    delete plain.metadata.labels;
+    expect(await tryAs(operator, plain)).toContain(refusingPolicies.reliefs);
+    expect(await tryAs(cluster.admin, plain)).toBe("");
+    const create = ["create", "-n", namespace, "--dry-run=server"];
+    await cluster.admin.kubectl([...create, "deployment", "plain", "--image=app"]);
+    const network = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+    await cluster.admin.kubectl([...create, "-f", "-"], {
+      ...network,
+      metadata: { name: "plain" },
+    });
   });
 });
 

@@ -9,6 +9,7 @@ import { injectionSettings } from "../support/injection-settings.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
 import {
   deniedBy,
+  ofAnyBinding,
   deploymentDeletionRefusal,
   networkRefusals,
   refusingPolicies,
@@ -187,9 +188,8 @@ describe("a tier with relay", () => {
     const object = structuredClone(made) as Json;
     await asOperator.api.create(`${path}?dryRun=All`, object);
     change(object);
-    await expect(asOperator.api.create(`${path}?dryRun=All`, object)).rejects.toThrow(
-      `${deniedBy(refusingPolicies[kind])}${says}`,
-    );
+    const refusal = await asOperator.api.create(`${path}?dryRun=All`, object).catch(ofAnyBinding);
+    expect(refusal).toContain(`${deniedBy(refusingPolicies[kind])}${says}`);
   });
 
   test("does not let the operator take over or delete a user's Deployment", async () => {

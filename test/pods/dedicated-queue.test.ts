@@ -20,7 +20,10 @@ function cronJob(): object {
   return { apiVersion: "batch/v1", kind: "CronJob", metadata: { name: "nightly" }, spec };
 }
 
-beforeAll(() => installChart([]));
+// The operator and the producer stay on the control node, because the other node will be lost.
+beforeAll(() => {
+  installChart([`operator.nodeSelector.kubernetes\\.io/hostname=${openedRig().controlNode}`]);
+});
 
 describe.each([
   { namespace: "dedicated", kind: "deployment", storage: undefined },
@@ -83,7 +86,7 @@ describe.each([
   });
 
   test("a rollout of the dedicated pods refuses no add", async () => {
-    apply(namespace, [asksDeployment(1, 5)]);
+    apply(namespace, [asksDeployment(1, 5, openedRig().controlNode)]);
     const producer = await eventually(() => producers.pod(), waiting);
     const before = term;
     await run("rollout", "restart", `${kind}/asks-queue`);
@@ -102,6 +105,24 @@ describe.each([
     expect(await run("get", "events", "-o", "jsonpath={.items[*].reason}")).not.toContain(
       "Failover",
     );
+  });
+
+  test("a rollout leaves them on two nodes, and the loss of one loses no item", async () => {
+    const names = "jsonpath={.items[*].spec.nodeName}";
+    const nodes = await run("get", "pods", "-l", "spillway.dev/queue=asks", "-o", names);
+    const rig = openedRig();
+    const [farNode = "", ...others] = nodes.split(" ").filter((it) => it !== rig.controlNode);
+    expect([farNode === "", others], nodes).toEqual([false, []]);
+    const producer = producers.pod();
+    rig.cutNode(farNode);
+    try {
+      const addOne = async () => (await producers.add(producer, 1))[0];
+      tickets.push(await eventually(addOne, { ...waiting, what: "an add without the node" }));
+    } finally {
+      rig.joinNode(farNode);
+    }
+    await run("wait", "node", farNode, "--for=condition=Ready", "--timeout=100s");
+    await redundant();
   });
 
   if (storage !== undefined) {

@@ -5,8 +5,8 @@ import type { ProviderLine } from "./programs/provider.ts";
 import { ends } from "./route.ts";
 
 /** Pods that add items. */
-export function asksDeployment(replicas: number, graceSeconds = 90): object {
-  const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds };
+export function asksDeployment(replicas: number, graceSeconds = 90, node?: string): object {
+  const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds, ...(node && { node }) };
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",

@@ -30,6 +30,11 @@ export const refusingPolicies = {
   deletions: "operator-deletions.spillway.dev",
 } as const;
 
+/** A refusal without the label in front of the binding's name, which depends on the object. */
+export function ofAnyBinding(refusal: unknown): string {
+  return String(refusal).replace(/(?<=with binding ')\w+\.(?=operator-)/, "");
+}
+
 /** How the API server begins what a policy says. */
 export function deniedBy(policy: string): string {
   return `ValidatingAdmissionPolicy '${policy}' with binding '${policy}' denied request: `;

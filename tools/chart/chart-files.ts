@@ -141,7 +141,7 @@ function admissionTemplates(): Record<string, string> {
       madeTemplate + onlyWhere(isAny, made(sidecarPolicy(scope))),
     [`${generated}/param-keepers.yaml`]:
       madeTemplate +
-      onlyWhere(isAny, made(validatingParamKeeper(namespace).map(kept))) +
+      made(validatingParamKeeper(namespace).map(kept)) +
       onlyWhere(isMode("policy"), made(mutatingParamKeeper(namespace).map(kept))),
     [`${generated}/injection-policy.yaml`]:
       madeTemplate + onlyWhere(isMode("policy"), made(injectionPolicy(scope))),

@@ -1,5 +1,4 @@
 {{- /* Made by `npm run chart`. Do not edit. */ -}}
-{{- if ne (include "spillway.injectionMode" .) "none" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -43,7 +42,6 @@ spec:
     parameterNotFoundAction: Allow
   validationActions:
     - Audit
-{{- end }}
 {{- if eq (include "spillway.injectionMode" .) "policy" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -8,9 +8,7 @@
 # without MutatingAdmissionPolicyBinding pod.inject.spillway.dev
 # without Namespace spillway-helm-test
 # without ValidatingAdmissionPolicy injection-settings.spillway.dev
-# without ValidatingAdmissionPolicy parameters.spillway.dev
 # without ValidatingAdmissionPolicyBinding namespace.injection-settings.spillway.dev
-# without ValidatingAdmissionPolicyBinding parameters.spillway.dev
 # without ValidatingAdmissionPolicyBinding pod.injection-settings.spillway.dev
 ---
 apiVersion: v1

@@ -1,13 +1,16 @@
 import { expect, test } from "vitest";
 import { paramKeepers } from "../../../../operator/injection/param-keepers.ts";
-import { admissionManifests } from "../../../../operator/injection/index.ts";
+import { admissionManifests, installedPolicies } from "../../../../operator/injection/index.ts";
 
 const idsOf = (manifests: readonly { kind: string; metadata: { name: string } }[]) =>
   manifests.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
 
 test("there is one of each kind of policy that has parameters, with its binding", () => {
   for (const way of ["policy", "webhook", "none"] as const) {
-    const manifests = admissionManifests(way, { operatorNamespace: "spillway-system" });
+    const manifests = [
+      ...installedPolicies({ namespace: "spillway-system", serviceAccount: "spillway-operator" }),
+      ...admissionManifests(way, { operatorNamespace: "spillway-system" }),
+    ];
     const kinds = manifests
       .filter(({ spec }) => spec !== undefined && Object.hasOwn(spec as object, "paramKind"))
       .map(({ kind }) => kind);

@@ -31,6 +31,8 @@ import {
 
 const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
 
+const isPolicy = ({ kind }: { kind: string }) => kind === "ValidatingAdmissionPolicy";
+
 describe("the policies", () => {
   test.each([
     ["deputy", deputyPolicy()],
@@ -40,7 +42,7 @@ describe("the policies", () => {
     ["operator's scaling", operatorScalePolicy(operator)],
     ["operator's StatefulSets", operatorReliefPolicy(operator)],
     ["operator's Deployments", operatorRelayPolicy(operator)],
-    ["operator's NetworkPolicies", operatorRelayPolicy(operator).slice(2)],
+    ["operator's NetworkPolicies", operatorRelayPolicy(operator).slice(4)],
     ["operator's budgets", operatorBudgetPolicy(operator)],
     ["operator's deletions", operatorDeletionPolicy(operator)],
   ])("%s: refuses when it fails, and is bound", (_, manifests) => {
@@ -74,7 +76,7 @@ describe("the table of refusals", () => {
   const [secrets] = operatorSecretPolicy(operator);
   const [scale] = operatorScalePolicy(operator);
   const [reliefs] = operatorReliefPolicy(operator);
-  const [relays, , network] = operatorRelayPolicy(operator);
+  const [relays, network] = operatorRelayPolicy(operator).filter(isPolicy);
   const [budgets] = operatorBudgetPolicy(operator);
   const [deletions] = operatorDeletionPolicy(operator);
 
@@ -91,7 +93,9 @@ describe("the table of refusals", () => {
       budgets: budgets?.metadata.name,
       deletions: deletions?.metadata.name,
     });
-    const names = installedPolicies(operator).map(({ metadata }) => metadata.name);
+    const names = installedPolicies(operator)
+      .filter(isPolicy)
+      .map(({ metadata }) => metadata.name);
     expect(new Set(names)).toEqual(new Set(Object.values(refusingPolicies)));
   });
 
