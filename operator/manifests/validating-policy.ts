@@ -26,11 +26,15 @@ export interface Policy {
   /** All must hold. */
   readonly validations: readonly Validation[];
   /**
-   * CEL sees the injection ConfigMap of this namespace as `params`, but only for objects that have
-   * one of these labels. For all others `params` is null, and the first validation must refuse them.
+   * Lets CEL see the injection ConfigMap as `params`.
    * @default no parameters
    */
-  readonly settings?: { readonly namespace: string; readonly labels: readonly string[] };
+  readonly settings?: {
+    /** The namespace of the ConfigMap. */
+    readonly namespace: string;
+    /** `params` is null for an object with none of these. The first validation must refuse it. */
+    readonly labels: readonly string[];
+  };
 }
 
 const apiVersion = "admissionregistration.k8s.io/v1";
