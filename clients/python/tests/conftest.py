@@ -82,7 +82,11 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         }
         for report in [*reports("failed"), *reports("error")]
     ]
-    counts = {outcome: len(reports(outcome)) for outcome in ("passed", "skipped")}
-    Path(file).write_text(
-        json.dumps(counts | {"failures": failures, "files": [], "unfinished": []})
-    )
+    record = {
+        "passed": len(reports("passed")),
+        "skipped": [f"clients/python/{report.nodeid}" for report in reports("skipped")],
+        "failures": failures,
+        "files": [],
+        "unfinished": [],
+    }
+    Path(file).write_text(json.dumps(record))
