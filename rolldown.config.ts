@@ -1,16 +1,17 @@
-/**
- * What the images run: one folder of JavaScript for each, with what it imports and nothing else.
- *
- * What stays as it is, beside the bundle: the WebTransport package, whose files the sidecar loads
- * one by one, sharp and lmdb, whose libraries are native, and the native part of koffi, `@koromix`.
- */
+/** What the images run: one folder of JavaScript for each, with what it imports and nothing else. */
 import { defineConfig, type RolldownOptions } from "rolldown";
+
+/**
+ * The sidecar loads the files of the WebTransport package one by one, and the other two have native
+ * libraries. The native part of koffi, `@koromix`, also stays beside a bundle.
+ */
+export const unbundledPackages = ["@fails-components/webtransport", "lmdb", "sharp"];
 
 function bundle(name: string, input: readonly string[]): RolldownOptions {
   return {
     input: [...input],
     platform: "node",
-    external: ["@fails-components/webtransport", "lmdb", "sharp"],
+    external: unbundledPackages,
     resolve: { alias: { spillway: `${import.meta.dirname}/sidecar/sdk/index.ts` } },
     output: { dir: `dist/bundle/${name}`, format: "esm", chunkFileNames: "[name].js" },
   };

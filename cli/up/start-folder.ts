@@ -144,11 +144,8 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
   }
 }
 
-/** Uses this file's own extension, so that it works both compiled and from source. */
 function ownSidecarCommand(): readonly [string, ...string[]] {
-  const extension = import.meta.url.slice(import.meta.url.lastIndexOf("."));
-  const main = fileURLToPath(new URL(`../../sidecar/main${extension}`, import.meta.url));
-  return [process.execPath, main];
+  return [process.execPath, fileURLToPath(import.meta.resolve("#sidecar"))];
 }
 
 function throwIfStopped(signal: AbortSignal): void {

@@ -1,0 +1,71 @@
+/**
+ * Writes the bundled parts of the npm package: the console's page, the command and the sidecar.
+ * `npm run build` runs it. A bundled program starts with half the CPU time of a compiled one, which
+ * loads a thousand files.
+ */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { build } from "rolldown";
+import { unbundledPackages } from "../rolldown.config.ts";
+
+/** The content of each file, by its path in dist/. */
+type Files = Record<string, string>;
+
+const top = join(import.meta.dirname, "..");
+const dist = join(top, "dist");
+const chunkFolder = "chunks";
+
+function read(...parts: string[]): string {
+  return readFileSync(join(...parts), "utf8");
+}
+
+async function consolePage(): Promise<Files> {
+  const source = join(top, "cli/console/page");
+  // Their licences demand that each copy has the notice.
+  const notices = ["preact", "uplot"].map(
+    (name) => `/*! ${name}\n${read(top, "node_modules", name, "LICENSE")}*/\n`,
+  );
+  const { output } = await build({
+    input: join(source, "main.tsx"),
+    platform: "browser",
+    tsconfig: join(source, "tsconfig.json"),
+    output: { minify: true },
+    write: false,
+  });
+  const chartStyle = read(top, "node_modules/uplot/dist/uPlot.min.css");
+  return {
+    "console/index.html": read(source, "index.html"),
+    "console/icon.svg": read(source, "icon.svg"),
+    "console/page.css": chartStyle + read(source, "page.css"),
+    "console/page.js": notices.join("") + output[0].code,
+  };
+}
+
+async function programs(): Promise<Files> {
+  const { output } = await build({
+    cwd: top,
+    input: { "cli/main": "cli/main.ts", "sidecar/main": "sidecar/main.ts" },
+    platform: "node",
+    external: unbundledPackages,
+    output: {
+      chunkFileNames: `${chunkFolder}/[name].js`,
+      // As a part of the sidecar's main file, it would run after all shared chunks.
+      codeSplitting: { groups: [{ name: "small-start", test: /small-start\.ts$/ }] },
+    },
+    write: false,
+  });
+  return Object.fromEntries(
+    output.flatMap((it) => (it.type === "chunk" ? [[it.fileName, it.code]] : [])),
+  );
+}
+
+const files = { ...(await consolePage()), ...(await programs()) };
+for (const [name, text] of Object.entries(files)) {
+  const path = join(dist, name);
+  mkdirSync(dirname(path), { recursive: true });
+  // A program that starts during a build must not read half a file.
+  if (!existsSync(path) || read(path) !== text) writeFileSync(path, text);
+}
+for (const name of readdirSync(join(dist, chunkFolder))) {
+  if (!(`${chunkFolder}/${name}` in files)) rmSync(join(dist, chunkFolder, name));
+}
