@@ -1,6 +1,6 @@
 /** It runs only with CI_FULL=1. The unit tests fill a single relief pod. */
 import { expect, onTestFinished, test } from "vitest";
-import { smallVolume } from "../support/shm-folder.ts";
+import { smallVolume } from "../support/small-volume.ts";
 import { isRoot, skipUnless } from "../support/skip-unless.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
 import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";

@@ -4,20 +4,16 @@ import { apiMetrics } from "../../sidecar/http/metrics.ts";
 import type { AppServer, AppServerOptions } from "../../sidecar/http/app-server.ts";
 import { createMetrics } from "../../runtime/index.ts";
 import { appServerOf, type ServerSurroundings } from "./app-server.ts";
-import { compileProto } from "./compile-proto.ts";
+import { descriptorSetOf } from "./descriptor-set.ts";
 import { MemoryNode } from "./memory-node.ts";
 
-const proto = `syntax = "proto3";
-package pictures;
-message Job { string url = 1; uint32 width = 2; repeated Job parts = 3; int64 order = 4; }
-message Picture { bytes image = 1; uint32 width = 2; int64 order = 3; }
-`;
-
-let descriptorSet: Uint8Array | undefined;
+const descriptorSet = descriptorSetOf("pictures", {
+  Job: { url: "string", width: "uint32", parts: "Job", order: "int64" },
+  Picture: { image: "bytes", width: "uint32", order: "int64" },
+});
 
 /** Demand `pictures`, capability `resizer`, request `pictures.Job`, response `pictures.Picture`. */
 export function memoryNode(): MemoryNode {
-  descriptorSet ??= compileProto({ "pictures.proto": proto });
   return new MemoryNode({
     demand: "pictures",
     capability: "resizer",

@@ -15,20 +15,18 @@ import { type Logger, silentLogger } from "../../runtime/index.ts";
 import { ConnectionManager } from "../../sidecar/peers/transport/index.ts";
 import { MemoryAuthority } from "./memory-authority.ts";
 import { MemoryNetwork } from "./memory-network.ts";
-import { compileProto } from "./compile-proto.ts";
+import { descriptorSetOf } from "./descriptor-set.ts";
 import { settingsOf } from "./engine-options.ts";
 import { FakeTime } from "./fake-time.ts";
 import { SeededRandom } from "./seeded-random.ts";
 
-const descriptorSets = new Map<number, Uint8Array>();
-
 /** What an `Ask` and an `Answer` have beside their body, by version of the contract. */
 const echoFields = {
-  1: "uint32 size = 2;",
+  1: { size: "uint32" },
   /** Another type: version 1 does not understand it. */
-  2: "uint64 size = 2;",
+  2: { size: "uint64" },
   /** One more field: version 1 does. */
-  3: "uint32 size = 2; string note = 3;",
+  3: { size: "uint32", note: "string" },
 } as const;
 
 /** Version of the contract that a demand or capability has. */
@@ -36,16 +34,8 @@ export type EchoVersion = keyof typeof echoFields;
 
 /** Descriptors of `echo.v1.Ask` and `echo.v1.Answer`. */
 export function echoDescriptorSet(version: EchoVersion = 1): Uint8Array {
-  const known = descriptorSets.get(version);
-  if (known !== undefined) return known;
-  const compiled = compileProto({
-    "echo.proto":
-      'syntax = "proto3"; package echo.v1; ' +
-      `message Ask { bytes body = 1; ${echoFields[version]} } ` +
-      `message Answer { bytes body = 1; ${echoFields[version]} }`,
-  });
-  descriptorSets.set(version, compiled);
-  return compiled;
+  const fields = { body: "bytes", ...echoFields[version] };
+  return descriptorSetOf("echo.v1", { Ask: fields, Answer: fields });
 }
 
 /** Every node listens on it, at the host that has its name. */

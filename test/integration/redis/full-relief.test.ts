@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { startRedisTier } from "../../support/redis-tier.ts";
 import { bulk, RespClient } from "../../support/resp-client.ts";
-import { smallVolume } from "../../support/shm-folder.ts";
+import { smallVolume } from "../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 
 skipUnless(isRoot(), "needs root: it mounts a small volume")("a full relief pod", () => {

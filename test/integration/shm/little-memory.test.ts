@@ -4,7 +4,8 @@ import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { boundMemory, canBoundMemory } from "../../support/memory-group.ts";
-import { shmTable, smallVolume } from "../../support/shm-folder.ts";
+import { shmTable } from "../../support/shm-folder.ts";
+import { smallVolume } from "../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 
 const mib = 1_048_576;

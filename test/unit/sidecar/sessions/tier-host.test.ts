@@ -14,7 +14,8 @@ import { geometryOf, layoutOf } from "../../../../sidecar/sessions/table/index.t
 import { SharedTable } from "../../../../sidecar/sessions/shm/index.ts";
 import { TableFiles } from "../../../../sidecar/sessions/shm/table-files.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { shmTable, smallVolume } from "../../../support/shm-folder.ts";
+import { shmTable } from "../../../support/shm-folder.ts";
+import { smallVolume } from "../../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../../support/skip-unless.ts";
 import { tierRig } from "../../../support/tier-rig.ts";
 

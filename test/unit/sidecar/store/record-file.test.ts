@@ -8,7 +8,7 @@ import {
 } from "../../../../sidecar/store/records/index.ts";
 import { encodeRecord, decodeRecord } from "../../../../sidecar/store/record-bytes.ts";
 import { RecordFile } from "../../../../sidecar/store/record-file.ts";
-import { smallVolume } from "../../../support/shm-folder.ts";
+import { smallVolume } from "../../../support/small-volume.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const words = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });

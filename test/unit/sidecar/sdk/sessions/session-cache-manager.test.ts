@@ -2,7 +2,8 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager, type SessionCacheOptions } from "../../../../../sidecar/sdk/index.ts";
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { shmTable, smallVolume } from "../../../../support/shm-folder.ts";
+import { shmTable } from "../../../../support/shm-folder.ts";
+import { smallVolume } from "../../../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
 
 const dayMs = 86_400_000;

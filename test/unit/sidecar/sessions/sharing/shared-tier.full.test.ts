@@ -1,7 +1,7 @@
 import { statfsSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { smallVolume } from "../../../../support/shm-folder.ts";
+import { smallVolume } from "../../../../support/small-volume.ts";
 
 describe.skipIf(process.getuid?.() !== 0)("a shared session on a small volume", () => {
   test("is refused when the volume is full, while existing sessions still work", async () => {
