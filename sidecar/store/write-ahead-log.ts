@@ -51,17 +51,10 @@
  * The design is that of a log-structured store. See M. Rosenblum, J. Ousterhout, "The Design and
  * Implementation of a Log-Structured File System", 1992; J. Sheehy, D. Smith, "Bitcask", 2010.
  */
-import {
-  copyFileSync,
-  readdirSync,
-  readFileSync,
-  statfsSync,
-  truncateSync,
-  writeSync,
-} from "node:fs";
-import { type FileHandle, open, readFile, rm } from "node:fs/promises";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../../runtime/index.ts";
+import { type LogFileHandle, type LogFileSystem, nodeFileSystem } from "./log-file-system.ts";
 import {
   encodeFrame,
   type Frame,
@@ -116,6 +109,7 @@ interface Location {
 export class WriteAheadLog {
   readonly #folder: string;
   readonly #logger: Logger;
+  readonly #fs: LogFileSystem;
   readonly #capacityBytes: number;
   readonly #maxSegmentBytes: number;
   readonly #index = new Map<string, Map<string, Location>>();
@@ -125,7 +119,7 @@ export class WriteAheadLog {
   #liveBytes = 0;
   #lastNumber: number;
   /** If undefined, the next append starts a new segment. */
-  #active: { readonly segment: Segment; readonly handle: FileHandle } | undefined;
+  #active: { readonly segment: Segment; readonly handle: LogFileHandle } | undefined;
   readonly #writeLock = new Mutex();
   /**
    * Held for one frame. It is separate from `#writeLock`, because a write may wait for compaction.
@@ -146,13 +140,14 @@ export class WriteAheadLog {
    * @param volumeBytes the size limit of the volume. The default is the size of its file system.
    * @throws Node's file system errors.
    */
-  constructor(folder: string, logger: Logger, volumeBytes?: number) {
+  constructor(folder: string, logger: Logger, volumeBytes?: number, fs = nodeFileSystem) {
     this.#folder = folder;
     this.#logger = logger;
-    const { bsize, blocks } = statfsSync(folder);
+    this.#fs = fs;
+    const { bsize, blocks } = this.#fs.statfsSync(folder);
     this.#capacityBytes = Math.min(volumeBytes ?? Infinity, bsize * blocks) - headroomBytes;
     this.#maxSegmentBytes = Math.min(maxSegmentBytes, this.#capacityBytes / 8);
-    const names = readdirSync(folder).filter((name) => segmentName.test(name));
+    const names = this.#fs.readdirSync(folder).filter((name) => segmentName.test(name));
     names.sort();
     this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
     for (const name of names) this.#recover(join(folder, name), name === names.at(-1));
@@ -188,7 +183,7 @@ export class WriteAheadLog {
   *list(queue: string): Iterable<LogEntry & { readonly bytes: Uint8Array }> {
     const locations = [...(this.#index.get(queue)?.values() ?? [])];
     for (const segment of new Set(locations.map((location) => location.segment))) {
-      for (const frame of decodeFrames(readFileSync(segment.path))) {
+      for (const frame of decodeFrames(this.#fs.readFileSync(segment.path))) {
         if (frame.queue !== queue) continue;
         for (const { key, bytes, writtenAtMs } of this.#liveEntries(segment, frame)) {
           // A view would keep the whole file in memory.
@@ -230,7 +225,7 @@ export class WriteAheadLog {
   }
 
   #recover(path: string, isLast: boolean): void {
-    const bytes = readFileSync(path);
+    const bytes = this.#fs.readFileSync(path);
     const segment = { path, bytes: 0 };
     let lostBytes = bytes.length;
     for (const frame of decodeFrames(bytes)) {
@@ -244,9 +239,9 @@ export class WriteAheadLog {
     this.#isDamaged ||= !isLast || lostBytes > bytes.length - segment.bytes;
     // Even if only the tail is unreadable: a corrupt length looks just like a torn write.
     const aside = `${path}.unreadable`;
-    copyFileSync(path, aside);
+    this.#fs.copyFileSync(path, aside);
     this.#logger.error({ aside, lostBytes }, "a part of a queue file cannot be read");
-    truncateSync(path, segment.bytes);
+    this.#fs.truncateSync(path, segment.bytes);
   }
 
   async #writeFrame(frame: Frame, isSynced = false): Promise<void> {
@@ -270,7 +265,7 @@ export class WriteAheadLog {
     const { segment, handle } = await this.#activeFor(bytes.length);
     try {
       // A write to the page cache is fast. During a sync it could block the event loop.
-      const written = this.#syncs > 0 ? 0 : writeSync(handle.fd, bytes);
+      const written = this.#syncs > 0 ? 0 : this.#fs.writeSync(handle.fd, bytes);
       if (written < bytes.length) await handle.appendFile(bytes.subarray(written));
     } catch (error) {
       // A part of the frame may have been written.
@@ -303,17 +298,17 @@ export class WriteAheadLog {
   /** The active segment. A new one is started if the frame would not fit. */
   async #activeFor(
     sizeBytes: number,
-  ): Promise<{ readonly segment: Segment; readonly handle: FileHandle }> {
+  ): Promise<{ readonly segment: Segment; readonly handle: LogFileHandle }> {
     const isFull = (this.#active?.segment.bytes ?? 0) + sizeBytes > this.#maxSegmentBytes;
     if (isFull) await this.#seal();
     if (this.#active !== undefined) return this.#active;
     this.#lastNumber += 1;
     const name = `queues.${String(this.#lastNumber).padStart(numberDigits, "0")}`;
     const segment = { path: join(this.#folder, name), bytes: 0 };
-    const active = { segment, handle: await open(segment.path, "ax", 0o600) };
+    const active = { segment, handle: await this.#fs.open(segment.path, "ax", 0o600) };
     this.#active = active;
     this.#segments.push(segment);
-    const folder = await open(this.#folder);
+    const folder = await this.#fs.open(this.#folder);
     try {
       // Makes the directory entry of the new file durable.
       await folder.sync();
@@ -401,14 +396,14 @@ export class WriteAheadLog {
     const [oldest] = this.#segments;
     if (oldest === undefined) return;
     if (this.#active?.segment === oldest) await this.#appendLock.run(() => this.#seal());
-    for (const frame of decodeFrames(await readFile(oldest.path))) {
+    for (const frame of decodeFrames(await this.#fs.readFile(oldest.path))) {
       await this.#appendLock.run(async () => {
         const items = this.#liveEntries(oldest, frame);
         if (items.length > 0) await this.#append({ queue: frame.queue, isSnapshot: false, items });
       });
     }
     await this.#appendLock.run(async () => this.#active?.handle.datasync());
-    await rm(oldest.path);
+    await this.#fs.rm(oldest.path);
     this.#segments.shift();
     this.#totalBytes -= oldest.bytes;
   }
