@@ -31,6 +31,7 @@
  * - Replaying all segments in order gives the last written state of each item.
  * - Segments are deleted oldest first, so a tombstone or snapshot outlives the entries that it
  *   deletes.
+ * - A segment is synced before the next one starts, so a power cut leaves no gap in the log.
  * - A segment is only deleted after the new copies of its live entries are synced.
  * - Compaction checks that an entry is live and appends it under one lock, so it never overwrites a
  *   newer state.
@@ -151,6 +152,7 @@ export class WriteAheadLog {
     names.sort();
     this.#lastNumber = Number(names.at(-1)?.slice(-numberDigits) ?? 0);
     for (const name of names) this.#recover(join(folder, name), name === names.at(-1));
+    this.#syncRecovered();
   }
 
   /** Whether recovery has lost more than the end of the log, which a torn write explains. */
@@ -244,6 +246,18 @@ export class WriteAheadLog {
     this.#fs.truncateSync(path, segment.bytes);
   }
 
+  /** The previous process may not have sealed its last segment, or recovery has truncated it. */
+  #syncRecovered(): void {
+    const last = this.#segments.at(-1);
+    if (last === undefined) return;
+    const fd = this.#fs.openSync(last.path, "r");
+    try {
+      this.#fs.fdatasyncSync(fd);
+    } finally {
+      this.#fs.closeSync(fd);
+    }
+  }
+
   async #writeFrame(frame: Frame, isSynced = false): Promise<void> {
     const bytes = encodeFrame(frame);
     const addsData = frame.items.some((item) => item.bytes !== undefined);
@@ -308,14 +322,18 @@ export class WriteAheadLog {
     const active = { segment, handle: await this.#fs.open(segment.path, "ax", 0o600) };
     this.#active = active;
     this.#segments.push(segment);
+    await this.#syncFolder();
+    return active;
+  }
+
+  /** Makes the creation and the deletion of segments durable. */
+  async #syncFolder(): Promise<void> {
     const folder = await this.#fs.open(this.#folder);
     try {
-      // Makes the directory entry of the new file durable.
       await folder.sync();
     } finally {
       await folder.close();
     }
-    return active;
   }
 
   /** Syncs and closes the active segment. */
@@ -403,6 +421,8 @@ export class WriteAheadLog {
       });
     }
     await this.#appendLock.run(async () => this.#active?.handle.datasync());
+    // A power cut could otherwise undo the previous deletion, but not this one.
+    await this.#syncFolder();
     await this.#fs.rm(oldest.path);
     this.#segments.shift();
     this.#totalBytes -= oldest.bytes;
