@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { type ChannelEffect, Leases } from "../../../../../sidecar/sessions/engine/leases.ts";
+import { driftFactor, leaseMs } from "../../../../../sidecar/sessions/engine/timing.ts";
 
 test("a front that sends but does not confirm delays a write for one lease, and is closed", () => {
   const effects: ChannelEffect[] = [];
@@ -14,4 +15,24 @@ test("a front that sends but does not confirm delays a write for one lease, and 
   expect(effects.at(-1)?.type).toBe("send");
   leases.advance(1_130);
   expect(effects.at(-1)).toEqual({ type: "close", channel: 1 });
+});
+
+test("a write waits until the last millisecond of a closed front's lease", () => {
+  const leases = new Leases(() => undefined);
+  const doneAtMs: number[] = [];
+  const leaseEndMs = leaseMs * driftFactor;
+  leases.open(1, 0);
+  leases.respond(1, { type: "response", id: 1 }, "ann", 0);
+  leases.closed(1);
+  // A new channel and a new holder each make the primary forget the leases that have expired.
+  leases.open(2, leaseEndMs - 1);
+  leases.respond(2, { type: "response", id: 1 }, "ann", leaseEndMs - 1);
+  const onDone = (nowMs: number) => void doneAtMs.push(nowMs);
+  leases.invalidate(["ann"], { except: 2, onDone }, leaseEndMs - 1);
+  leases.recall([0], onDone, leaseEndMs - 1);
+  leases.confirmed(2, leaseEndMs - 1);
+  leases.advance(leaseEndMs - 1);
+  expect(doneAtMs).toEqual([]);
+  leases.advance(leaseEndMs);
+  expect(doneAtMs).toEqual([leaseEndMs, leaseEndMs]);
 });
