@@ -1,0 +1,72 @@
+/** Plausible bugs that no short simulation catches. `checker` is the unit test file that does. */
+import type { SourceBreak } from "../../sim/breaks/install-break.ts";
+
+const log = "sidecar/store/write-ahead-log.ts";
+const powerCutTest = "test/unit/sidecar/store/write-ahead-log.power-cut.test.ts";
+
+export const mutations: readonly SourceBreak[] = [
+  {
+    name: "commit-does-not-sync",
+    checker: powerCutTest,
+    file: log,
+    from: "if (isSynced) await this.#active?.handle.datasync();",
+    to: "",
+  },
+  {
+    name: "compaction-does-not-sync-its-copies",
+    checker: powerCutTest,
+    file: log,
+    from: "await this.#appendLock.run(async () => this.#active?.handle.datasync());",
+    to: "",
+  },
+  {
+    name: "compaction-does-not-sync-the-folder",
+    checker: powerCutTest,
+    file: log,
+    from: "await this.#syncFolder();\n    await this.#fs.rm(",
+    to: "await this.#fs.rm(",
+  },
+  {
+    name: "recovery-does-not-sync",
+    checker: powerCutTest,
+    file: log,
+    from: "this.#syncRecovered();",
+    to: "",
+  },
+  {
+    // Both layout mutations change the writer and the reader alike, so a round trip still passes.
+    name: "log-layout-changes",
+    checker: "test/unit/sidecar/store/write-ahead-log.layout.test.ts",
+    file: "sidecar/store/log-frames.ts",
+    from: "const tombstone = 0xffff_ffff;",
+    to: "const tombstone = 0xffff_fffe;",
+  },
+  {
+    name: "record-layout-changes",
+    checker: "test/unit/sidecar/store/record-bytes.layout.test.ts",
+    file: "sidecar/store/record-bytes.ts",
+    from: "expiresAt: 24,\n  hardExpiresAt: 32,",
+    to: "expiresAt: 32,\n  hardExpiresAt: 24,",
+  },
+  {
+    name: "failover-loses-the-deadline",
+    checker: "test/unit/sidecar/work/engine/item-record.failover.test.ts",
+    file: "sidecar/work/engine/item-record.ts",
+    from: "nowMs + clampMs(record.deadlineInMs)",
+    to: "Infinity",
+  },
+  {
+    name: "seqlock-has-no-read-barrier",
+    checker: "test/unit/sidecar/sessions/table/set-locks.memory-order.test.ts",
+    file: "sidecar/sessions/table/set-locks.ts",
+    from: "this.#memory.readBarrier();",
+    to: "",
+  },
+  {
+    name: "closed-front-loses-its-lease-early",
+    checker: "test/unit/sidecar/sessions/engine/leases.test.ts",
+    file: "sidecar/sessions/engine/leases.ts",
+    from: "return isOpen || leaseEndMs > nowMs;",
+    to: "return isOpen || leaseEndMs > nowMs + 500;",
+  },
+];
