@@ -10,8 +10,8 @@ import type { AccessOptions } from "../../operator/manifests/index.ts";
 import { dueAuthority } from "../support/due-authority.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
-import { freePort } from "../support/running-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../support/manifests.ts";
+import { reservePort } from "../support/ports.ts";
 import { socketCall } from "../support/socket-client.ts";
 import type { ApiObject } from "./api-client.ts";
 import {
@@ -80,7 +80,7 @@ async function start({ duties }: Mode): Promise<void> {
 
 /** A replica as the mode has it. */
 async function startReplica(name: string, { args }: Mode): Promise<OperatorProcess> {
-  const webhookPort = `--webhook-port=${await freePort()}`;
+  const webhookPort = `--webhook-port=${await reservePort()}`;
   return await startOperator(cluster, name, { args: [...args, webhookPort] });
 }
 

@@ -17,7 +17,8 @@ import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
 import { tierManifest } from "../support/manifests.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import {
   type ApiObject,
   type Cluster,
@@ -94,7 +95,7 @@ async function applyInstallation(): Promise<void> {
 /** Starts replicas and sends to them whoever asks; done when all are ready. */
 async function startReplicas(names: readonly string[]): Promise<readonly Replica[]> {
   const made = names.map(async (name) => {
-    const webhookPort = await freePort();
+    const webhookPort = await reservePort();
     const args = ["--injection=webhook", `--webhook-port=${webhookPort}`];
     const operator = await startOperator(cluster, name, { args });
     operators.push(operator);

@@ -20,7 +20,8 @@ import { ConnectProxy } from "../support/connect-proxy.ts";
 import { eventually } from "../support/eventually.ts";
 import { FakeKubelet } from "../support/fake-kubelet.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import {
   type Cluster,
   createPod,
@@ -146,7 +147,7 @@ beforeAll(async () => {
   await installOperator(cluster);
   await cluster.addNamespace(namespace);
   await registerKubelet();
-  appPort = await freePort();
+  appPort = await reservePort();
   ann = await addUserWith("ann", [...readRules, forwardRule]);
   bob = await addUserWith("bob", readRules);
   await installAdmission();
@@ -514,7 +515,7 @@ test("check says what a person may not look at", async () => {
 test("a sidecar that no operator has configured says so", async () => {
   await cluster.addNamespace("fresh");
   const pod = await createPod(cluster.admin.api, { namespace: "fresh", name: "fresh-0" });
-  const fresh = await startSidecar(cluster, pod, `127.0.0.1:${await freePort()}`);
+  const fresh = await startSidecar(cluster, pod, `127.0.0.1:${await reservePort()}`);
   kubelet.opsPorts.set("fresh/fresh-0", Number(new URL(fresh.opsUrl).port));
   const explained = await spillway(cluster.admin, "explain", "-n", "fresh", ticket);
   await fresh.process.stop();

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { freePort } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
 import {
   type Cluster,
   createPod,
@@ -92,7 +92,7 @@ async function startAgent(pod: Pod): Promise<Agent> {
   mkdirSync(folder);
   const tokenFile = join(folder, "token");
   writeFileSync(tokenFile, await podToken(cluster.admin.api, pod), { mode: 0o600 });
-  const [port, adminPort] = [await freePort(), await freePort()];
+  const [port, adminPort] = [await reservePort(), await reservePort()];
   const url = `http://127.0.0.1:${adminPort}`;
   const server = new ServerProcess({
     name: pod.name,
@@ -107,7 +107,7 @@ async function startAgent(pod: Pod): Promise<Agent> {
       `--port=${port}`,
       `--admin-port=${adminPort}`,
       "--interfaces=127.0.0.1",
-      `--group-port=${await freePort()}`,
+      `--group-port=${await reservePort()}`,
     ],
     logFile: join(folder, "agent.log"),
     isReady: async () => (await fetch(`${url}/healthz`)).ok,

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { request } from "undici";
 import { eventually } from "../support/eventually.ts";
-import { freePort } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
 import type { AuditEvent } from "./audit-log.ts";
 import type { Cluster } from "./cluster.ts";
 import { createServiceAccountFolder, operatorIdentity, operatorUser } from "./installed.ts";
@@ -118,7 +118,7 @@ export async function startOperator(
   { program = compiled, args = [] }: OperatorStart = {},
 ): Promise<OperatorProcess> {
   const folder = await createServiceAccountFolder(cluster, name);
-  const [controlPort, healthPort] = [await freePort(), await freePort()];
+  const [controlPort, healthPort] = [await reservePort(), await reservePort()];
   const healthUrl = `http://127.0.0.1:${healthPort}`;
   const server = new ServerProcess({
     name,

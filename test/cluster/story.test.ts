@@ -9,7 +9,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import sharp from "sharp";
 import { drawPlain, samples } from "../../examples/thumbnails/draw-samples.ts";
 import { eventually } from "../support/eventually.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import { skipAfterFailure } from "../support/skip-after-failure.ts";
 import { socketCall } from "../support/socket-client.ts";
 import { type Cluster, createPod, installOperator, startCluster } from "./index.ts";
@@ -133,7 +134,7 @@ test("kubectl apply of the example is accepted, and Ready waits for pods", async
 });
 
 test("Ready follows when sidecars with the pods' tokens have what selects them", async () => {
-  const port = await freePort();
+  const port = await reservePort();
   webUrl = `http://127.0.0.1:${port}/thumbnails?width=128`;
   web = await startApp("web-0", "web", { PORT: String(port) });
   await eventually(async () => (await condition("demands", "Ready"))?.reason === "NoProviders", {

@@ -12,7 +12,7 @@ import { createCa } from "../../runtime/certificate.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
 import { podShapes } from "../support/pod-shapes.ts";
-import { freePort } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
 import {
   type ApiObject,
   type Cluster,
@@ -43,7 +43,7 @@ beforeAll(async () => {
   await installOperator(cluster, { injection: "webhook" });
   await cluster.addNamespace("labelled", { "spillway.dev/inject": "true" });
   await cluster.addNamespace("plain");
-  ports = [await freePort(), await freePort()];
+  ports = [await reservePort(), await reservePort()];
   service = await ServiceAddress.open(ports.map((port) => `127.0.0.1:${port}`));
   await installWebhook(Number(service.address.split(":")[1]));
   await cluster.admin.api.create(`/api/v1/namespaces/${operatorNamespace}/secrets`, {

@@ -1,8 +1,9 @@
 /** examples/django under `spillway up`, as its README says. */
-import { rmSync, symlinkSync } from "node:fs";
+import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { reservePort } from "../support/ports.ts";
 import { copyExample, type RunningFolder, startFolder } from "../support/running-folder.ts";
 import { isAlive } from "../support/up-folder.ts";
 import { install, pipInstall } from "./install.ts";
@@ -16,6 +17,9 @@ beforeAll(async () => {
   // The copy has a `.venv` if somebody has followed the README in this checkout.
   rmSync(join(folder, ".venv"), { recursive: true, force: true });
   symlinkSync(join(installed, ".venv"), join(folder, ".venv"));
+  const tier = join(folder, "sessions.yaml");
+  const redis = `  redis:\n    port: ${await reservePort()}\n`;
+  writeFileSync(tier, readFileSync(tier, "utf8").replace("  redis:\n", redis));
   up = await startFolder(folder, port, ["--relief", "3"]);
   return () => up.remove();
 });

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { eventually } from "../support/eventually.ts";
-import { freePort } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
 
 /** A running application. */
 export interface Replica {
@@ -18,7 +18,7 @@ export async function startReplica(
   cwd: string,
   env: Readonly<Record<string, string>>,
 ): Promise<Replica> {
-  const port = String(await freePort());
+  const port = String(await reservePort());
   const url = `http://127.0.0.1:${port}`;
   // The whole process group ends with the command, and with this process, which holds its input.
   const script = `(${command}; kill -KILL 0) & read -r _; kill -KILL 0`;

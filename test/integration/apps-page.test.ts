@@ -3,13 +3,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { installPacked } from "../support/packed-package.ts";
-import { freePort, repository, startFolder } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository, startFolder } from "../support/running-folder.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
 test("the example answers what the page says", async () => {
   const page = readFileSync(join(repository, "docs/apps.md"), "utf8");
-  const [port, folder] = [await freePort(), temporaryFolder()];
+  const [port, folder] = [await reservePort(), temporaryFolder()];
   const textOf = (wanted: string): string =>
     blocksOf(page).find(({ language }) => language === wanted)?.text ?? "";
   writeFileSync(join(folder, "apps.yaml"), textOf("yaml").replace("8080", String(port)));

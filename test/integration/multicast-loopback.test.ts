@@ -12,8 +12,8 @@ import {
   createMulticastRig,
   type MulticastRig,
   type MulticastRigOptions,
-  randomPort,
 } from "../support/multicast-rig.ts";
+import { reservePort } from "../support/ports.ts";
 
 const refusedSeries = (reason: string): string =>
   `${multicastMetrics.declarations.announcementsRefused.name}{reason="${reason}"}`;
@@ -54,7 +54,7 @@ async function shout(port: number, ...packets: Uint8Array[]): Promise<void> {
 
 describe("on loopback", () => {
   test("nodes know each other with address, port and demands", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const a = await started({ nodeId: "a", peerPort: 7001, ...onLoopback(port) });
     a.announcements.setDemands([demand("thumbs")]);
     const b = await started({ nodeId: "b", peerPort: 7002, ...onLoopback(port) });
@@ -72,7 +72,7 @@ describe("on loopback", () => {
   });
 
   test("1,000 demands come over in several packets", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const b = await started({ nodeId: "b", ...onLoopback(port) });
     const demands = Array.from({ length: 1_000 }, (_, i) => demand(`demand-number-${i}`));
@@ -83,7 +83,7 @@ describe("on loopback", () => {
   });
 
   test("a clean stop is a goodbye: the other forgets at once", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const slow = onLoopback(port, { periodMs: 60_000 });
     const a = await started({ nodeId: "a", ...slow });
     const b = await started({ nodeId: "b", ...slow });
@@ -93,14 +93,14 @@ describe("on loopback", () => {
   });
 
   test("the group 224.0.0.1 works too", async () => {
-    const settings = onLoopback(randomPort(), { group: "224.0.0.1" });
+    const settings = onLoopback(await reservePort(), { group: "224.0.0.1" });
     const a = await started({ nodeId: "a", ...settings });
     await started({ nodeId: "b", ...settings });
     await knows(a, "b");
   });
 
   test("another cluster, namespace or key is not heard, and counted", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     await started({ nodeId: "b", clusterId: "d", ...onLoopback(port) });
     await started({ nodeId: "c", namespace: "other", ...onLoopback(port) });
@@ -112,7 +112,7 @@ describe("on loopback", () => {
   });
 
   test("replayed, garbled and strange packets are counted, and nothing else happens", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const key = announcementKey(new Uint8Array(32).fill(7), "c", "ns");
     const sentAtMs = BigInt(Date.now());
@@ -134,7 +134,7 @@ describe("on loopback", () => {
   });
 
   test("a node that starts again is the same node in a newer incarnation", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const b = await started({ nodeId: "b", peerPort: 7001, ...onLoopback(port) });
     await knows(a, "b");
@@ -165,7 +165,7 @@ describe("processes on loopback", () => {
   }
 
   test("three processes share group and port; a killed one expires in five periods", async () => {
-    const port = randomPort();
+    const port = await reservePort();
     const programs = ["a", "b", "c"].map((nodeId) => spawned({ nodeId, ...onLoopback(port) }));
     const [a, b, c] = programs;
     if (a === undefined || b === undefined || c === undefined) throw new Error("three programs");

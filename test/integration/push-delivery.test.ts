@@ -6,7 +6,8 @@ import { parse, stringify } from "yaml";
 import { eventually } from "../support/eventually.ts";
 import { writeFolder } from "../support/example-folder.ts";
 import { capabilityManifest, type Json } from "../support/manifests.ts";
-import { freePort, runCli, startFolder } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { runCli, startFolder } from "../support/running-folder.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 /** Answers every POST with its request's width as text, or as its path asks. */
@@ -26,7 +27,7 @@ createServer((request, response) => {
 `;
 
 async function start() {
-  const [webPort, workerPort] = [await freePort(), await freePort()];
+  const [webPort, workerPort] = [await reservePort(), await reservePort()];
   const folder = writeFolder(temporaryFolder(), {
     capability: capabilityManifest((manifest) => {
       manifest.spec.deliver = { port: workerPort, path: "/work" };

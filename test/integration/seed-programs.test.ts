@@ -10,7 +10,8 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { makeHosts } from "../support/network-hosts.ts";
 import { usersFolder } from "../support/packed-package.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
 
 type Edit = readonly [from: string | RegExp, to: string];
@@ -101,7 +102,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
 );
 
 test("they run on loopback, with a multicast port of their own", async () => {
-  const options = `{ port: ${await freePort()}, interfaces: ["127.0.0.1"] }`;
+  const options = `{ port: ${await reservePort()}, interfaces: ["127.0.0.1"] }`;
   writePrograms(['"224.0.0.1"', `"239.255.77.79", ${options}`]);
   start(process.execPath, "provider.ts");
   await printsResult(start(process.execPath, "producer.ts"));

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { writeFolder } from "../support/example-folder.ts";
 import { capabilityManifest, demandManifest, type Json } from "../support/manifests.ts";
-import { freePort, repository, startFolder } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository, startFolder } from "../support/running-folder.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const name = "spillway-helm-test";
@@ -43,7 +44,7 @@ async function sidecarSocket(): Promise<string> {
     manifest.spec.contract.response = "spillway.selftest.v1.Answer";
     manifest.spec.selector = { matchLabels: { app: "test" } };
   };
-  const port = await freePort();
+  const port = await reservePort();
   const folder = writeFolder(temporaryFolder(), {
     proto,
     demand: demandManifest(own),

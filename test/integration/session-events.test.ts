@@ -8,7 +8,8 @@ import { WebSocket } from "ws";
 import { SessionCacheManager } from "../../sidecar/sdk/index.ts";
 import { getJson } from "../../sidecar/sdk/sessions/sidecar-get.ts";
 import { eventually } from "../support/eventually.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
@@ -30,7 +31,7 @@ function managerAt(front: string, name = "web"): SessionCacheManager {
 async function startProgram() {
   const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
   const text = blocksOf(page).find((block) => block.text.includes('from "ws"'))?.text ?? "";
-  const port = await freePort();
+  const port = await reservePort();
   const program = text.replace("3000", String(port)).replace('tier: "sessions"', 'tier: "web"');
   const child = spawn(process.execPath, ["--input-type=module-typescript", "--eval", program], {
     cwd: repository,

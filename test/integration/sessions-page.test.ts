@@ -8,7 +8,8 @@ import { parse } from "yaml";
 import { check, schemas } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { usersFolder } from "../support/packed-package.ts";
-import { freePort, repository } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository } from "../support/running-folder.ts";
 import { Browser } from "../support/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -38,7 +39,7 @@ test.each([
 
 test.each(["express-session", "@fastify/session"])("the program with %s signs in", async (name) => {
   const text = programs.find((block) => block.text.includes(`from "${name}"`))?.text ?? "";
-  const port = await freePort();
+  const port = await reservePort();
   const program = text.replace("3000", String(port)).replace("/dev/shm/shop", shmTable());
   const args = ["--input-type=module-typescript", "--eval", program];
   const child = spawn(process.execPath, args, { cwd, stdio: "inherit" });

@@ -12,7 +12,7 @@ import type { StoreStatus } from "../../sidecar/store/relief-store.ts";
 import type { ValkeyAddress } from "../../sidecar/store/valkey-connection.ts";
 import { ValkeyStore } from "../../sidecar/store/valkey-store.ts";
 import { eventually } from "../support/eventually.ts";
-import { freePort } from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
 import { skipUnless } from "../support/skip-unless.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -241,7 +241,7 @@ function statusesOf(settings: ValkeySettings, secrets: string): readonly StoreSt
 
 withRedis("with TLS", () => {
   test("the password of a Secret is sent only to the address in that Secret", async () => {
-    const [{ secrets, argsFor }, port] = [tlsSetup(), await freePort()];
+    const [{ secrets, argsFor }, port] = [tlsSetup(), await reservePort()];
     const { client } = await startValkey(argsFor(port));
     await client.config("SET", "requirepass", "sesame");
     const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false };
@@ -256,7 +256,7 @@ withRedis("with TLS", () => {
 
   test("a sentinel and its master are both reached encrypted", async () => {
     const { secrets, argsFor } = tlsSetup();
-    const [masterPort, port] = [await freePort(), await freePort()];
+    const [masterPort, port] = [await reservePort(), await reservePort()];
     await startValkey(argsFor(masterPort));
     const sentinel = `sentinel monitor shop 127.0.0.1 ${masterPort} 1\n`;
     await startValkey(argsFor(port), { sentinel });

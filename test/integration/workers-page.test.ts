@@ -7,12 +7,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { writeFolder } from "../support/example-folder.ts";
 import { demandManifest, type Json } from "../support/manifests.ts";
 import { installPacked } from "../support/packed-package.ts";
-import {
-  freePort,
-  repository,
-  type RunningFolder,
-  startFolder,
-} from "../support/running-folder.ts";
+import { reservePort } from "../support/ports.ts";
+import { repository, type RunningFolder, startFolder } from "../support/running-folder.ts";
 import { socketCall } from "../support/socket-client.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -30,7 +26,7 @@ const server = "http.createServer((_, it) => it.end()).listen(process.env.PORT, 
 const helloHash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
 
 async function startPage(): Promise<RunningFolder> {
-  const [port, pushPort] = [await freePort(), await freePort()];
+  const [port, pushPort] = [await reservePort(), await reservePort()];
   const [worker = "", batchLoop = "", webWorker = ""] = textsOf("python");
   const [pulled = "", pushed = ""] = textsOf("yaml");
   const schema = { configMapRef: { name: "digests", key: "digests.binpb" } };

@@ -1,7 +1,7 @@
 /** `kubectl port-forward`, as a person has it open in another shell. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { freePort } from "../support/running-folder.ts";
 import { eventually } from "../support/eventually.ts";
+import { reservePort } from "../support/ports.ts";
 import { shellEnvironment } from "./pod-cluster.ts";
 
 /** An open forward. */
@@ -16,7 +16,7 @@ export class PortForward {
 
   /** @param target such as `service/web`. @param port of it. */
   static async open(namespace: string, target: string, port: number): Promise<PortForward> {
-    const local = await freePort();
+    const local = await reservePort();
     const args = ["-n", namespace, "port-forward", target, `${String(local)}:${String(port)}`];
     const env = { ...process.env, ...shellEnvironment() };
     const child = spawn("kubectl", args, { env, stdio: ["ignore", "pipe", "inherit"] });

@@ -25,6 +25,7 @@ import {
 } from "../../sidecar/peers/signed-announcement.ts";
 import { createTestCluster, type TestCluster } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
+import { reservePort } from "./ports.ts";
 
 const sidecarsSeries = "spillway_agent_server_sidecars";
 
@@ -81,7 +82,8 @@ export class AgentRig {
 
   /** Listens, on the port of before if there was one. */
   async open({ roles = ["discovery-agent"] }: AgentRigOptions = {}) {
-    if (this.port !== 0) this.metrics = createMetrics();
+    if (this.port === 0) this.port = await reservePort();
+    else this.metrics = createMetrics();
     this.#server = new AgentServer(await this.security("agent", { roles }), {
       clock: realClock,
       timers: realTimers,
@@ -89,7 +91,7 @@ export class AgentRig {
       metrics: this.metrics.register(agentServerMetrics),
       multicast: (bytes) => void this.multicast.push(Buffer.from(bytes).toString()),
     });
-    this.port = (await this.#server.listen({ host: "127.0.0.1", port: this.port })).port;
+    await this.#server.listen({ host: "127.0.0.1", port: this.port });
   }
 
   async close(): Promise<void> {

@@ -10,7 +10,8 @@ import { ConsoleClient } from "./console-client.ts";
 import { eventually } from "./eventually.ts";
 import { writeFolder } from "./example-folder.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
-import { freePort, type RunningFolder, startFolder, type StatusProgram } from "./running-folder.ts";
+import { reservePort } from "./ports.ts";
+import { type RunningFolder, startFolder, type StatusProgram } from "./running-folder.ts";
 import { socketCall } from "./socket-client.ts";
 
 const program = `import { createServer } from "node:http";
@@ -29,7 +30,7 @@ export interface ConsoleFolder extends RunningFolder {
 export async function startConsoleFolder(
   spec: { readonly demand?: Json; readonly tier?: Json } = {},
 ): Promise<ConsoleFolder> {
-  const port = await freePort();
+  const port = await reservePort();
   const app = (name: string) => ({ name, labels: { app: name }, command: ["node", "program.mjs"] });
   const folder = writeFolder(mkdtempSync(join(tmpdir(), "sw-console-")), {
     demand: demandManifest((it) => Object.assign(it.spec, spec.demand)),

@@ -1,17 +1,18 @@
 /**
- * Workers whose program dies, or blocks its event loop, with each item: `node failing-work.ts HOW`.
- * Prints what became of the one item, as JSON. HOW is `dies` or `blocks`.
+ * Workers whose program dies, or blocks its event loop, with each item:
+ * `node failing-work.ts HOW MULTICAST_PORT`. It prints what became of the one item, as JSON. HOW is
+ * `dies` or `blocks`.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { Capability, CML, Demand } from "spillway";
 
-const [, program = "", how = "", role] = process.argv;
+const [, program = "", how = "", port = "", role] = process.argv;
 const contract = { name: "fails", request: Text, response: Text };
 const lease = { durationMs: 1_000 };
 
 CML.Config.setNoCAMode();
-CML.Config.setMulticast("239.255.77.61", { port: 7_161, interfaces: ["127.0.0.1"] });
+CML.Config.setMulticast("239.255.77.61", { port: Number(port), interfaces: ["127.0.0.1"] });
 CML.Config.onWarning(() => undefined);
 
 if (role === "worker") {
@@ -25,7 +26,7 @@ if (role === "worker") {
   demand.announce();
   const workers = new Set<ChildProcess>();
   const startWorker = (): void => {
-    const worker = spawn(process.execPath, [program, how, "worker"], { stdio: "inherit" });
+    const worker = spawn(process.execPath, [program, how, port, "worker"], { stdio: "inherit" });
     workers.add(worker);
     worker.once("exit", () => {
       workers.delete(worker);

@@ -72,10 +72,10 @@ export class FakeApiServer {
     });
   }
 
-  /** Listens on a free port of the loopback. */
-  static async start(): Promise<FakeApiServer> {
+  /** Listens on loopback. */
+  static async start(port = 0): Promise<FakeApiServer> {
     const fake = new FakeApiServer();
-    await new Promise<void>((resolve) => fake.#server.listen(0, "127.0.0.1", resolve));
+    await new Promise<void>((resolve) => fake.#server.listen(port, "127.0.0.1", resolve));
     return fake;
   }
 

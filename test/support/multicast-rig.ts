@@ -44,11 +44,6 @@ export interface MulticastRig {
   metric(series: string): Promise<number>;
 }
 
-/** A UDP port that tests running at the same time will hardly share. */
-export function randomPort(): number {
-  return 20_000 + Math.floor(Math.random() * 12_000);
-}
-
 /** Makes a node, not started. @param onEffect hears of neighbours that come, change and go. */
 export function createMulticastRig(
   { multicast = {}, ...options }: MulticastRigOptions,

@@ -8,7 +8,8 @@ import { stringify } from "yaml";
 import { makeCertificates } from "../../cli/certs-command.ts";
 import { apiVersion } from "../../resources/index.ts";
 import { eventually } from "./eventually.ts";
-import { freePort, repository } from "./running-folder.ts";
+import { reservePort } from "./ports.ts";
+import { repository } from "./running-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 export const command = join(repository, "dist/cli/main.js");
@@ -33,7 +34,7 @@ export class PlainNodes {
     symlinkSync(repository, nodes.path("node_modules/spillway"));
     await makeCertificates(nodes.folder, names, { days: 1 }, Date.now());
     await makeCertificates(nodes.folder, ["web"], { days: 1, service: true }, Date.now());
-    for (const name of names) nodes.ports.set(name, await freePort());
+    for (const name of names) nodes.ports.set(name, await reservePort());
     for (const name of names) nodes.writeNode(name);
     nodes.writeTier(spec);
     onTestFinished(() => names.forEach((name) => nodes.wipe(name)));

@@ -1,7 +1,6 @@
 /** A SessionTier with `redis`, as compiled programs on loopback. */
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
 import type { Json } from "./manifests.ts";
+import { reservePort } from "./ports.ts";
 import { type TierPlan, TierProcesses } from "./tier-processes.ts";
 
 /** What differs from 2 fronts and 3 relief pods that connect without proxies. */
@@ -31,7 +30,7 @@ export interface RedisTier {
 /** Resolves when the relief pods are ready. `dist/` must have been built. */
 export async function startRedisTier(plan: RedisTierPlan = {}): Promise<RedisTier> {
   const { tags = [], fronts = 2, reliefs = 3, isDirect = true, ...others } = plan;
-  const ports = await freePorts(fronts);
+  const ports = await Promise.all(Array.from({ length: fronts }, () => reservePort()));
   const portOf = (name: string): number => ports[Number(/^web-(\d+)$/.exec(name)?.[1])] ?? 0;
   const specOf = (name: string): Json => ({ redis: { port: portOf(name), tags } });
   const processes = await TierProcesses.start({ ...others, fronts, reliefs, isDirect, specOf });
@@ -42,20 +41,4 @@ export async function startRedisTier(plan: RedisTierPlan = {}): Promise<RedisTie
     return { name, socketPath, port, url: `redis://127.0.0.1:${port}` };
   };
   return { processes, front, close: processes.close };
-}
-
-/** They are below the range of outgoing connections, so they stay free until a front listens. */
-async function freePorts(count: number): Promise<number[]> {
-  const ports = new Set<number>();
-  while (ports.size < count) {
-    const server = createServer().listen(20_000 + Math.floor(Math.random() * 10_000), "127.0.0.1");
-    try {
-      await once(server, "listening");
-    } catch {
-      continue;
-    }
-    ports.add((server.address() as AddressInfo).port);
-    await once(server.close(), "close");
-  }
-  return [...ports];
 }

@@ -13,10 +13,10 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "./eventually.ts";
+import { reservePort } from "./ports.ts";
 
 /** Root of the repository. */
 export const repository = fileURLToPath(new URL("../..", import.meta.url));
@@ -62,47 +62,14 @@ export interface RunningFolder {
   remove(): Promise<void>;
 }
 
-/** Below the ports that Linux hands out to listeners of port 0 and to connections. */
-const fixedPorts = { first: 12_000, count: 20_000 } as const;
-
-/** Another place of the range for each process of a run, so that they seldom meet. */
-let nextPort = (process.pid * 211) % fixedPorts.count;
-
-/**
- * @returns a TCP port of 127.0.0.1 that is free now, and that no listener of port 0 gets before its
- *   taker: tests run side by side.
- */
-export async function freePort(): Promise<number> {
-  for (let tries = 0; tries < fixedPorts.count; tries += 1) {
-    nextPort = (nextPort + 1) % fixedPorts.count;
-    const port = fixedPorts.first + nextPort;
-    if (await isFree(port)) return port;
-  }
-  throw new Error("no port is free");
-}
-
-async function isFree(port: number): Promise<boolean> {
-  const server = createServer();
-  return await new Promise((resolve) => {
-    server.once("error", () => {
-      resolve(false);
-    });
-    server.listen(port, "127.0.0.1", () => {
-      server.close(() => {
-        resolve(true);
-      });
-    });
-  });
-}
-
-/** Copies an example; its `port:` lines are moved to free ones. @returns folder and first port. */
+/** Copies an example, and reserves a port for it. @returns folder and first port. */
 export async function copyExample(name: string): Promise<{ folder: string; port: number }> {
   const parent = join(repository, "tmp");
   mkdirSync(parent, { recursive: true });
   const folder = mkdtempSync(join(parent, `${name}-`));
   cpSync(join(repository, "examples", name), folder, { recursive: true });
   const apps = join(folder, "apps.yaml");
-  const port = await freePort();
+  const port = await reservePort();
   const moved = readFileSync(apps, "utf8").replace(/port: \d+/, `port: ${String(port)}`);
   writeFileSync(apps, moved);
   return { folder, port };

@@ -4,8 +4,9 @@ import { join, relative } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished } from "vitest";
 import { eventually } from "./eventually.ts";
+import { reservePort } from "./ports.ts";
 import { RespClient } from "./resp-client.ts";
-import { freePort, repository, type RunningFolder, startFolder } from "./running-folder.ts";
+import { repository, type RunningFolder, startFolder } from "./running-folder.ts";
 import type { Mail } from "./shop/mailer.ts";
 import { chromiumPath } from "./skip-unless.ts";
 import { socketCall } from "./socket-client.ts";
@@ -40,7 +41,7 @@ export class RunningShop {
     mkdirSync(join(repository, "tmp"), { recursive: true });
     const folder = mkdtempSync(join(repository, "tmp/shop-"));
     cpSync(join(import.meta.dirname, "shop"), folder, { recursive: true });
-    const port = await freePort();
+    const port = await reservePort();
     const apps = join(folder, "apps.yaml");
     writeFileSync(apps, readFileSync(apps, "utf8").replace("8080", String(port)));
     // The screenshots show the folder's name, which must not be a path of this machine.

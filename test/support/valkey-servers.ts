@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Redis } from "iovalkey";
 import { onTestFinished } from "vitest";
 import { eventually } from "./eventually.ts";
-import { freePort } from "./running-folder.ts";
+import { reservePort } from "./ports.ts";
 
 /** Where a server listens, and how it is spoken to. */
 export interface ValkeyServer {
@@ -41,7 +41,7 @@ export async function startValkey(
   more: readonly string[] = [],
   { port, sentinel, onEnd = onTestFinished }: ServerOptions = {},
 ): Promise<ValkeyServer> {
-  const own = port ?? (await freePort());
+  const own = port ?? (await reservePort());
   const folder = mkdtempSync(join(tmpdir(), "spillway-valkey-"));
   const config = join(folder, "sentinel.conf");
   if (sentinel !== undefined) writeFileSync(config, sentinel);
@@ -109,7 +109,7 @@ export async function startValkeyCluster(onEnd?: OnEnd): Promise<readonly Valkey
   const servers = await Promise.all(
     Array.from({ length: 6 }, async () => {
       // By default it is the port + 10,000, which any connection of this machine may have taken.
-      const busPort = String(await freePort());
+      const busPort = String(await reservePort());
       return { ...(await startValkey([...more, "--cluster-port", busPort], { onEnd })), busPort };
     }),
   );

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { eventually } from "../../support/eventually.ts";
-import { freePort } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
 import { Fleet } from "../sessions/fleet.ts";
 import { redisSystem, startRedis } from "../sessions/redis.ts";
 
@@ -36,7 +36,7 @@ export async function startServers() {
     await eventually(() => client.set("first", "1"), { what: "a first write" });
     return { ...server, client };
   };
-  const spec = { redis: { port: await freePort(), tags: ["$.user"] } };
+  const spec = { redis: { port: await reservePort(), tags: ["$.user"] } };
   const fleet = stack.use(await Fleet.start({ fronts: 1, spec }));
   const pids = [...fleet.frontPids, ...fleet.reliefPids];
   const address = { socketPath: fleet.tier.redisSocketOf("web-0"), port: spec.redis.port };

@@ -13,6 +13,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { createTestCluster } from "../../support/certificates.ts";
 import { compileProto } from "../../support/compile-proto.ts";
+import { reservePort } from "../../support/ports.ts";
 import {
   type BenchOutcome,
   type BenchRatio,
@@ -169,7 +170,7 @@ async function writeConfig(folder: string): Promise<string> {
       opsSocket: join(folder, "app.ops"),
       readyFile: join(folder, "ready.json"),
     },
-    discovery: { multicast: { interfaces: ["127.0.0.1"], port: 7_078 } },
+    discovery: { multicast: { interfaces: ["127.0.0.1"], port: await reservePort() } },
     resources: [
       { kind: "Demand", ...resource },
       { kind: "Capability", ...resource },

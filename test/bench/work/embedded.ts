@@ -13,7 +13,7 @@ import { createLogger, createMetrics, Health } from "../../../runtime/index.ts";
 import { createTestCluster } from "../../support/certificates.ts";
 import { compileProto } from "../../support/compile-proto.ts";
 import { settingsOf } from "../../support/engine-options.ts";
-import { freePort } from "./server.ts";
+import { reservePort } from "../../support/ports.ts";
 import { concurrency, type Setup, type WorkSystem } from "./system.ts";
 
 /** What both nodes get from the parent. */
@@ -52,7 +52,7 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
       nodes[nodeId] = { certificate: leaf.certificatePem, privateKey: leaf.privateKeyPem };
     }
     const descriptorSet = Buffer.from(compileProto({ "bench.proto": proto })).toString("base64");
-    const ports = { producer: await freePort() };
+    const ports = { producer: await reservePort() };
     const authority = cluster.authority.certificatePem;
     const detail: Detail = { nodes, authority, descriptorSet, ports };
     return { setup: { detail: JSON.stringify(detail) }, pids: [], close: () => undefined };

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { writeFolder } from "../../support/example-folder.ts";
 import { demandManifest } from "../../support/manifests.ts";
-import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 
 const itemCount = 10_000;
@@ -23,7 +24,7 @@ createServer((request, response) => {
 
 /** Two pods, 10,000 waiting items of 1 KiB at one of them. @returns ms from SIGTERM to its end. */
 export async function measureHandOver(): Promise<number> {
-  const port = await freePort();
+  const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(mkdtempSync(join(tmpdir(), "sw-bench-")), {
     demand: demandManifest(() => undefined),

@@ -9,7 +9,8 @@ import {
 } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../support/eventually.ts";
-import { freePort, missingProgram, startServer } from "./server.ts";
+import { reservePort } from "../../support/ports.ts";
+import { missingProgram, startServer } from "./server.ts";
 import { concurrency, type Setup, type WorkSystem } from "./system.ts";
 
 const program = "nats-server";
@@ -75,7 +76,7 @@ export const natsClusterSystem = (role: "leader" | "follower"): WorkSystem => ({
   ...natsSystem("Memory"),
   async prepare(spawn) {
     const routePorts: number[] = [];
-    while (routePorts.length < clusterSize) routePorts.push(await freePort());
+    while (routePorts.length < clusterSize) routePorts.push(await reservePort());
     const routes = routePorts.map((port) => `nats://127.0.0.1:${String(port)}`);
     const servers: Awaited<ReturnType<typeof startServer>>[] = [];
     const close = (): void => servers.forEach((it) => it.close());

@@ -4,10 +4,11 @@
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { reservePort } from "../../support/ports.ts";
 import type { Prepared, Spawn } from "./system.ts";
 
 const startTimeoutMs = 10_000;
@@ -29,7 +30,7 @@ export async function startServer(
   argsOf: (port: number, folder: string) => readonly string[],
 ): Promise<Omit<Prepared, "close"> & { close(): void }> {
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
-  const port = await freePort();
+  const port = await reservePort();
   const child = spawn(program, argsOf(port, folder));
   const close = (): void => {
     child.kill("SIGKILL");
@@ -55,21 +56,6 @@ function accepts(port: number): Promise<boolean> {
     });
     socket.on("error", () => {
       resolve(false);
-    });
-  });
-}
-
-/** @returns a port of loopback that was free a moment ago. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.on("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() => {
-        if (address === null || typeof address === "string") reject(new Error("no port"));
-        else resolve(address.port);
-      });
     });
   });
 }

@@ -5,13 +5,14 @@ import type { ConsoleClient } from "../../support/console-client.ts";
 import { type ConsoleFolder, startConsoleFolder } from "../../support/console-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
+import { reservePort } from "../../support/ports.ts";
 import { RespClient } from "../../support/resp-client.ts";
-import { freePort, runCli } from "../../support/running-folder.ts";
+import { runCli } from "../../support/running-folder.ts";
 
 const demand = "thumbnails";
 const error = { code: "NO_IMAGE", message: "first\nsecond \u001b[2J" };
 const fields = [{ name: "user", path: "$.user", type: "Tag" }];
-const redisPort = await freePort();
+const redisPort = await reservePort();
 
 let up: ConsoleFolder;
 let client: ConsoleClient;

@@ -10,7 +10,7 @@ import { createLogger } from "../../../runtime/index.ts";
 import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeOperator } from "../../support/fake-operator.ts";
-import { randomPort } from "../../support/multicast-rig.ts";
+import { reservePort } from "../../support/ports.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const host = "127.0.0.1";
@@ -43,7 +43,7 @@ async function rig(roles: readonly string[] = ["discovery-agent"]): Promise<Rig>
       hostIp: host,
       port: 0,
       adminPort: 0,
-      multicast: { port: randomPort(), interfaces: ["127.0.0.1"] },
+      multicast: { port: await reservePort(), interfaces: ["127.0.0.1"] },
       failed: (error) => {
         throw error;
       },

@@ -35,6 +35,7 @@ import { ControlledPod } from "../../support/controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { echoDescriptorSet } from "../../support/node-cluster.ts";
+import { reservePort } from "../../support/ports.ts";
 
 const content = echoDescriptorSet();
 const descriptorSet = { hash: createHash("sha256").update(content).digest("hex"), content };
@@ -271,7 +272,8 @@ describe("sidecars of a real operator", () => {
 
   it("go on and restart while it is away, and resume with the next one", async () => {
     const secrets = new MemorySecret();
-    const first = await startOperator({}, secrets);
+    const listen = { host: "127.0.0.1", port: await reservePort() };
+    const first = await startOperator({ listen }, secrets);
     const self = testPod();
     const both = { demand: true, capability: true } as const;
     const pod = await startPod(first, both, self);
@@ -281,8 +283,7 @@ describe("sidecars of a real operator", () => {
     await pod.start();
     await pod.sidecar.ready();
     await works(pod, pod);
-    const port = Number(first.address.split(":")[1]);
-    const next = await startOperator({ listen: { host: "127.0.0.1", port } }, secrets);
+    const next = await startOperator({ listen }, secrets);
     assign(next, self, both);
     await eventually(() => next.plane.sidecar(self.uid)?.acknowledged?.has("demand-uid"), {
       what: "the sidecar at the next operator",

@@ -6,7 +6,7 @@ import { Applied, RefusalCode } from "../../../proto/gen/spillway/control/v1/con
 import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeOperator, type FakeOperatorOptions, notLeader } from "../../support/fake-operator.ts";
-import { freePort } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
 import { toldResource } from "../../support/told-resource.ts";
 
 const both = { demand: true, capability: true };
@@ -84,7 +84,7 @@ describe("a sidecar that an operator tells what to be", () => {
     const operator = await startOperator();
     const { resources: [{ descriptorSet } = expect.fail("none")] = [], ...others } =
       echoConfig(both);
-    const port = await freePort();
+    const port = await reservePort();
     const spec = { deliver: { port, path: "/v1/drain" } };
     const evil = toldResource({ kind: "Capability", uid: "evil", descriptorSet, spec });
     operator.tell("pod-a", { ...others, resources: [evil] });
@@ -174,7 +174,7 @@ describe("a sidecar that is restarted while the operator is away", () => {
   });
 
   it("resumes when the operator is back: nothing is sent again that it holds", async () => {
-    const operator = await startOperator();
+    const operator = await startOperator({ port: await reservePort() });
     const pod = await configured(operator);
     const { port, authority } = operator;
     await operator.stop();

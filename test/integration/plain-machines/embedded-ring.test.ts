@@ -8,7 +8,7 @@ import { type Ring, type RingOptions, startRing } from "../../../sidecar/sdk/rin
 import { eventually } from "../../support/eventually.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { members, PlainNodes } from "../../support/plain-nodes.ts";
-import { freePort } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
@@ -19,7 +19,7 @@ test("the program of docs/ring.md prints what the page says, and ends by itself"
   const [program, commands, printed] = blocksOf(readFileSync(join(top, "docs/ring.md"), "utf8"));
   let text = program?.text ?? "";
   for (const port of ["7711", "7712", "7713"])
-    text = text.replaceAll(port, String(await freePort()));
+    text = text.replaceAll(port, String(await reservePort()));
   writeFileSync(join(cwd, "counter.mjs"), text);
   const script = (commands?.text ?? "")
     .replaceAll(/^node/gm, process.execPath)

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { reservePort } from "../../support/ports.ts";
 import { top } from "../../tidy/tree.ts";
 
 const program = join(top, "test/support/failing-work.ts");
@@ -10,7 +11,8 @@ const program = join(top, "test/support/failing-work.ts");
 test.each(["dies", "blocks"])(
   "an item whose embedded worker %s each time is dead after its attempts",
   async (how) => {
-    const { stdout } = await promisify(execFile)(process.execPath, [program, how]);
+    const args = [program, how, String(await reservePort())];
+    const { stdout } = await promisify(execFile)(process.execPath, args);
     expect(JSON.parse(stdout)).toMatchObject({
       kind: "system",
       system: { code: "ATTEMPTS_EXHAUSTED" },

@@ -10,8 +10,8 @@ import { Program } from "../../../sidecar/sdk/program.ts";
 import type { SdkWarning } from "../../../sidecar/sdk/warning.ts";
 import { compileProto } from "../../support/compile-proto.ts";
 import { eventually } from "../../support/eventually.ts";
-import { randomPort } from "../../support/multicast-rig.ts";
 import { MemoryNode } from "../../support/memory-node.ts";
+import { reservePort } from "../../support/ports.ts";
 import { sidecarHost, type TestHost, TestSidecar } from "../../support/sdk-host.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -123,7 +123,7 @@ test("a producer hears the same when the contract changes under it", async () =>
 });
 
 test("programs without a sidecar are told whose code does not fit, and the field", async () => {
-  const port = randomPort();
+  const port = await reservePort();
   const told: SdkWarning[] = [];
   const program = (): Program => {
     const made = new Program();

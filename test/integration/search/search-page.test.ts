@@ -7,8 +7,9 @@ import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { exampleProgram } from "../../support/example-program.ts";
 import { usersFolder } from "../../support/packed-package.ts";
+import { reservePort } from "../../support/ports.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
-import { freePort, repository, runCli, startFolder } from "../../support/running-folder.ts";
+import { repository, runCli, startFolder } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { factsOf } from "../../support/up-folder.ts";
@@ -23,9 +24,10 @@ const cwd = usersFolder([]);
 
 skipUnless(hasPython(), needsPython)("docs/search.md", () => {
   test("each snippet prints what the page says, and a changed index is used at once", async () => {
-    const [folder, port] = [temporaryFolder(), await freePort()];
+    const [folder, port] = [temporaryFolder(), await reservePort()];
     const web = { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port };
-    writeFileSync(join(folder, "tier.yaml"), manifest);
+    const tier = manifest.replace("redis: {", `redis: { port: ${await reservePort()},`);
+    writeFileSync(join(folder, "tier.yaml"), tier);
     writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web] }));
     writeFileSync(join(folder, "program.mjs"), exampleProgram);
     const up = await startFolder(folder, port);
@@ -57,7 +59,7 @@ skipUnless(hasPython(), needsPython)("docs/search.md", () => {
       code: 2,
       stderr: expect.stringContaining("Unknown field"),
     });
-    writeFileSync(join(folder, "tier.yaml"), manifest.replace("name: country", "name: land"));
+    writeFileSync(join(folder, "tier.yaml"), tier.replace("name: country", "name: land"));
     await eventually(() => ask("@land:{de}").stdout.includes("1 session matches"));
   });
 });

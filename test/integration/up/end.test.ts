@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
-import { freePort } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
 import { factsOf, isAlive, memoryOf, prepareUp, startUp } from "../../support/up-folder.ts";
 import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 
@@ -64,7 +64,7 @@ describe("the end", () => {
 
   test("while things still start", async () => {
     const places = prepareUp({
-      apps: [{ ...twoApps[0], port: await freePort(), command: ["sleep", "60"] }],
+      apps: [{ ...twoApps[0], port: await reservePort(), command: ["sleep", "60"] }],
     });
     const up = new UpProcess(places);
     await eventually(() => processesOf(places.runtimeFolder).length > 1);

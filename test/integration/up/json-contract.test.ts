@@ -8,7 +8,8 @@ import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
-import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 
 /** Responds with the request, and to `"nothing"` with no body. */
@@ -37,7 +38,7 @@ function named(manifest: typeof demandManifest, name: string, spec: Json): strin
 
 beforeAll(async () => {
   vi.stubEnv("XDG_STATE_HOME", join(base, "state"));
-  const [webPort, workerPort] = [await freePort(), await freePort()];
+  const [webPort, workerPort] = [await reservePort(), await reservePort()];
   const app = (name: string, port: number) => {
     return { name, labels: { app: name }, command: ["node", "echo.mjs"], port };
   };

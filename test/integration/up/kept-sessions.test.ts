@@ -3,7 +3,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { type Json, tierManifest } from "../../support/manifests.ts";
-import { freePort, runCli, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { runCli, type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { type SocketAnswer, type SocketCall, socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -15,7 +16,7 @@ createServer((request, response) => response.end("fine")).listen(process.env.POR
 async function folderOf(relief: Json) {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const port = await freePort();
+  const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(temporaryFolder(), {
     apps: [{ name: "web", labels: { app: "web" }, command, replicas: 2, port }],

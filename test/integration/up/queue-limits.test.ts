@@ -6,7 +6,8 @@ import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
-import { freePort, runCli, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { runCli, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -22,7 +23,7 @@ const demand = demandManifest(({ spec }) => {
 });
 
 test("a limit holds for the adds of all pods, and every pod, status and metrics show it", async () => {
-  const port = await freePort();
+  const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(temporaryFolder(), {
     demand,
@@ -32,7 +33,7 @@ test("a limit holds for the adds of all pods, and every pod, status and metrics 
     }),
     apps: [
       { name: "web", labels: { app: "web" }, command, port, replicas: 3 },
-      { name: "worker", labels: { app: "worker" }, command, port: await freePort() },
+      { name: "worker", labels: { app: "worker" }, command, port: await reservePort() },
     ],
     files: { "program.mjs": program },
   });

@@ -3,7 +3,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { demandManifest, type Json } from "../../support/manifests.ts";
-import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -27,7 +28,7 @@ function clientOf(running: RunningFolder) {
 test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart of up", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const port = await freePort();
+  const port = await reservePort();
   const queue = { durability: "Replicated", dedicated: { storage: "1Gi" } };
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = queue)),

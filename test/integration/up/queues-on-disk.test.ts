@@ -7,7 +7,8 @@ import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
-import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -49,7 +50,7 @@ async function statesOf(socketPath: string, tickets: readonly string[]): Promise
 test("items are there again after a sidecar was killed, and after up was ended and started", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [webPort, workerPort] = [await freePort(), await freePort()];
+  const [webPort, workerPort] = [await reservePort(), await reservePort()];
   const web = app("web", webPort);
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
@@ -90,7 +91,7 @@ test("items are there again after a sidecar was killed, and after up was ended a
 test("an item on the disk of a removed replica is away, and status names its queue", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const port = await freePort();
+  const port = await reservePort();
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
     files: { "program.mjs": program },
@@ -130,7 +131,7 @@ test("items from before a project got its name are away, and up says how to get 
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [port, name] = [await freePort(), `named-${process.pid}`];
+  const [port, name] = [await reservePort(), `named-${process.pid}`];
   const apps = [app("web", port)];
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
@@ -162,7 +163,7 @@ test("items from before a project got its name are away, and up says how to get 
 });
 
 test("without Disk, Ctrl-C says how many items are lost and how to keep them", async () => {
-  const port = await freePort();
+  const port = await reservePort();
   const files = { "program.mjs": program };
   const folder = writeFolder(temporaryFolder(), { apps: [app("web", port)], files });
   const running = await startFolder(folder, port);

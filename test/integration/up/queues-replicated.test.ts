@@ -10,7 +10,8 @@ import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
 import { demandManifest, type Json } from "../../support/manifests.ts";
-import { freePort, type RunningFolder, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 
 const program = `import { createServer } from "node:http";
@@ -67,7 +68,7 @@ async function restart(sidecar: Sidecar, signal: NodeJS.Signals): Promise<void> 
 }
 
 beforeAll(async () => {
-  const port = await freePort();
+  const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(mkdtempSync(join(tmpdir(), "replicated-")), {
     demand: demandManifest((it) => {

@@ -6,7 +6,8 @@ import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
 import { demandManifest, tierManifest } from "../../support/manifests.ts";
-import { freePort, runCli, startFolder } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
+import { runCli, startFolder } from "../../support/running-folder.ts";
 import { type SocketCall, socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -18,7 +19,7 @@ test("with a name, the next release has the queues and sessions of the one befor
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [port, root, name] = [await freePort(), temporaryFolder(), `shop-${process.pid}`];
+  const [port, root, name] = [await reservePort(), temporaryFolder(), `shop-${process.pid}`];
   const current = join(root, "current");
   const release = (version: string): void => {
     const apps = [{ name: "web", labels: { app: "web" }, command: ["node", "web.mjs"], port }];

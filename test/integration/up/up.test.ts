@@ -8,7 +8,7 @@ import { memoryFolderOf } from "../../../cli/up/state-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
 import { demandManifest, tierManifest } from "../../support/manifests.ts";
-import { freePort } from "../../support/running-folder.ts";
+import { reservePort } from "../../support/ports.ts";
 import {
   factsOf,
   isAlive,
@@ -26,7 +26,7 @@ describe("a folder that runs", () => {
   const ends: (() => Promise<void>)[] = [];
   const atEnd = (end: () => Promise<void>): void => void ends.unshift(end);
   beforeAll(async () => {
-    port = await freePort();
+    port = await reservePort();
     const apps = [{ ...twoApps[0], port, replicas: 2, env: { COLOUR: "blue" } }, twoApps[1]];
     const files = { "tier.yaml": stringify(tierManifest()) };
     up = await startUp({ apps, files }, atEnd);

@@ -17,8 +17,9 @@ import { WriteAheadLog } from "../../../sidecar/store/write-ahead-log.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
+import { reservePort } from "../../support/ports.ts";
 import { RespClient } from "../../support/resp-client.ts";
-import { freePort, repository } from "../../support/running-folder.ts";
+import { repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { prepareUp, type UpPlaces } from "../../support/up-folder.ts";
@@ -47,7 +48,7 @@ async function brokenFolder(): Promise<FolderContent> {
   };
   const stays = "setInterval(() => {}, 60_000)";
   const fails = "console.error('no such table'); process.exit(3)";
-  const port = await freePort();
+  const port = await reservePort();
   const named = (name: string) => (it: ReturnType<typeof demandManifest>) => {
     it.metadata.name = name;
     if (it.kind === "Capability") it.spec.selector.matchLabels.app = name;

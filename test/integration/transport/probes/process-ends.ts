@@ -2,27 +2,16 @@
  * One defect each that ends a process, shown on the bare package (`bare`) and on ours (`ours`):
  * `process-ends.ts PROBE bare|ours`. A process that lives to the end prints `alive` last.
  */
-import { once } from "node:events";
-import { createServer } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { createWebTransportFactory } from "../../../../sidecar/peers/transport/webtransport/index.ts";
 import { type BareSession, dialBare, listenBare } from "../../../support/bare-package.ts";
 import { createTestCluster, type TestCluster } from "../../../support/certificates.ts";
+import { reservePort } from "../../../support/ports.ts";
 import { openRawPeer } from "../../../support/raw-peer.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 
 const accept = async () => ({ status: 200, path: "/bare" });
-
-/** Nobody listens there. */
-async function closedPort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  server.close();
-  await once(server, "close");
-  return typeof address === "object" && address !== null ? address.port : 0;
-}
 
 async function ourFactory(cluster: TestCluster, nodeId: string) {
   const leaf = await cluster.leaf(nodeId);
@@ -139,11 +128,11 @@ const probes: Readonly<Record<string, { bare(): Promise<void>; ours(): Promise<v
   "nobody listens": {
     async bare() {
       const server = await listenBare({}, accept);
-      await dialBare(await closedPort(), server.certificate);
+      await dialBare(await reservePort(), server.certificate);
     },
     async ours() {
       const factory = await ourFactory(await createTestCluster(), "client");
-      const target = { nodeId: "server", host: "127.0.0.1", port: await closedPort() };
+      const target = { nodeId: "server", host: "127.0.0.1", port: await reservePort() };
       const error: unknown = await factory
         .dial(target, AbortSignal.timeout(5_000))
         .catch((reason: unknown) => reason);

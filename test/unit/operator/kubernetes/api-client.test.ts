@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type ApiClient, ApiError, maxPageBytes } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
+import { reservePort } from "../../../support/ports.ts";
 import { runtimeRig, widget, widgets, widgetsPath } from "../../../support/runtime-rig.ts";
 
 let server: FakeApiServer;
@@ -97,7 +98,10 @@ describe("a refusal", () => {
   });
 
   it("by an address where nobody listens is UNREACHABLE, after some attempts", async () => {
-    await server.stop();
+    const stopped = await FakeApiServer.start(await reservePort());
+    await client.close();
+    client = rig.client(stopped);
+    await stopped.stop();
     const attempt = client.create(widgets, widget("a"), { timeoutMs: 3_000 });
     const outcome = attempt.catch((error: unknown) => error);
     let over = false;
@@ -107,7 +111,6 @@ describe("a refusal", () => {
       return over;
     });
     expect(await outcome).toMatchObject({ code: "UNREACHABLE", unsent: true });
-    server = await FakeApiServer.start();
   });
 });
 

@@ -10,8 +10,8 @@ import {
   createMulticastRig,
   type MulticastRig,
   type MulticastRigOptions,
-  randomPort,
 } from "../../../support/multicast-rig.ts";
+import { reservePort } from "../../../support/ports.ts";
 
 const lo: NetworkInterfaceInfo = {
   address: "127.0.0.1",
@@ -23,13 +23,13 @@ const lo: NetworkInterfaceInfo = {
 };
 
 /** A rig whose interfaces are what the test says. */
-function rigOn(
+async function rigOn(
   interfaces: () => NetworkInterfaces,
   options: Partial<MulticastRigOptions> = {},
   components: Partial<MulticastMemberComponents> = {},
-): MulticastRig {
+): Promise<MulticastRig> {
   const rig = createMulticastRig(
-    { nodeId: "a", multicast: { port: randomPort(), periodMs: 50 }, ...options },
+    { nodeId: "a", multicast: { port: await reservePort(), periodMs: 50 }, ...options },
     () => undefined,
     { interfaces, ...components },
   );
@@ -45,7 +45,7 @@ describe("multicast discovery", () => {
     let interfaces: NetworkInterfaces = {};
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, text: string) => warnings.push(text) };
-    const rig = rigOn(() => interfaces, {}, { logger });
+    const rig = await rigOn(() => interfaces, {}, { logger });
     await rig.start();
     expect(warnings).toHaveLength(1);
     interfaces = { net0: [lo] };
@@ -54,11 +54,11 @@ describe("multicast discovery", () => {
   });
 
   test("announces the addresses of its interfaces, and new ones at once", async () => {
-    const multicast = { port: randomPort(), periodMs: 50 };
+    const multicast = { port: await reservePort(), periodMs: 50 };
     const second = { ...lo, address: "127.0.0.2" };
     let interfaces: NetworkInterfaces = { net0: [lo] };
-    const a = rigOn(() => interfaces, { nodeId: "a", multicast });
-    const b = rigOn(() => ({ net0: [lo] }), { nodeId: "b", multicast });
+    const a = await rigOn(() => interfaces, { nodeId: "a", multicast });
+    const b = await rigOn(() => ({ net0: [lo] }), { nodeId: "b", multicast });
     await a.start();
     await b.start();
     await eventually(() => expect(hosts(b)).toEqual(["127.0.0.1"]));
@@ -67,13 +67,13 @@ describe("multicast discovery", () => {
   });
 
   test("announces the configured addresses instead, whatever the interfaces", async () => {
-    const multicast = { port: randomPort(), periodMs: 50 };
-    const a = rigOn(() => ({ net0: [lo] }), {
+    const multicast = { port: await reservePort(), periodMs: 50 };
+    const a = await rigOn(() => ({ net0: [lo] }), {
       nodeId: "a",
       multicast,
       advertiseAddresses: ["203.0.113.9"],
     });
-    const b = rigOn(() => ({ net0: [lo] }), { nodeId: "b", multicast });
+    const b = await rigOn(() => ({ net0: [lo] }), { nodeId: "b", multicast });
     await a.start();
     await b.start();
     await eventually(() => expect(hosts(b)).toEqual(["203.0.113.9"]));
@@ -83,7 +83,7 @@ describe("multicast discovery", () => {
     const warnings: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => warnings.push(fields) };
     const gone = { ...lo, address: "192.0.2.7" };
-    const rig = rigOn(() => ({ gone0: [gone], net0: [lo] }), {}, { logger });
+    const rig = await rigOn(() => ({ gone0: [gone], net0: [lo] }), {}, { logger });
     await rig.start();
     const series = 'spillway_multicast_errors_total{operation="join",code="ENODEV"}';
     await eventually(async () => (await rig.metric(series)) >= 3);
@@ -94,10 +94,10 @@ describe("multicast discovery", () => {
   test("a node of another cluster key is warned about once", async () => {
     const warnings: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => warnings.push(fields) };
-    const multicast = { port: randomPort(), periodMs: 50 };
+    const multicast = { port: await reservePort(), periodMs: 50 };
     const one = () => ({ net0: [lo] });
-    const a = rigOn(one, { nodeId: "a", multicast }, { logger });
-    const b = rigOn(one, { nodeId: "b", multicast, clusterKey: new Uint8Array(32) });
+    const a = await rigOn(one, { nodeId: "a", multicast }, { logger });
+    const b = await rigOn(one, { nodeId: "b", multicast, clusterKey: new Uint8Array(32) });
     await a.start();
     await b.start();
     const series = 'spillway_multicast_announcements_refused_total{reason="BAD_MARK"}';
@@ -106,13 +106,14 @@ describe("multicast discovery", () => {
   });
 
   test("stopping twice, and before the start, is harmless", async () => {
-    const rig = rigOn(() => ({ net0: [lo] }));
+    const rig = await rigOn(() => ({ net0: [lo] }));
     await rig.stop();
     await rig.stop();
     expect(rig.member.paths()).toEqual([]);
   });
 
-  test("settings outside their bounds are refused when it is made", () => {
-    expect(() => rigOn(() => ({}), { multicast: { group: "10.0.0.1" } })).toThrow("10.0.0.1");
+  test("settings outside their bounds are refused when it is made", async () => {
+    const made = rigOn(() => ({}), { multicast: { group: "10.0.0.1" } });
+    await expect(made).rejects.toThrow("10.0.0.1");
   });
 });

@@ -7,7 +7,7 @@ import {
   MulticastSockets,
 } from "../../../../../sidecar/peers/multicast/multicast-sockets.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { randomPort } from "../../../../support/multicast-rig.ts";
+import { reservePort } from "../../../../support/ports.ts";
 
 const group = { family: 4, address: "239.255.77.77" } as const;
 const loopback: MulticastPath = {
@@ -24,7 +24,8 @@ const absent: MulticastPath = {
   interfaceAddress: "192.0.2.7",
 };
 
-function open(port = randomPort(), address: string = group.address) {
+async function open(sharedPort?: number, address: string = group.address) {
+  const port = sharedPort ?? (await reservePort());
   const packets: string[] = [];
   const failures: MulticastFailure[] = [];
   let sentCount = 0;
@@ -48,8 +49,8 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 describe("multicast sockets", () => {
   test("a packet reaches every member, the sender included", async () => {
-    const a = open();
-    const b = open(a.port);
+    const a = await open();
+    const b = await open(a.port);
     expect(await a.sockets.setPaths([loopback])).toBe(true);
     await b.sockets.setPaths([loopback]);
     await a.sockets.send(bytes("hello"));
@@ -61,8 +62,8 @@ describe("multicast sockets", () => {
   });
 
   test("two groups with one port on one host do not hear each other", async () => {
-    const a = open();
-    const b = open(a.port, "239.255.77.78");
+    const a = await open();
+    const b = await open(a.port, "239.255.77.78");
     for (const { sockets } of [a, b]) await sockets.setPaths([loopback]);
     // A packet of the other group would arrive before the last one of a socket's own.
     await a.sockets.send(bytes("a"));
@@ -74,7 +75,7 @@ describe("multicast sockets", () => {
   });
 
   test("the same paths again change nothing, and joining twice is no failure", async () => {
-    const { sockets, failures } = open();
+    const { sockets, failures } = await open();
     await sockets.setPaths([loopback]);
     expect(await sockets.setPaths([loopback])).toBe(false);
     expect(failures).toEqual([]);
@@ -82,7 +83,7 @@ describe("multicast sockets", () => {
   });
 
   test("a path that is gone is closed; when it comes back it works again", async () => {
-    const { sockets, packets } = open();
+    const { sockets, packets } = await open();
     await sockets.setPaths([loopback]);
     expect(await sockets.setPaths([])).toBe(true);
     await sockets.send(bytes("lost"));
@@ -92,7 +93,7 @@ describe("multicast sockets", () => {
   });
 
   test("an absent interface fails by name and code, and leaves the others alone", async () => {
-    const { sockets, failures, packets } = open();
+    const { sockets, failures, packets } = await open();
     await sockets.setPaths([absent, loopback]);
     expect(failures).toMatchObject([
       { operation: "join", code: "ENODEV", interfaceName: "gone0" },
@@ -104,7 +105,7 @@ describe("multicast sockets", () => {
   });
 
   test("a packet that the system refuses is a failure, not an end", async () => {
-    const { sockets, failures, packets } = open();
+    const { sockets, failures, packets } = await open();
     await sockets.setPaths([loopback]);
     await sockets.send(new Uint8Array(70_000));
     expect(failures).toMatchObject([{ operation: "send", code: "EMSGSIZE", interfaceName: "lo" }]);
@@ -113,7 +114,7 @@ describe("multicast sockets", () => {
   });
 
   test("a flood waits in bounds: what is beyond them is refused as QUEUE_FULL", async () => {
-    const { sockets, failures, sentCount } = open();
+    const { sockets, failures, sentCount } = await open();
     await sockets.setPaths([loopback]);
     await Promise.all(Array.from({ length: 2_000 }, () => sockets.send(bytes("flood"))));
     expect(sentCount()).toBe(512);
@@ -124,7 +125,7 @@ describe("multicast sockets", () => {
   });
 
   test("a port that another program holds is BIND_FAILED, naming group and port", async () => {
-    const { port, sockets } = open();
+    const { port, sockets } = await open();
     const holder = createSocket("udp4");
     onTestFinished(() => {
       holder.close();
@@ -139,8 +140,8 @@ describe("multicast sockets", () => {
   });
 
   test("after close nothing is sent, heard or thrown", async () => {
-    const a = open();
-    const b = open(a.port);
+    const a = await open();
+    const b = await open(a.port);
     await a.sockets.setPaths([loopback]);
     await b.sockets.setPaths([loopback]);
     a.sockets.close();
@@ -153,7 +154,7 @@ describe("multicast sockets", () => {
   });
 
   test("closing while paths are being opened leaves none open", async () => {
-    const { sockets } = open();
+    const { sockets } = await open();
     const opening = sockets.setPaths([loopback]);
     sockets.close();
     await opening;

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { isAcceptedByOwnUser } from "../../../../../sidecar/work/http/own-listener.ts";
+import { reservePort } from "../../../../support/ports.ts";
 import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
 
 async function isOwn(port: number): Promise<boolean> {
@@ -22,9 +23,9 @@ test("a program of this user may have items, on either kind of address", async (
 });
 
 test("is looked for once: other users may have made the list of connections long", async () => {
-  const server = createServer().listen(0, "127.0.0.1");
+  const port = await reservePort();
+  const server = createServer().listen(port, "127.0.0.1");
   await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
   expect(await isOwn(port)).toBe(true);
   const unlisted = { remotePort: port, localPort: 1 };
   expect(await isAcceptedByOwnUser(unlisted)).toBe(true);
@@ -53,7 +54,7 @@ skipUnless(isRoot(), "needs root: it runs a program as another user")("another u
   });
 
   test("gets nothing either when the program has ended whose port it takes", async () => {
-    const { port, end } = await listen(0, 0);
+    const { port, end } = await listen(await reservePort(), 0);
     expect(await isOwn(port)).toBe(true);
     await end();
     await listen(port, 65_534);
