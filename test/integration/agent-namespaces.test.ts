@@ -136,7 +136,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       await allKnow(false, { finding: "ALL_HEARD", heard: 1, known: 1 });
       startAgents();
       await allKnow(true, { finding: "ONLY_SAME_NODE", heard: 1, known: 3 });
-    }, 120_000);
+    });
   },
 );
 

@@ -20,7 +20,7 @@ function start(host: string, ...args: string[]): () => string {
 }
 
 const prints = (output: () => string, text: string) =>
-  eventually(() => output().includes(text), { timeoutMs: 30_000 }).catch(() => {
+  eventually(() => output().includes(text)).catch(() => {
     expect(output()).toContain(text);
   });
 
@@ -62,29 +62,25 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
       start(b, "program.js", "neighbour", "my-service", "7002", "10.78.0.2:7700");
       await prints(producer, `sum ${(111 * 112) / 2} result`);
-    }, 60_000);
+    });
 
     test.each([
       ["multicast", "7001", []],
       ["gossip", "7003", ["10.78.0.2:7700"]],
-    ])(
-      "a second process with one node certificate fails, found by %s",
-      async (_, port, peers) => {
-        const [a = "", b = "", c = ""] = makeHosts(3);
-        const neighbour = start(b, "program.js", "neighbour", "my-service", "7002");
-        const first = start(a, "program.js", "producer", "single", "7001", "10.78.0.2:7700");
-        await prints(neighbour, '"peer":"single"');
-        await prints(start(c, "program.js", "worker", "single", port, ...peers), "already runs as");
-        start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
-        await prints(first, `sum ${(111 * 112) / 2} result`);
-      },
-      60_000,
-    );
+    ])("a second process with one node certificate fails, found by %s", async (_, port, peers) => {
+      const [a = "", b = "", c = ""] = makeHosts(3);
+      const neighbour = start(b, "program.js", "neighbour", "my-service", "7002");
+      const first = start(a, "program.js", "producer", "single", "7001", "10.78.0.2:7700");
+      await prints(neighbour, '"peer":"single"');
+      await prints(start(c, "program.js", "worker", "single", port, ...peers), "already runs as");
+      start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
+      await prints(first, `sum ${(111 * 112) / 2} result`);
+    });
 
     test("a program whose peers cannot be reached says so, with the address", async () => {
       const [a = ""] = makeHosts(1);
       const alone = start(a, "program.js", "worker", "my-service", "7001", "10.78.0.1:7701");
       await prints(alone, "10.78.0.1:7701");
-    }, 60_000);
+    });
   },
 );

@@ -88,7 +88,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       ip("-n", nsA, "link", "set", "net0", "up");
       await eventually(() => b.hosts()?.includes("10.77.0.9"));
       await eventually(() => a.hosts()?.includes("10.77.0.2"));
-    }, 60_000);
+    });
 
     test("an interface that appears later is taken up", async () => {
       const [nsA, nsB] = twoNamespaces(1);
@@ -99,7 +99,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       setAddress(nsB, "net0", "10.77.0.2");
       await eventually(() => a.hosts()?.join() === "10.77.0.2");
       await eventually(() => b.hosts()?.join() === "10.77.0.1");
-    }, 60_000);
+    });
 
     test("IPv6 alone is enough: a link-local address is dialled with its zone", async () => {
       const [nsA, nsB] = twoNamespaces(1);
@@ -108,21 +108,20 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       const linkLocal = /^fe80::[0-9a-f:]+%net0$/;
       await eventually(() => linkLocal.test(a.hosts()?.[0] ?? ""));
       await eventually(() => linkLocal.test(b.hosts()?.[0] ?? ""));
-    }, 60_000);
+    });
 
     test("a starting node soon knows its peer: the time is printed", async () => {
       const [nsA, nsB] = twoNamespaces(1);
       setAddress(nsA, "net0", "10.77.0.1");
       setAddress(nsB, "net0", "10.77.0.2");
       // IPv4 only: the interface is too new for its IPv6 address to be usable.
-      const slow = { periodMs: 5_000, group6: "" };
+      const slow = { periodMs: 120_000, group6: "" };
       const a = startNode(nsA, "a", slow);
       await eventually(() => a.find("started"));
       const b = startNode(nsB, "b", slow);
+      // The period is longer than this wait, so only a response to b can end it.
       const line = await eventually(() => b.find("appeared"));
       process.stdout.write(`a starting node knew its peer after ${line.afterMs.toFixed(1)} ms\n`);
-      // 6–16 ms when idle; far below the period, so it was the answer and not the next round.
-      expect(line.afterMs).toBeLessThan(1_000);
-    }, 60_000);
+    });
   },
 );

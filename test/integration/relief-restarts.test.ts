@@ -36,7 +36,7 @@ test("with one relief process dead for good, the others may be killed and restar
   }
   await users.write("web-1", ids);
   expect(await users.check("web-0", ids)).toEqual([]);
-}, 120_000);
+});
 
 test("a former store that learns of its successor deletes its sessions and stays out", async () => {
   const volume = temporaryFolder();
@@ -65,4 +65,4 @@ test("a former store that learns of its successor deletes its sessions and stays
   await tier.replace("relief-2");
   await tier.ready();
   expect(await stored()).toBe(ids.length);
-}, 120_000);
+});

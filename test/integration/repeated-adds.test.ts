@@ -80,7 +80,7 @@ test("after a hand-over, repeats get their first tickets, and those that never a
   expect(repeated.slice(0, 1_000)).toEqual(tickets);
   expect(readyAt(second)).toBe(10);
   expect(readyAt(backup)).toBe(1_000);
-}, 60_000);
+});
 
 test("after restarts from the disk, a repeat gets the ticket of an item that was dropped", async () => {
   const start = await starter("disk", ["a"]);
@@ -95,4 +95,4 @@ test("after restarts from the disk, a repeat gets the ticket of an item that was
   }
   const dropped = await node.service.work.item(tickets[0] ?? "");
   expect(dropped).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
-}, 60_000);
+});

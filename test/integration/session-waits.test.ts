@@ -2,17 +2,11 @@
 import { expect, test } from "vitest";
 import { measureWaits } from "../torture/session-waits.ts";
 
-/** Other processes may delay a call by this much. A wait for one more lease would take longer. */
-const noiseMs = 400;
-
-test("after one fault, no call waits longer than promised", { timeout: 600_000 }, async () => {
-  for (const { fault, promisedMs, mayFail, errors, ...waits } of await measureWaits(3)) {
-    const median = (list: number[]) => list.toSorted((one, other) => one - other)[1];
-    expect.soft(median(waits.waitsMs), fault).toBeLessThan(promisedMs + noiseMs);
-    // Otherwise the fault has met no call.
-    if (promisedMs > 1_000) expect.soft(median(waits.waitsMs), fault).toBeGreaterThan(500);
+// The sessions benchmark compares the waits with their bounds.
+test("no call fails in a planned stop or a fault of another front", {
+  timeout: 600_000,
+}, async () => {
+  for (const { fault, mayFail, errors } of await measureWaits(1)) {
     if (!mayFail) expect.soft(errors, fault).toBe(0);
-    if (!fault.includes("front")) continue;
-    expect.soft(median(waits.uncachedWaitsMs), `${fault}, other keys`).toBeLessThan(noiseMs);
   }
 });

@@ -63,7 +63,7 @@ class Recorder {
         "a cache hit": async () => (await this.#put(key)) && this.#getCached(own, key),
       };
       for (const [what, step] of Object.entries(steps)) {
-        await eventually(step, { what: `${what} after the faults`, timeoutMs: 30_000 });
+        await eventually(step, { what: `${what} after the faults` });
       }
     }
     this.#flush();

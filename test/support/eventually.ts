@@ -12,7 +12,7 @@ const hangsAfterMs = 60_000;
 
 /** How long `eventually` asks, and how often. */
 export interface EventuallyOptions {
-  /** Deadline, ms: only where being done by then is what the test claims. @default 60,000 */
+  /** A longer deadline, for a step that may take more than a minute. @default 60,000 */
   readonly timeoutMs?: number;
   /** Pause between two questions, ms. @default 20 */
   readonly intervalMs?: number;

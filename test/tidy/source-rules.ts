@@ -25,14 +25,15 @@ export function syntaxOf(file: SourceFile): ts.SourceFile {
 }
 
 /** Calls `visit` with every node below one. */
-function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
+export function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
   ts.forEachChild(node, (child) => {
     visit(child);
     walk(child, visit);
   });
 }
 
-function lineOf(node: ts.Node): number {
+/** @returns the line on which a node begins, from 1. */
+export function lineOf(node: ts.Node): number {
   const source = node.getSourceFile();
   return source.getLineAndCharacterOfPosition(node.getStart(source)).line + 1;
 }

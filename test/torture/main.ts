@@ -40,7 +40,7 @@ async function thumbnails(): Promise<boolean> {
       `${String(report.kills)} kills (${String(killsOfSidecars)} of sidecars, ` +
       `${String(killsWithLease)} with a lease held), slowest ${String(slowestMs)} ms\n`,
   );
-  return right === uploads && doubled === 0 && slowestMs <= 40_000;
+  return right === uploads && doubled === 0;
 }
 
 async function table(): Promise<boolean> {

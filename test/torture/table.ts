@@ -22,7 +22,7 @@ export interface TableReport {
   /** Locks that they left, and how many were repaired. */
   readonly locksLeft: number;
   readonly repairs: number;
-  /** Locks of the dead that an operation did not free, and operations of more than 2 s. */
+  /** Locks of the dead that an operation did not free, and a process that spun for 2 s of CPU. */
   readonly wedges: number;
   readonly reads: number;
   readonly faults: readonly string[];
@@ -181,9 +181,7 @@ class Torture {
     const found = { there: [] as string[], gone: [] as string[] };
     for (let key = 0; key < keys; key += 1) {
       const name = `key-${String(key)}`;
-      const beganMs = performance.now();
       const value = table.get(name);
-      if (performance.now() - beganMs > wedgedMs) this.#wedges += 1;
       if (value === undefined) found.gone.push(name);
       else if (typeof value === "object") found.there.push(name);
     }

@@ -34,7 +34,10 @@ export interface TransportHarness {
   freeze(nodeId: string, otherId: string): void;
   /** Lets everything pass again. */
   thaw(nodeId: string, otherId: string): void;
-  /** Lets time pass until the condition holds; fails after `withinMs` of the harness's clock. */
+  /**
+   * Lets time pass until the condition holds. Only a harness with a fake clock enforces `withinMs`,
+   * because real time depends on the machine's load.
+   */
   until(condition: () => boolean, withinMs: number, what: string): Promise<void>;
   /** Lets time pass. */
   elapse(ms: number): Promise<void>;

@@ -8,19 +8,18 @@ export function describeLife(create: HarnessFactory): void {
     const test = clusterTest(create);
 
     test("pings measure the round trip", async ({ c }) => {
+      const beforeMs = c.harness.clock.nowMs();
       const { dialled, accepted } = await c.pair();
       await c.harness.until(() => dialled.rttMs !== undefined, 2_000, "the dialler knows");
       await c.harness.until(() => accepted.rttMs !== undefined, 2_000, "the acceptor knows");
       expect(dialled.rttMs).toBeGreaterThan(0);
-      expect(dialled.rttMs).toBeLessThan(500);
+      expect(dialled.rttMs).toBeLessThanOrEqual(c.harness.clock.nowMs() - beforeMs);
     });
 
     test("a killed peer is noticed within 100 ms, as a loss", async ({ c }) => {
       const { a, b } = await c.pair();
-      const startedMs = c.harness.clock.nowMs();
       c.harness.cut("a", "b");
-      await c.harness.until(() => a.ends.length + b.ends.length === 2, 1_000, "both notice");
-      expect(c.harness.clock.nowMs() - startedMs).toBeLessThanOrEqual(100);
+      await c.harness.until(() => a.ends.length + b.ends.length === 2, 100, "both notice");
       expect(a.ends).toMatchObject([{ code: "TRANSPORT_LOST", clean: false }]);
       expect(b.ends).toMatchObject([{ code: "TRANSPORT_LOST", clean: false }]);
     });
@@ -56,9 +55,7 @@ export function describeLife(create: HarnessFactory): void {
 
     test("closing a transport says SHUTDOWN to every peer, within 2 s", async ({ c }) => {
       const { a, b } = await c.pair();
-      const startedMs = c.harness.clock.nowMs();
-      await c.settle(a.transport.close("stopping"));
-      expect(c.harness.clock.nowMs() - startedMs).toBeLessThanOrEqual(2_100);
+      await c.settle(a.transport.close("stopping"), 2_100);
       await c.harness.until(() => b.ends.length === 1, 1_000, "b hears of it");
       expect(b.ends).toEqual([{ code: "SHUTDOWN", reason: "stopping", clean: true }]);
     });

@@ -20,9 +20,7 @@ export function describeSilence(create: HarnessFactory): void {
       const b = await c.node("b");
       const target = await c.target(a, b);
       c.harness.freeze("a", "b");
-      const startedMs = c.harness.clock.nowMs();
-      expect(await c.refusal(a.transport.dial(target))).toBe("DIAL_FAILED");
-      expect(c.harness.clock.nowMs() - startedMs).toBeLessThan(5_500);
+      expect(await c.refusal(c.settle(a.transport.dial(target), 5_500))).toBe("DIAL_FAILED");
     });
 
     test("the higher node id's dial is refused while the lower one's is there", async ({ c }) => {
@@ -67,9 +65,7 @@ export function describeSilence(create: HarnessFactory): void {
     test("a frozen peer is noticed within 4 s, as a loss", async ({ c }) => {
       const { a, b } = await c.pair();
       c.harness.freeze("a", "b");
-      const startedMs = c.harness.clock.nowMs();
-      await c.harness.until(() => a.ends.length + b.ends.length === 2, 4_500, "both notice");
-      expect(c.harness.clock.nowMs() - startedMs).toBeLessThanOrEqual(4_000);
+      await c.harness.until(() => a.ends.length + b.ends.length === 2, 4_000, "both notice");
       expect(a.ends).toMatchObject([{ code: "HEARTBEAT_TIMEOUT", clean: false }]);
       expect(b.ends).toMatchObject([{ code: "HEARTBEAT_TIMEOUT", clean: false }]);
       expect(a.transport.connections()).toEqual([]);
@@ -78,9 +74,7 @@ export function describeSilence(create: HarnessFactory): void {
     test("closing a transport whose peer is frozen takes at most 2 s", async ({ c }) => {
       const { a } = await c.pair();
       c.harness.freeze("a", "b");
-      const startedMs = c.harness.clock.nowMs();
-      await c.settle(a.transport.close("stopping"));
-      expect(c.harness.clock.nowMs() - startedMs).toBeLessThanOrEqual(2_100);
+      await c.settle(a.transport.close("stopping"), 2_100);
     });
   });
 }

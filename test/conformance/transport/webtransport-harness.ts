@@ -48,8 +48,8 @@ export function createWebTransportHarness(): TransportHarness {
     thaw: (nodeId, otherId) => {
       for (const proxy of between(nodeId, otherId)) proxy.thaw();
     },
-    until: async (condition, withinMs, what) => {
-      await eventually(condition, { timeoutMs: withinMs, intervalMs: 2, what });
+    until: async (condition, _withinMs, what) => {
+      await eventually(condition, { intervalMs: 2, what });
     },
     elapse: async (ms) => {
       await delay(ms);

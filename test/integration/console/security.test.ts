@@ -211,13 +211,13 @@ test("a stranger who pipelines requests is disconnected after a few responses", 
   socket.setEncoding("latin1").on("data", (text: string) => (responses += text));
   const host = client.url.host;
   socket.write(`GET /icon.svg HTTP/1.1\r\nHost: ${host}\r\n\r\n`.repeat(1_000));
-  await eventually(() => socket.closed, { timeoutMs: 20_000 });
+  await eventually(() => socket.closed);
   expect(responses.split("HTTP/1.1 200").length).toBeLessThan(10);
 });
 
 test("a stranger cannot hold hundreds of connections, or lock the person out", async () => {
   const sockets = Array.from({ length: 400 }, () => connectAsStranger().resume());
   const isMostlyClosed = () => sockets.filter(({ closed }) => closed).length > 200;
-  await eventually(isMostlyClosed, { timeoutMs: 20_000 });
+  await eventually(isMostlyClosed);
   expect((await client.call({ path: "/api/overview" })).status).toBe(200);
 });

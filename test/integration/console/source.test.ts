@@ -104,7 +104,7 @@ describe("a namespace", () => {
     web.remove();
     clock.advance(5_000);
     expect((await source.endpoints()).endpoints).toMatchObject([{ name: "mail-0" }]);
-    await eventually(() => web.connections === 0, { timeoutMs: 10_000 });
+    await eventually(() => web.connections === 0);
   });
 
   test("at most 100 pods are asked, those of the open Demand first", async () => {

@@ -221,12 +221,13 @@ describe("sidecars of a real operator", () => {
     const { host, port } = pod.sidecar.addresses.admin ?? { host: "", port: 0 };
     const told = await (await fetch(`http://${host}:${String(port)}/metrics`)).text();
     const certificateEnd = valueOf(told, "spillway_control_certificate_expiry_timestamp_seconds");
-    expect(certificateEnd - Date.now() / 1_000).toBeCloseTo(24 * 3_600, -2);
+    const hoursUntil = (seconds: number) => Math.round((seconds - Date.now() / 1_000) / 3_600);
+    expect(hoursUntil(certificateEnd)).toBe(24);
     const authorityEnd = valueOf(
       await operator.metrics.expose(),
       "spillway_operator_authority_expiry_timestamp_seconds",
     );
-    expect(authorityEnd - Date.now() / 1_000).toBeCloseTo(365 * 24 * 3_600, -2);
+    expect(hoursUntil(authorityEnd)).toBe(365 * 24);
   });
 
   it("take a new authority without losing the session between them", async () => {

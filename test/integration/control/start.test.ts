@@ -55,9 +55,9 @@ describe("a sidecar that an operator tells what to be", () => {
   it("passes its start after 5 s when nobody tells it anything", async () => {
     const operator = await startOperator();
     const pod = new ControlledPod("pod-a", operator);
+    const beganMs = performance.now();
     await pod.start();
     expect(pod.sidecar.addresses.admin).toBeUndefined();
-    const beganMs = performance.now();
     await pod.sidecar.ready();
     expect(performance.now() - beganMs).toBeGreaterThan(4_900);
     expect(pod.sidecar.addresses.admin?.port).toBeGreaterThan(0);

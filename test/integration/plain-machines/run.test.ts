@@ -287,8 +287,7 @@ test("programs may name a relief node or a relay, and go on without the relay", 
   const programs = [open(relayOf(nodes, "r1")), open(relayOf(nodes, "relay"))];
   for (const sessions of programs) await sessions.set("ann", "signed in");
   await nodes.stop(["relay"]);
-  for (const sessions of programs)
-    await eventually(() => sessions.set("ann", "again"), { timeoutMs: 15_000 });
+  for (const sessions of programs) await eventually(() => sessions.set("ann", "again"));
   expect((await nodes.cli("ring r1.yaml")).output).not.toContain("relay");
 });
 

@@ -46,16 +46,16 @@ async function connection(options: ConnectionOptions) {
 it("a certificate that has ended keeps no session, and is not taken by TLS resumption", async () => {
   const cluster = await createTestCluster();
   const name = { clusterId: "test", namespace: "test", nodeId: "thief" };
-  // Certificates last a minute at least; this one has 4 s left.
-  const validity = { nowMs: Date.now() - 56_000, validForMs: 60_000 };
-  const short = await issueLeaf(cluster.authority, { name, ...validity });
-  const endsAtMs = new X509Certificate(short.certificatePem).validToDate.getTime();
   const far = await node(cluster, "far", await cluster.leaf("far"));
   const ends: ConnectionEnd[] = [];
   far.onConnection((session) => {
     session.onClosed((end) => ends.push(end));
   });
   const address = await far.listen({ host: "127.0.0.1", port: 0 });
+  // Certificates last a minute at least; this one has 4 s left.
+  const validity = { nowMs: Date.now() - 56_000, validForMs: 60_000 };
+  const short = await issueLeaf(cluster.authority, { name, ...validity });
+  const endsAtMs = new X509Certificate(short.certificatePem).validToDate.getTime();
   const thief = await node(cluster, "thief", short);
   await thief.dial({ nodeId: "far", ...address });
   const options: ConnectionOptions = {

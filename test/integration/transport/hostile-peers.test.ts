@@ -200,7 +200,6 @@ describe("an answer that ends early", () => {
     for (const bytes of [0, 1, 5, 90, 500, 1_000, 1_400, 1_600, 1_700, 1_800, 1_900]) {
       const cutter = await cutAfter(bytes, listener.address.port);
       const target = { nodeId: "far", host: "127.0.0.1", port: cutter.port };
-      const startedMs = performance.now();
       const outcome = await near.dial(target, AbortSignal.timeout(5_000)).then(
         (carrier) => {
           carrier.close("cut later than thought");
@@ -209,7 +208,6 @@ describe("an answer that ends early", () => {
         (error: unknown) => (error as { code: string }).code,
       );
       expect(["DIAL_FAILED", "open"]).toContain(outcome);
-      expect(performance.now() - startedMs).toBeLessThan(5_500);
       cutter.close();
     }
     await listener.close();

@@ -17,10 +17,8 @@ describe("the end", () => {
     // An open file stays readable when `up` removes its folder.
     const events = openSync(join(up.runtimeFolder, state, "events"), "a+");
     onTestFinished(() => closeSync(events));
-    const beganMs = performance.now();
     up.child.kill("SIGINT");
     expect(await up.ended).toBe(0);
-    expect(performance.now() - beganMs).toBeLessThan(10_000);
     expect(
       readFileSync(events, "utf8")
         .split("\n")

@@ -67,7 +67,7 @@ beforeAll(async () => {
   });
   rmSync(join(folder, "images.proto"));
   running = await startFolder(folder, webPort);
-}, 120_000);
+});
 
 afterAll(async () => {
   await running.remove();

@@ -82,7 +82,7 @@ beforeAll(async () => {
     files: { "program.mjs": program },
   });
   running = await startFolder(folder, port);
-}, 90_000);
+});
 
 afterAll(() => running.remove(), 60_000);
 
@@ -100,7 +100,7 @@ beforeEach(async () => {
     return found as [Sidecar, Sidecar, Sidecar, Sidecar];
   };
   [primary, backup, forwarder, worker] = await eventually(findRoles, { what: "a redundant queue" });
-}, 90_000);
+});
 
 test("an idempotency key gives one ticket at every replica, and after the primary's crash", async () => {
   const key = { "idempotency-key": "pay-1" };
@@ -112,7 +112,7 @@ test("an idempotency key gives one ticket at every replica, and after the primar
   const waiting = call(primary, `/v1/items/${ticket}?wait=30s`);
   expect(await work()).toBe(ticket);
   expect(await waiting).toMatchObject({ state: "done" });
-}, 90_000);
+});
 
 test("an ordering key holds while the primary stops, and its running item goes on", async () => {
   const key = { "spillway-ordering-key": "account-7" };
@@ -122,7 +122,7 @@ test("an ordering key holds while the primary stops, and its running item goes o
   tickets.push(await add(primary, key));
   expect(await pull("1s")).toEqual([]);
   expect([await work(first), await work(), await work()]).toEqual(tickets);
-}, 90_000);
+});
 
 test("a stream's repeats get their first tickets after its sidecar, the backup, was killed", async () => {
   const open = (repeat: boolean) => {
@@ -142,7 +142,7 @@ test("a stream's repeats get their first tickets after its sidecar, the backup, 
   // The first outcome comes because the producer has a name, and has not acknowledged it.
   const outcomes = await stream.take("outcome", 3);
   expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(done.sort());
-}, 90_000);
+});
 
 /** Each fault returns a function that resolves when the sidecar is running again. */
 const faults = {

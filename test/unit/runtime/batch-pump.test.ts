@@ -78,12 +78,10 @@ describe("BatchPump", () => {
 
   it("takes no longer for each of many inputs than for each of a few", () => {
     const { pump, endTurn, seen } = rig();
-    const beganMs = performance.now();
-    for (let input = 0; input < 400_000; input += 1) pump.later("a");
+    // Quadratic time would be many minutes, and the test would time out.
+    for (let input = 0; input < 2_000_000; input += 1) pump.later("a");
     endTurn();
-    expect(seen.filter((it) => it !== "flush")).toHaveLength(400_000 / 32);
-    // Where each turn copies what is left, it is twenty.
-    expect(performance.now() - beganMs).toBeLessThan(5_000);
+    expect(seen.filter((it) => it !== "flush")).toHaveLength(2_000_000 / 32);
   });
 
   it("does not wait with an input that cannot, nor with those before it", () => {

@@ -34,6 +34,8 @@ async function rig() {
     if (state.onRequest === undefined) response.end(headers.authorization);
     else state.onRequest(request, response);
   }).listen(0, "127.0.0.1");
+  // Only the endpoint may close an idle connection.
+  server.keepAliveTimeout = 0;
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const proxy = await TcpProxy.open({ host: "127.0.0.1", port });
@@ -64,7 +66,7 @@ describe("connections", () => {
       expect(await endpoint.request(get)).toMatchObject(good);
     expect(state.opened).toBe(1);
     endpoint.close();
-    await eventually(() => proxy.connections === 0, { timeoutMs: 4_000 });
+    await eventually(() => proxy.connections === 0);
   });
 
   test.each(["cut", "end", "strand"] as const)(

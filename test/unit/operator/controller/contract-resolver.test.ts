@@ -322,15 +322,19 @@ describe("a contract", () => {
 test("200 Demands that name no key of a ConfigMap of 60,000 are refused soon", async () => {
   const it = rig();
   const names = Array.from({ length: 60_000 }, (_, index) => [`k${String(index)}`, ""]);
-  it.watched = mapOf(Object.fromEntries(names));
-  const startedMs = performance.now();
+  let listings = 0;
+  const ownKeys = (data: object) => {
+    listings += 1;
+    return Reflect.ownKeys(data);
+  };
+  it.watched = mapOf(new Proxy<Record<string, string>>(Object.fromEntries(names), { ownKeys }));
   for (let index = 0; index < 200; index++) {
     const schema = { configMapRef: { name: "images", key: `x${String(index)}` } };
     expect(await it.resolver.resolve(owner, contract({ schema }), look)).toMatchObject({
       ok: false,
     });
   }
-  expect(performance.now() - startedMs).toBeLessThan(6_000);
+  expect(listings).toBe(1);
 });
 
 test("who changes dear contracts again and again gets a tenth of the operator's time", async () => {

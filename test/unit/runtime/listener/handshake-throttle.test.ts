@@ -71,7 +71,7 @@ test("one address has few handshakes begun, and a client from there gets in", as
       .on("error", () => undefined)
       .resume()
       .write(begun);
-  await eventually(() => crowd.filter(({ closed }) => !closed).length < 40, { timeoutMs: 5_000 });
+  await eventually(() => crowd.filter(({ closed }) => !closed).length < 40);
   const accepted = once(server, "secureConnection");
   for (const socket of await dial(1, "127.0.0.1")) shakeHands(socket, honest);
   await accepted;
@@ -86,7 +86,7 @@ test("a handshake does not end for others of its address before it had a second 
   server.on("secureConnection", () => (accepted += 1));
   const clients = await dial(90, "127.0.0.1");
   for (const socket of clients) shakeHands(socket, honest);
-  await vi.waitUntil(() => accepted === clients.length, 5_000);
+  await eventually(() => accepted === clients.length, { intervalMs: 50 });
 });
 
 test("certificates that come at once are not looked at all at once", async () => {

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { createSecureServer } from "node:http2";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import { create } from "@bufbuild/protobuf";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   AttachRequestSchema,
   type AttachResponse,
@@ -85,8 +85,12 @@ async function unresponsiveAddress(): Promise<string> {
 describe("a control stream", () => {
   it("gives up on the address of a deleted pod before a call for a session would fail", async () => {
     const address = await unresponsiveAddress();
-    const { ends } = open(await operatorOf(), { address });
-    await eventually(() => ends.length === 1, { timeoutMs: callTimeoutMs });
+    const operator = await operatorOf();
+    const setTimeout = vi.spyOn(Socket.prototype, "setTimeout");
+    onTestFinished(() => setTimeout.mockRestore());
+    const { ends } = open(operator, { address });
+    await eventually(() => ends.length === 1);
+    expect(setTimeout.mock.calls.find(([ms]) => ms > 0)?.[0]).toBeLessThan(callTimeoutMs);
     expect(ends[0]?.reason).toContain(address);
   });
 

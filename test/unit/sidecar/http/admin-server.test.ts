@@ -29,11 +29,13 @@ function adminServer(
 
 describe("the admin listener", () => {
   test("answers the kubelet while a pod holds idle connections, and keeps few of them", async () => {
-    const { host, port } = await adminServer().listen({ host: "127.0.0.1", port: 0 });
+    const server = adminServer();
+    // Without timeouts, only the limit can end a silent connection.
+    Object.assign(server.app.server, { headersTimeout: 0, requestTimeout: 0 });
+    const { host, port } = await server.listen({ host: "127.0.0.1", port: 0 });
     const crowd = await SilentCrowd.open(port);
     expect((await fetch(`http://${host}:${port}/healthz`)).status).toBe(200);
-    // Silent ones would also end after 10 s.
-    await eventually(() => crowd.openCount <= apiLimits.opsConnections, { timeoutMs: 5_000 });
+    await eventually(() => crowd.openCount <= apiLimits.opsConnections);
   });
 
   test("buffers no body: a stranger's upload gets its 404 before it is complete", async () => {

@@ -61,5 +61,5 @@ test("no timer keeps the request of a connection that ends in the middle of a bo
   const headers = "host: a\r\ncontent-type: text/plain\r\ncontent-length: 9";
   socket.resume().end(`POST / HTTP/1.1\r\n${headers}\r\n\r\nx`);
   await eventually(() => socket.closed && answerCount() === 1);
-  await expect.poll(() => time.timerCount).toBe(0);
+  await eventually(() => time.timerCount === 0);
 });

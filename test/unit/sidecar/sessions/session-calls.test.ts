@@ -41,8 +41,10 @@ describe.each(kinds)("a session of a tier that %s", (_name, isShared) => {
   test("whose id is revoked is told as that by every call", async () => {
     const { sessions, write, read } = await tierRig([{ isShared }]);
     await write("ann", "a");
+    const beforeMs = Date.now();
     const { revokedAtMs } = valueOf(await sessions().revoke({ id: "ann" }));
-    expect(Math.abs(Date.now() - revokedAtMs)).toBeLessThan(10_000);
+    expect(revokedAtMs).toBeGreaterThan(beforeMs - 1_000);
+    expect(revokedAtMs).toBeLessThan(Date.now() + 1_000);
     expect(await read("ann")).toBe("SESSION_REVOKED");
     expect(await sessions().touch("ann")).toMatchObject({
       refusal: { code: "SESSION_REVOKED" },

@@ -18,9 +18,9 @@ test("a path of a million slashes that ends in something else is judged at once"
   const mountPath = `${"/".repeat(1_000_000)}x`;
   const volumeMounts = [{ name: "v", mountPath }];
   const containers = [{ name: "app", image: "localhost/app:1", volumeMounts }];
-  const startedMs = performance.now();
-  decideAdmission({ namespace: "shop", pod: plainPod({ containers }) as JsonObject }, settings);
-  expect(performance.now() - startedMs).toBeLessThan(1_000);
+  const hostile = { namespace: "shop", pod: plainPod({ containers }) as JsonObject };
+  // Quadratic time would be many minutes, and the test would time out.
+  expect(decideAdmission(hostile, settings).type).toBe("allowed");
 });
 
 test("until there is a trust bundle, or any settings, a pod is refused with that sentence", () => {

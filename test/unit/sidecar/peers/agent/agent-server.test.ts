@@ -147,7 +147,7 @@ describe("a proved sidecar is cut off, and the others go on", () => {
     await rig.connected(1);
     rig.heard("still here");
     await eventually(() => good.packets.includes("still here"));
-  }, 60_000);
+  });
 
   test("when it connects again, half open", async () => {
     const rig = await AgentRig.start();

@@ -81,9 +81,11 @@ test("a cookie tells how long its session lives still, whatever the cookie was w
   const { sessions, get, set } = opened();
   const cookie = { originalMaxAge: 60_000, expires: new Date(Date.now() + 60_000) };
   await set("one", { cookie, user: "ann" });
+  const beforeMs = Date.now();
   await sessions.touch("one", { ttlMs: 20_000 });
-  const leftMs = Number((await get("one"))?.cookie.expires) - Date.now();
-  expect(leftMs / 1_000).toBeCloseTo(20, -1);
+  const touchedAtMs = Number((await get("one"))?.cookie.expires) - 20_000;
+  expect(touchedAtMs).toBeGreaterThan(beforeMs - 1_000);
+  expect(touchedAtMs).toBeLessThan(Date.now() + 1_000);
 });
 
 test("a new session of express has its whole life, though its request began long ago", async () => {

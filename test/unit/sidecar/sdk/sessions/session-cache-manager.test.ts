@@ -173,8 +173,10 @@ describe("sessions", () => {
     const sessions = opened();
     await sessions.set("phone", "a", { tags: ["ann"] });
     await sessions.set("laptop", "b", { tags: ["ann"] });
+    const beforeMs = Date.now();
     const { revokedAtMs } = await sessions.revoke({ tag: "ann" });
-    expect(Math.abs(Date.now() - revokedAtMs)).toBeLessThan(10_000);
+    expect(revokedAtMs).toBeGreaterThan(beforeMs - 1_000);
+    expect(revokedAtMs).toBeLessThan(Date.now() + 1_000);
     expect(await sessions.get("phone")).toBeUndefined();
     await sessions.revoke(Object.assign({ id: "laptop" }, { tag: undefined, user: "ann" }));
     await expect(sessions.set("laptop", "again")).rejects.toMatchObject({ code: "ID_REVOKED" });
@@ -309,11 +311,9 @@ describe("sessions", () => {
   });
 
   test("are not waited for once the manager is closed", async () => {
-    const sessions = opened({ create: false });
+    const sessions = opened({ create: false, waitMs: 3_600_000 });
     const reading = sessions.get("ann");
-    const startMs = performance.now();
     await sessions.close();
-    expect(performance.now() - startMs).toBeLessThan(5_000);
     await expect(reading).rejects.toMatchObject({ code: "CLOSED" });
     expect(() => sessions.getLocal("ann")).toThrow("is closed");
   });

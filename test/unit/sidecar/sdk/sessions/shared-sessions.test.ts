@@ -85,9 +85,9 @@ test("a program ends after its last call, and not before, without closing its se
     await sessions.set("ann", "a");
     console.log(String(await sessions.get("ann")));`;
   const args = ["--input-type=module", "-e", program, sidecar.socketPath];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 25_000 });
+  const { stdout } = await promisify(execFile)(process.execPath, args);
   expect(stdout).toBe("a\n");
-}, 30_000);
+});
 
 test("a tier that the pod has lost cannot be used", async () => {
   const { service, sessions } = await sharedTier();

@@ -67,9 +67,7 @@ test("what the sidecar said last is the reason, not that nobody waits any more",
 });
 
 test("a sidecar that is not there is not waited for once the manager is closed", async () => {
-  const sessions = managerOf({ socketPath: "/none/app.sock" });
-  const startMs = performance.now();
+  const sessions = managerOf({ socketPath: "/none/app.sock" }, { waitMs: 3_600_000 });
   await sessions.close();
-  expect(performance.now() - startMs).toBeLessThan(5_000);
   await expect(sessions.ready).rejects.toMatchObject({ code: "CLOSED" });
 });

@@ -4,6 +4,7 @@ import {
   peerService,
 } from "../../../../../sidecar/sessions/sharing/peer-codec.ts";
 import { RecordFile } from "../../../../../sidecar/store/record-file.ts";
+import { eventually } from "../../../../support/eventually.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 
 test("a front cannot talk to a relief pod as another relief pod does", async () => {
@@ -33,10 +34,10 @@ test("a write that the file refuses is not acknowledged, and the pod recovers by
   await rig.cluster.time.elapse(500);
   expect(rig.reasonsOf("relief-0")).toHaveLength(1);
   // LMDB closes in real time.
-  await vi.waitFor(async () => {
+  await eventually(async () => {
     await rig.cluster.time.elapse(1_000);
-    expect(rig.reasonsOf("relief-0")).toEqual([]);
-  }, 20_000);
+    return rig.reasonsOf("relief-0").length === 0;
+  });
   expect(await rig.read("web-1", "ann")).toBe("a from relief");
 });
 

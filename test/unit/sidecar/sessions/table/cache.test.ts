@@ -94,7 +94,7 @@ test("a program that was paused beyond the lease misses at its very next read", 
   child.kill("SIGCONT");
   await closed;
   expect(lines).toEqual(["a", "undefined"]);
-}, 30_000);
+});
 
 test.each(["key", "pod"])(
   "a reader never sees a renewal without the drop by %s before it",

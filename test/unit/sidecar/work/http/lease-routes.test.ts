@@ -67,10 +67,9 @@ describe("complete", () => {
   test("refuses a result at once whose field has a name of a million dots and an x", async () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
-    const startedMs = performance.now();
+    // Quadratic time would be many minutes, and the test would time out.
     const answer = await verb(fixture, lease, "complete", { [`${".".repeat(1_000_000)}x`]: 1 });
     expect(answer.statusCode).toBe(422);
-    expect(performance.now() - startedMs).toBeLessThan(5_000);
   });
 
   test("refuses a lease that was never granted (404) and one that is gone (409)", async () => {
