@@ -14,12 +14,12 @@ const isThere = await hasPromtool();
 const reason = "needs promtool: the package prometheus";
 
 skipUnless(isThere, reason)("alerts", () => {
-  test("are rules that Prometheus takes", async () => {
+  test("are accepted by Prometheus", async () => {
     const { output, exitCode } = await promtool(["check", "rules", alertsFile]);
     expect(exitCode, output).toBe(0);
   });
 
-  describe("fire where they must, and only there", () => {
+  describe("fire only when they should", () => {
     test.each(caseFiles)("%s", async (file) => {
       const { output, exitCode } = await promtool(["test", "rules", file]);
       expect(exitCode, output).toBe(0);
@@ -28,14 +28,14 @@ skipUnless(isThere, reason)("alerts", () => {
 });
 
 skipUnless(isThere, reason)("metrics", () => {
-  test("are named as Prometheus would have them", async () => {
+  test("follow the Prometheus naming conventions", async () => {
     const metrics = createMetrics();
     for (const set of await declaredSets()) metrics.register(set);
     const { output, exitCode } = await promtool(["check", "metrics"], await metrics.expose());
     expect(exitCode, output).toBe(0);
   });
 
-  test("would not pass under another name", async () => {
+  test("fail the lint if badly named (negative control)", async () => {
     const exposed = "# HELP badName_ms A\n# TYPE badName_ms counter\nbadName_ms 1\n";
     expect((await promtool(["check", "metrics"], exposed)).exitCode).not.toBe(0);
   });
@@ -57,7 +57,7 @@ skipUnless(isThere, reason)("the dashboard", () => {
     expect(await check(dashboardExpressions())).toMatchObject({ exitCode: 0 });
   });
 
-  test("would not pass with one that it does not", async () => {
+  test("fails the check with an invalid expression (negative control)", async () => {
     expect(await check(["sum by (a"])).not.toMatchObject({ exitCode: 0 });
   });
 });

@@ -13,7 +13,7 @@ const failure = {
   command: "npm test -- a",
 };
 
-test("the last line is the sum of all suites, after each failure with its command", () => {
+test("the report lists each failure with its command, and ends with the totals", () => {
   const record = { passed: 5, skipped: [], files: [], failures: [failure], unfinished: [] };
   const { lines } = runReport([
     { command: "npm test", tookMs: 2_000, failure: "ended with 1", record },
@@ -44,13 +44,13 @@ test("steps and files are listed, the slowest first", () => {
   ]);
 });
 
-test("a step that fails without a failed test is a failure itself", () => {
+test("a step that fails without a failed test counts as a failure", () => {
   const { lines } = runReport([{ command: "npm run torture", tookMs: 1, failure: "ended with 7" }]);
   expect(lines.at(-1)).toBe("0 passed, 1 failed, 0 skipped");
   expect(lines.at(-2)).toContain("FAILED npm run torture\n    ended with 7");
 });
 
-test("a failed test is named by a command that a shell and a regular expression take", () => {
+test("the rerun command of a failed test is escaped for the shell and for a regex", () => {
   expect(rerunCommand("test", "test/unit/a.test.ts", "a > it's (1 of 2)")).toBe(
     "npm test -- test/unit/a.test.ts -t '^a > it.s \\(1 of 2\\)$'",
   );
@@ -60,7 +60,7 @@ test("a failed test is named by a command that a shell and a regular expression 
   );
 });
 
-test("a suite that hangs is a failure beside those that it had found, and names its files", () => {
+test("a suite that hangs counts as one more failure, which names the unfinished files", () => {
   const record = {
     passed: 3,
     skipped: [],
@@ -73,7 +73,7 @@ test("a suite that hangs is a failure beside those that it had found, and names 
   expect(lines.at(-2)).toContain("b.test.ts");
 });
 
-test("skipped tests are a failure that names them, though their suite ended well", () => {
+test("skipped tests are reported by name as a failure, even if their suite passed", () => {
   const skipped = ["a.test.ts: adds", "b.test.ts: removes"];
   const record = { passed: 3, skipped, files: [], failures: [], unfinished: [] };
   const { lines, hasFailed } = runReport([{ command: "npm test", tookMs: 1, record }]);
@@ -83,7 +83,7 @@ test("skipped tests are a failure that names them, though their suite ended well
 
 const { PATH } = process.env;
 
-test("a step that hangs is ended, with every process that it started", async () => {
+test("a step that hangs is killed with all its child processes", async () => {
   const folder = temporaryFolder();
   const env = { PATH, FOLDER: `${folder}/` };
   // One of them does not listen, and the step itself ends well.
@@ -93,14 +93,14 @@ test("a step that hangs is ended, with every process that it started", async () 
   await eventually(() => processesOf(folder).length === 0);
 });
 
-test("a step that ends with another code than 0 has failed, and its last errors are told", async () => {
+test("a step with a non-zero exit code fails and reports its last error output", async () => {
   const options = { limitMs: 60_000, env: { PATH } };
   const failed = await runStep("echo no cluster >&2; exit 3", options);
   expect(failed.failure).toBe("ended with 3\nno cluster");
   expect((await runStep("true", options)).failure).toBeUndefined();
 });
 
-test("a step for which no time is left does not begin", async () => {
+test("a step does not start if no time is left", async () => {
   const { failure, tookMs } = await runStep("exit 0", { limitMs: 0, env: { PATH } });
   expect([tookMs, failure]).toEqual([0, "not run: the run has no more time"]);
 });

@@ -136,30 +136,34 @@ test.each([
   ["Demand", "demands", fullDemand],
   ["Capability", "capabilities", fullCapability],
   ["SessionTier", "sessiontiers", fullTier],
-] as const)("what is accepted as a %s is the same", { timeout: 240_000 }, async (...row) => {
-  const [kind, plural, full] = row;
-  const manifest = complete(kind, full);
-  const path = `/apis/spillway.dev/v1alpha1/namespaces/${namespace}/${plural}`;
-  expect(await serverRefuses(path, manifest)).toBeUndefined();
-  const disagreements: string[] = [];
-  const tried = { accepted: 0, refused: 0 };
-  const places = placesOf(manifest).filter(
-    ([first]) => !["apiVersion", "kind"].includes(String(first)),
-  );
-  for (const place of places) {
-    const part = documentAt(schemas[kind].document, place);
-    if (part === undefined) throw new Error(`no document of ${place.join(".")}`);
-    for (const value of valuesFor(part)) {
-      const changed = withValue(manifest, place, value);
-      const isRefused = !check<unknown>(schemas[kind], changed).ok;
-      const refusal = await serverRefuses(path, changed);
-      tried[isRefused ? "refused" : "accepted"]++;
-      if (isRefused === (refusal !== undefined)) continue;
-      const told = refusal ?? "accepted by the API server, refused by up";
-      disagreements.push(`${place.join(".")} = ${JSON.stringify(value)}: ${told}`);
+] as const)(
+  "spillway up and the API server agree on which %s manifests are valid",
+  { timeout: 240_000 },
+  async (...row) => {
+    const [kind, plural, full] = row;
+    const manifest = complete(kind, full);
+    const path = `/apis/spillway.dev/v1alpha1/namespaces/${namespace}/${plural}`;
+    expect(await serverRefuses(path, manifest)).toBeUndefined();
+    const disagreements: string[] = [];
+    const tried = { accepted: 0, refused: 0 };
+    const places = placesOf(manifest).filter(
+      ([first]) => !["apiVersion", "kind"].includes(String(first)),
+    );
+    for (const place of places) {
+      const part = documentAt(schemas[kind].document, place);
+      if (part === undefined) throw new Error(`no document of ${place.join(".")}`);
+      for (const value of valuesFor(part)) {
+        const changed = withValue(manifest, place, value);
+        const isRefused = !check<unknown>(schemas[kind], changed).ok;
+        const refusal = await serverRefuses(path, changed);
+        tried[isRefused ? "refused" : "accepted"]++;
+        if (isRefused === (refusal !== undefined)) continue;
+        const told = refusal ?? "accepted by the API server, refused by up";
+        disagreements.push(`${place.join(".")} = ${JSON.stringify(value)}: ${told}`);
+      }
     }
-  }
-  expect(disagreements).toEqual([]);
-  expect(tried.refused).toBeGreaterThan(500);
-  expect(tried.accepted).toBeGreaterThan(50);
-});
+    expect(disagreements).toEqual([]);
+    expect(tried.refused).toBeGreaterThan(500);
+    expect(tried.accepted).toBeGreaterThan(50);
+  },
+);

@@ -241,7 +241,7 @@ async function replaced(old: readonly Replica[]): Promise<readonly Replica[]> {
   return await made;
 }
 
-test("by the page's commands another authority signs, and nothing trusts the old one", {
+test("the documented commands replace the CA, and the old one is no longer trusted", {
   timeout: 150_000,
 }, async () => {
   const before = await stored();
@@ -281,7 +281,7 @@ test("by the page's commands another authority signs, and nothing trusts the old
   expect((await standing()).trusted).toBe(authority);
 });
 
-test("one that is written into the Secret is taken over by all who are attached", {
+test("a CA written into the Secret is adopted by the operators and connected sidecars", {
   timeout: 150_000,
 }, async () => {
   const written = await anotherAuthority();

@@ -30,7 +30,7 @@ async function causesOf(kind: DefinedKind, bad: BadManifest): Promise<string[]> 
   return causes.map((line) => line.replace(/^\* /, "")).filter((it) => !it.startsWith("<nil>"));
 }
 
-describe.each(definedKinds)("the API server refuses, in the words of the table, a %s", (kind) => {
+describe.each(definedKinds)("the API server refuses a %s with the expected message", (kind) => {
   test.each(badManifests[kind])("for $name", async (bad) => {
     expect(await causesOf(kind, bad)).toEqual([bad.server]);
   });

@@ -198,7 +198,7 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
 
 let ticket = "";
 
-test("send adds an item, explain says that the application does not listen", async () => {
+test("send adds an item, and explain reports that the application is not listening", async () => {
   const sent = await spillway(ann, "send", "-n", namespace, "texts", '"hello"');
   expect(sent).toMatchObject({ code: 0, stderr: "" });
   ticket = ticketOf(sent);
@@ -253,7 +253,7 @@ test("requests and port forwards go through the proxy that the kubeconfig names"
   expect(new Set(proxy.made)).toEqual(new Set([host]));
 });
 
-test("RBAC is the boundary: without pods/portforward there are the operator's numbers alone", async () => {
+test("without pods/portforward, status shows only the operator's numbers and send fails", async () => {
   const status = await spillway(bob, "status", "-n", namespace, "--json");
   expect(status.code).toBe(1);
   const { demands, problems } = JSON.parse(status.stdout) as {
@@ -277,7 +277,7 @@ test("both verbs of pods/portforward are needed: get opens it, create permits th
   );
 });
 
-test("a user without any role is told the first permission that is missing", async () => {
+test("a user without a role gets an error that names the first missing permission", async () => {
   const nobody = await cluster.addUser("nobody");
   expect(await spillway(nobody, "status", "-n", namespace)).toEqual({
     code: 2,
@@ -289,7 +289,7 @@ test("a user without any role is told the first permission that is missing", asy
   });
 });
 
-test("a demand that is not there is refused with the nearest name", async () => {
+test("an unknown Demand is refused, and the closest name is suggested", async () => {
   const sent = await spillway(ann, "send", "-n", namespace, "text", '"x"');
   expect(sent).toMatchObject({ code: 2, stdout: "" });
   expect(sent.stderr).toBe(
@@ -297,7 +297,7 @@ test("a demand that is not there is refused with the nearest name", async () => 
   );
 });
 
-test("the commands wrote nothing but their port forwards", async () => {
+test("the commands make no write requests except port forwards", async () => {
   const used = new Set(
     cluster.audit
       .read(({ user }) => user.username === "ann")
@@ -317,7 +317,7 @@ test("the commands wrote nothing but their port forwards", async () => {
   ]);
 });
 
-test("check is content with an installation that works", async () => {
+test("check passes on a working installation", async () => {
   // The operator hears a little later that the application listens.
   const checked = await eventually(async () => {
     const ended = await spillway(cluster.admin, "check", "-n", namespace);
@@ -381,7 +381,7 @@ async function checkSays(line: RegExp, ...args: readonly string[]): Promise<Ende
   return await eventually(says, { what: line.source });
 }
 
-test("check is not content with an operator that leads and is not ready", async () => {
+test("check fails if the leading operator is not ready", async () => {
   const path = "/api/v1/namespaces/spillway-system/pods/spillway-operator-0/status";
   const setReady = (status: string) =>
     cluster.admin.api.merge(path, { status: { conditions: [{ type: "Ready", status }] } });
@@ -392,7 +392,7 @@ test("check is not content with an operator that leads and is not ready", async 
   expect(checked.code).toBe(1);
 });
 
-test("check finds a namespace whose rules refuse the sidecar, and stores no pod", async () => {
+test("check finds a namespace whose rules refuse the sidecar, without creating a pod", async () => {
   await cluster.addNamespace("narrow");
   const restricted = "pod-security.kubernetes.io/enforce=restricted";
   await cluster.admin.kubectl(["label", "namespace", "narrow", "spillway.dev/inject=true"]);
@@ -407,7 +407,7 @@ test("check finds a namespace whose rules refuse the sidecar, and stores no pod"
   await cluster.admin.kubectl(["label", "namespace", "narrow", "spillway.dev/inject-"]);
 });
 
-test("check finds what is wrong, a line each", async () => {
+test("check reports each problem on its own line", async () => {
   // A running operator restores its version in the ConfigMap once a minute.
   await operator.stop();
   const crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/demands.spillway.dev";
@@ -488,7 +488,7 @@ test("check finds what is wrong, a line each", async () => {
   );
 });
 
-test("a namespace that does not exist is said to, and nothing is done", async () => {
+test("check, status and send exit with 2 if the namespace does not exist", async () => {
   for (const command of [["check"], ["status"], ["send", "texts", '"x"']]) {
     const [name = "", ...words] = command;
     const ended = await spillway(cluster.admin, name, "-n", "nonesuch", ...words);
@@ -503,7 +503,7 @@ test("a namespace that does not exist is said to, and nothing is done", async ()
   expect(unknowing.code).not.toBe(2);
 });
 
-test("check says what a person may not look at", async () => {
+test("check reports what it skipped because the user lacks permission", async () => {
   const checked = await spillway(ann, "check", "-n", namespace);
   const lines = checked.stdout.split("\n").map((line) => line.replace(/\s+/g, " "));
   expect(lines).toContain(
@@ -512,7 +512,7 @@ test("check says what a person may not look at", async () => {
   expect(lines).toContainEqual(expect.stringMatching(/^skipped new pods .* may not create pods/));
 });
 
-test("a sidecar that no operator has configured says so", async () => {
+test("explain reports a sidecar that no operator has configured", async () => {
   await cluster.addNamespace("fresh");
   const pod = await createPod(cluster.admin.api, { namespace: "fresh", name: "fresh-0" });
   const fresh = await startSidecar(cluster, pod, `127.0.0.1:${await reservePort()}`);
@@ -523,7 +523,7 @@ test("a sidecar that no operator has configured says so", async () => {
   expect(explained.stdout).toMatch(/^not configured yet: The sidecar has no configuration yet\./);
 });
 
-test("a sidecar that has ended is told with what to look at", async () => {
+test("explain reports a dead sidecar, with the command to read its log", async () => {
   await sidecar.process.kill();
   const explained = await spillway(ann, "explain", "-n", namespace, ticket);
   expect(explained).toEqual({
@@ -535,7 +535,7 @@ test("a sidecar that has ended is told with what to look at", async () => {
   });
 });
 
-test("a namespace without sidecars, and an API server that is gone, are one sentence each", async () => {
+test("a namespace without sidecars and an unreachable API server each give a one-line message", async () => {
   await cluster.admin.api.delete("/api/v1/namespaces/shop/pods/shop-0");
   const empty = await spillway(ann, "explain", "-n", namespace, ticket);
   expect(empty).toMatchObject({ code: 2, stdout: "" });

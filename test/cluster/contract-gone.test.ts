@@ -128,7 +128,7 @@ test("a Demand is not Ready while its item waits for the application", async () 
   await eventually(async () => expect(await held()).toEqual(whole()));
 });
 
-test("an operator that comes after the contract went says so, and withdraws nothing", async () => {
+test("a new operator reports a deleted contract, and withdraws nothing from sidecars", async () => {
   await wholeDuring(async () => {
     await operator.stop();
     await cluster.admin.api.delete(`${configMaps}/images`);
@@ -149,7 +149,7 @@ test("an operator that comes after the contract went says so, and withdraws noth
   });
 });
 
-test("it goes on so: an item is added, and a report later all is there", async () => {
+test("items are still accepted and counted while the contract is missing", async () => {
   await wholeDuring(async () => {
     const added = await ask(web, "/v1/demands/thumbnails/items", { width: 2 });
     expect(added).toMatchObject({ status: 202 });
@@ -161,13 +161,13 @@ test("it goes on so: an item is added, and a report later all is there", async (
   });
 });
 
-test("a sidecar that is started again while it is gone has it from its disk", async () => {
+test("a sidecar that restarts while the contract is missing loads it from its disk", async () => {
   await worker.process.kill();
   await worker.start();
   await eventually(async () => expect(await held()).toEqual(whole()));
 });
 
-test("a new pod gets nothing of it, and the others lose nothing", async () => {
+test("a new pod gets no Capability while the contract is missing; other pods keep theirs", async () => {
   late = await startPod("worker-1", "worker");
   const sidecar = late;
   await wholeDuring(async () => {
@@ -175,7 +175,7 @@ test("a new pod gets nothing of it, and the others lose nothing", async () => {
   });
 });
 
-test("Ready waits for the application again when the ConfigMap is back, and the new pod provides too", async () => {
+test("restoring the ConfigMap makes the Demand valid, and the new pod gets its Capability", async () => {
   await cluster.admin.api.create(configMaps, contractConfigMap());
   await condition(demand, "Accepted", { status: "True", reason: "Valid" });
   await condition(demand, "Ready", waiting);

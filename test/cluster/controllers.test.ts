@@ -72,8 +72,8 @@ function writesSince(startedAt: string): string[] {
   return requests.map(({ verb, requestURI }) => `${verb} ${requestURI}`);
 }
 
-describe("a contract", () => {
-  test("that is not there refuses the Demand, which follows once it comes", async () => {
+describe("a Demand's contract", () => {
+  test("is ContractUnresolved while its ConfigMap is missing, and Valid once it exists", async () => {
     const path = await makeDemand("later", (it) => {
       it.spec.contract.schema.configMapRef.name = "later";
     });
@@ -87,7 +87,7 @@ describe("a contract", () => {
     expect(performance.now() - startedMs).toBeLessThan(5_000);
   });
 
-  test("that does not hold the message names the one that was meant", async () => {
+  test("with a misspelled message name gets a suggestion of the right one", async () => {
     const path = await makeDemand("misspelt", (it) => {
       it.spec.contract.response = "images.v1.Thumbnails";
     });
@@ -96,8 +96,8 @@ describe("a contract", () => {
   });
 });
 
-describe("the annotation that stops the operator", () => {
-  test("keeps it from the object until it is taken out", async () => {
+describe("the annotation spillway.dev/reconcile=paused", () => {
+  test("stops reconciliation of the object until it is removed", async () => {
     const path = await makeDemand("halted");
     await reason(path, "Accepted", "Valid");
     const annotate = async (value: string | null): Promise<void> => {
@@ -131,7 +131,7 @@ describe("a scale target", () => {
     );
   };
 
-  test("that is not there is said, and raised to minReplicas once it is", async () => {
+  test("is reported while missing, and scaled to minReplicas once it exists", async () => {
     path = await makeCapability("scaler", (it) => {
       it.spec.scale = { ...scale, targetRef };
     });
@@ -168,7 +168,7 @@ describe("a scale target", () => {
     await cluster.admin.api.delete(second);
   });
 
-  test("is lowered by pods that never ran, which are marked before", async () => {
+  test("whose pods never ran is scaled down, and events are recorded", async () => {
     await cluster.admin.api.merge(path, { spec: { scale: { minReplicas: 0 } } });
     await replicas(0);
     const events = `/apis/events.k8s.io/v1/namespaces/${namespace}/events`;
@@ -182,7 +182,7 @@ describe("a scale target", () => {
     );
   });
 
-  test("is not lowered while a queue of its route has not reported", async () => {
+  test("is not scaled down while a queue of its route has not reported", async () => {
     await makeDemand("unheard");
     await createPod(cluster.admin.api, { namespace, name: "web-0", labels: { app: "web" } });
     const seen = await eventually(
@@ -201,14 +201,14 @@ describe("a scale target", () => {
 });
 
 describe("an operator", () => {
-  test("at rest writes nothing but its Lease", { timeout: 60_000 }, async () => {
+  test("writes only its Lease while idle", { timeout: 60_000 }, async () => {
     await delay(3_000);
     const startedAt = new Date().toISOString();
     await delay(15_000);
     expect(writesSince(startedAt)).toEqual([]);
   });
 
-  test("that was away finds what changed, and a new one writes nothing else", async () => {
+  test("that replaces a stopped one updates only the resources that changed meanwhile", async () => {
     await operator.stop();
     await cluster.admin.api.merge(`${demands}/later`, { spec: { maxProviders: 20 } });
     await cluster.admin.api.delete(`${demands}/misspelt`);

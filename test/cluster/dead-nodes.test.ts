@@ -117,22 +117,26 @@ test(
 test.for([
   { namespace: "two-dead", relief: {}, count: 2 },
   { namespace: "claims", relief: { aging: { storage: "64Mi" } }, count: 1 },
-])("spillway status has the command that a person must run: $namespace", options, async (tier) => {
-  const { namespace, relief, count } = tier;
-  const { api, kubeconfig } = cluster.admin;
-  const pods = await createTier(namespace, relief);
-  for (const pod of pods.slice(0, count)) await terminatePod(api, pod);
-  const opened = await ClusterNamespace.open({ namespace, kubeconfig: { path: kubeconfig } });
-  const problem = await eventually(async () => {
-    const { problems } = await opened.status(Date.now());
-    return problems.find((it) => it.includes(`carts-relief-${count - 1} --grace-period`));
-  }, patient).finally(() => opened.close());
-  expect(problem).toMatch(/ReliefPodsStuck.*switched off: node-0/);
-  const left = async () => (await api.list(`/api/v1/namespaces/${namespace}/pods`)).length;
-  expect(await left()).toBe(3);
-  await cluster.admin.kubectl(/kubectl (.*--force)/.exec(problem)?.[1]?.split(" ") ?? []);
-  expect(await left()).toBe(3 - count);
-});
+])(
+  "spillway status prints the command that removes stuck relief pods: $namespace",
+  options,
+  async (tier) => {
+    const { namespace, relief, count } = tier;
+    const { api, kubeconfig } = cluster.admin;
+    const pods = await createTier(namespace, relief);
+    for (const pod of pods.slice(0, count)) await terminatePod(api, pod);
+    const opened = await ClusterNamespace.open({ namespace, kubeconfig: { path: kubeconfig } });
+    const problem = await eventually(async () => {
+      const { problems } = await opened.status(Date.now());
+      return problems.find((it) => it.includes(`carts-relief-${count - 1} --grace-period`));
+    }, patient).finally(() => opened.close());
+    expect(problem).toMatch(/ReliefPodsStuck.*switched off: node-0/);
+    const left = async () => (await api.list(`/api/v1/namespaces/${namespace}/pods`)).length;
+    expect(await left()).toBe(3);
+    await cluster.admin.kubectl(/kubectl (.*--force)/.exec(problem)?.[1]?.split(" ") ?? []);
+    expect(await left()).toBe(3 - count);
+  },
+);
 
 test.for(deletionRefusals)("the operator may not delete $name", options, async (refusal) => {
   const { differs, says } = refusal;

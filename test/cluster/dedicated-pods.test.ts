@@ -71,14 +71,19 @@ test.each([
   ["gets-storage", {}, { storage: "1Gi" }, "spec.queue.dedicated.storage"],
   ["loses-storage", { storage: "1Gi" }, { storage: null }, "spec.queue.dedicated.storage"],
   ["grows", { storage: "1Gi" }, { storage: "2Gi" }, "spec.queue.dedicated.storage"],
-])("a Demand that %s is refused by the field's name", async (name, first, dedicated, field) => {
-  const demands = collection(namespace, "demands");
-  const manifest = demandManifest((it) => {
-    it.metadata.name = name;
-    it.spec.contract = { json: "mail" };
-    it.spec.queue = { durability: "Replicated", dedicated: first };
-  });
-  await cluster.admin.api.create(demands, manifest);
-  const change = cluster.admin.api.merge(`${demands}/${name}`, { spec: { queue: { dedicated } } });
-  await expect(change).rejects.toThrow(new RegExp(`${field}: .*cannot be`));
-});
+])(
+  "a Demand update (%s) is refused with the name of the field",
+  async (name, first, dedicated, field) => {
+    const demands = collection(namespace, "demands");
+    const manifest = demandManifest((it) => {
+      it.metadata.name = name;
+      it.spec.contract = { json: "mail" };
+      it.spec.queue = { durability: "Replicated", dedicated: first };
+    });
+    await cluster.admin.api.create(demands, manifest);
+    const change = cluster.admin.api.merge(`${demands}/${name}`, {
+      spec: { queue: { dedicated } },
+    });
+    await expect(change).rejects.toThrow(new RegExp(`${field}: .*cannot be`));
+  },
+);

@@ -120,7 +120,7 @@ async function startAgent(pod: Pod): Promise<Agent> {
   return { process: server, port, ready };
 }
 
-test("an agent is ready with a certificate that names its role, trusted by the bundle", async () => {
+test("an agent becomes ready with a trusted certificate that names its role", async () => {
   const agent = await startAgent(await agentPod("agent-1"));
   try {
     await eventually(async () => (await agent.ready()).status === 200);
@@ -149,7 +149,7 @@ test.each<[string, string, Impostor]>([
   ["of another ServiceAccount", "impostor-1", { serviceAccount: "default" }],
   ["that no DaemonSet owns", "impostor-2", { owned: false }],
 ])(
-  "a pod %s gets none, whatever its labels say",
+  "a pod %s gets no agent certificate, whatever its labels are",
   async (_, podName, what) => {
     if (what.serviceAccount === "default") await cluster.addServiceAccount(namespace, "default");
     const agent = await startAgent(await agentPod(podName, what));

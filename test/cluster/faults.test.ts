@@ -83,7 +83,9 @@ const longLease = ["--lease-duration=90s", "--renew-deadline=60s"];
 
 const seconds = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 
-test("the API server is killed and started again", { timeout: timeoutMs }, async () => {
+test("the operator recovers after the API server is killed and restarted", {
+  timeout: timeoutMs,
+}, async () => {
   const mayRestart = campaign.killedMs > 10_000;
   const operator = await settleOne(mayRestart ? [] : longLease);
   operator.supervise();
@@ -102,7 +104,9 @@ test("the API server is killed and started again", { timeout: timeoutMs }, async
   expect(operator.restarts).toBeLessThanOrEqual(mayRestart ? 1 : 0);
 });
 
-test("the API server is stopped and goes on", { timeout: timeoutMs }, async () => {
+test("the operator recovers after the API server is paused and resumed", {
+  timeout: timeoutMs,
+}, async () => {
   const losesLease = campaign.stoppedMs > 10_000;
   const operator = await settleOne(losesLease ? [] : longLease);
   operator.supervise();
@@ -124,7 +128,9 @@ test("the API server is stopped and goes on", { timeout: timeoutMs }, async () =
   expect(operator.restarts).toBe(losesLease ? 1 : 0);
 });
 
-test("etcd is compacted past the watch", { timeout: timeoutMs }, async () => {
+test("the operator recovers after etcd is compacted past its watch", {
+  timeout: timeoutMs,
+}, async () => {
   const operator = await settleOne(longLease);
   operator.supervise();
   operator.process.freeze();
@@ -155,7 +161,9 @@ test("etcd is compacted past the watch", { timeout: timeoutMs }, async () => {
   expect(relists.length).toBeGreaterThan(0);
 });
 
-test("the API server has one seat for the operator", { timeout: timeoutMs }, async () => {
+test("the operator converges while the API server throttles it to one seat", {
+  timeout: timeoutMs,
+}, async () => {
   const operator = await settleOne();
   operator.supervise();
   const subject = { kind: "User", user: { name: operatorUser } };
@@ -175,7 +183,9 @@ test("the API server has one seat for the operator", { timeout: timeoutMs }, asy
   expect(refused.length).toBeGreaterThan(0);
 });
 
-test("somebody else writes the same objects", { timeout: timeoutMs }, async () => {
+test("the operator converges while another client writes the same objects", {
+  timeout: timeoutMs,
+}, async () => {
   const operator = await settleOne();
   const path = `${collection(namespace, "demands")}/demand-1`;
   const lie = { type: "Accepted", status: "False", reason: "Meddled", message: "no" };
@@ -218,7 +228,9 @@ test("somebody else writes the same objects", { timeout: timeoutMs }, async () =
   expect(writes.length).toBeLessThanOrEqual(meddleCount + 2);
 });
 
-test("the leader of two is killed", { timeout: timeoutMs }, async () => {
+test("the standby operator takes over when the leader is killed", {
+  timeout: timeoutMs,
+}, async () => {
   const both = await settle(2);
   const leader = await leaderOf(both);
   await leader.kill();
@@ -239,7 +251,9 @@ test("the leader of two is killed", { timeout: timeoutMs }, async () => {
   expect(electedMs).toBeLessThan(22_000);
 });
 
-test("the leader of two ends in order", { timeout: timeoutMs }, async () => {
+test("the standby operator takes over within 3 s when the leader shuts down gracefully", {
+  timeout: timeoutMs,
+}, async () => {
   const both = await settle(2);
   const leader = await leaderOf(both);
   const startedMs = performance.now();
@@ -259,7 +273,9 @@ test("the leader of two ends in order", { timeout: timeoutMs }, async () => {
   expect(electedMs).toBeLessThan(3_000);
 });
 
-test("the leader of two is stopped for 20 s and goes on", { timeout: timeoutMs }, async () => {
+test("the standby operator takes over when the leader is paused for 20 s", {
+  timeout: timeoutMs,
+}, async () => {
   const both = await settle(2);
   const leader = await leaderOf(both);
   leader.process.freeze();
@@ -293,7 +309,7 @@ test("the leader of two is stopped for 20 s and goes on", { timeout: timeoutMs }
   expect(ended).not.toBe("it runs on");
 });
 
-test("a permission is missing", { timeout: timeoutMs }, async () => {
+test("the operator recovers from a missing permission", { timeout: timeoutMs }, async () => {
   const operator = await settleOne();
   operator.supervise();
   const role = "/apis/rbac.authorization.k8s.io/v1/clusterroles/spillway-operator";

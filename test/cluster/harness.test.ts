@@ -21,7 +21,7 @@ test("kubectl talks to a 1.36 API server as an administrator", async () => {
   expect(version.serverVersion.gitVersion).toMatch(/^v1\.36\./);
 });
 
-test("a user without roles is refused, and the audit log has it", async () => {
+test("a user without roles is refused, and the audit log records it", async () => {
   const user = await cluster.addUser("nobody");
   await expect(user.api.get("/api/v1/namespaces/default/pods")).rejects.toThrow(ApiRefusal);
   const seen = await eventually(() => {
@@ -31,7 +31,7 @@ test("a user without roles is refused, and the audit log has it", async () => {
   expect(seen).toMatchObject({ verb: "list", responseStatus: { code: 403 } });
 });
 
-test("a pod's token names its pod, and only to its audience", async () => {
+test("a pod's token identifies the pod, and is valid only for its audience", async () => {
   await cluster.addNamespace("tokens");
   const pod = await createPod(cluster.admin.api, { namespace: "tokens", name: "web-0" });
   const token = await podToken(cluster.admin.api, pod);
@@ -79,7 +79,7 @@ test("a Deployment gets its pods from kube-controller-manager", async () => {
   );
 });
 
-test("a list can be streamed: the store reports its progress", async () => {
+test("the API server supports streaming lists (sendInitialEvents)", async () => {
   const path =
     "/api/v1/namespaces?watch=1&sendInitialEvents=true&allowWatchBookmarks=true" +
     "&resourceVersionMatch=NotOlderThan&timeoutSeconds=1";
@@ -87,7 +87,7 @@ test("a list can be streamed: the store reports its progress", async () => {
   expect(text).toContain("k8s.io/initial-events-end");
 });
 
-test("objects outlive an API server that is killed, frozen and started again", async () => {
+test("objects survive when the API server is killed, restarted or frozen", async () => {
   const config = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "kept" } };
   const path = "/api/v1/namespaces/default/configmaps";
   await cluster.admin.api.create(path, config);
@@ -102,7 +102,7 @@ test("objects outlive an API server that is killed, frozen and started again", a
   await eventually(async () => await cluster.admin.api.isReady());
 });
 
-test("a compacted store refuses a watch from before", async () => {
+test("a watch from before a compaction fails with 410", async () => {
   const path = "/api/v1/namespaces/default/configmaps";
   const { metadata } = await cluster.admin.api.get(path);
   const create = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "later" } };

@@ -48,9 +48,9 @@ async function tryApply(manifest: object, namespace = "plain"): Promise<Said> {
   return await injecting.cluster.admin.tryKubectl(args, manifest);
 }
 
-describe("what controllers make", () => {
+describe("a pod created by a controller", () => {
   test.each(["plain", "labelled"])(
-    "is not refused for a mark of a later version, in namespace %s",
+    "is admitted with an annotation of a later version, in namespace %s",
     async (namespace) => {
       const { api } = injecting.cluster.admin;
       const pods = `/api/v1/namespaces/${namespace}/pods`;
@@ -65,7 +65,7 @@ describe("what controllers make", () => {
     },
   );
 
-  test("is warned about", async () => {
+  test("gets a warning for an unknown annotation", async () => {
     const ownerReferences = [
       { apiVersion: "apps/v1", kind: "ReplicaSet", name: "later", uid: "1", controller: true },
     ];
@@ -76,7 +76,7 @@ describe("what controllers make", () => {
     expect((await tryApply(plainPod({}, newerMark) as object)).code).toBe(1);
   });
 
-  test("is refused for a value that a sidecar would be made of, where it opted in", async () => {
+  test("is refused for a malformed sidecar setting, but only if it opted in", async () => {
     const ownerReferences = [
       { apiVersion: "apps/v1", kind: "ReplicaSet", name: "later", uid: "1", controller: true },
     ];
@@ -89,10 +89,10 @@ describe("what controllers make", () => {
   });
 });
 
-describe("a mark that nobody would read", () => {
+describe("a misplaced or invalid spillway.dev label or annotation", () => {
   const shm = { "spillway.dev/shm-size": "1Gi" };
 
-  test("on a workload and not on its template is refused with the place", async () => {
+  test("on a workload instead of its template is refused with the right location", async () => {
     const { code, stderr } = await tryApply(deployment("web", { annotations: shm }));
     expect(code).toBe(1);
     expect(stderr).toContain(
@@ -105,7 +105,7 @@ describe("a mark that nobody would read", () => {
     expect((await tryApply(deployment("web", both, both))).code).toBe(0);
   });
 
-  test("on a Demand or Capability is refused, and so is another value", async () => {
+  test("on a Demand or Capability is refused", async () => {
     const marked = (manifest: Json, key: string, value: string): object => {
       const { metadata, ...rest } = manifest as { readonly metadata: object };
       return { ...rest, metadata: { ...metadata, annotations: { [key]: value } } };
@@ -122,7 +122,7 @@ describe("a mark that nobody would read", () => {
     }
   });
 
-  test("on a namespace is warned about", async () => {
+  test("on a namespace causes a warning", async () => {
     const label = async (mark: string): Promise<string> => {
       const args = ["label", "namespace", "plain", mark, "--dry-run=server", "--overwrite"];
       return (await injecting.cluster.admin.tryKubectl(args)).stderr;
@@ -137,13 +137,13 @@ describe("a mark that nobody would read", () => {
   });
 });
 
-test("a refusal is Forbidden, as the webhook's is", async () => {
+test("the policy refuses with Forbidden, like the webhook", async () => {
   const { stderr } = await tryApply(plainPod({}, newerMark) as object);
   expect(stderr).toMatch(/^Error from server \(Forbidden\): .*annotation spillway\.dev\/newer/);
   expect(stderr).not.toContain(": :");
 });
 
-test("outside of the watched namespaces nothing is injected and nothing refused", async () => {
+test("pods outside the watched namespaces are neither injected nor refused", async () => {
   const { admin } = injecting.cluster;
   const apply = ["apply", "--server-side", "-f", "-"];
   const bound = admissionManifests("policy", {
@@ -160,7 +160,7 @@ test("outside of the watched namespaces nothing is injected and nothing refused"
   await eventually(async () => isInjected(await injecting.tryPod("labelled", plainPod())), inForce);
 });
 
-test("the webhook is stored as it is written", async () => {
+test("the API server stores the webhook configuration as written", async () => {
   const manifest = mutatingWebhook({ operatorNamespace });
   const apply = ["apply", "--server-side", "--dry-run=server", "-o", "json", "-f", "-"];
   const stored = JSON.parse(await injecting.cluster.admin.kubectl(apply, manifest));
@@ -168,7 +168,7 @@ test("the webhook is stored as it is written", async () => {
   expect(line.text).toBe("has no caBundle. The operator should write it. Read its log.");
 });
 
-test("without what injects, a pod that opted in is refused, and no other", async () => {
+test("only opted-in pods are refused when the injection policy is missing", async () => {
   await injecting.cluster.admin.kubectl([
     "delete",
     "mutatingadmissionpolicy/inject.spillway.dev",

@@ -47,19 +47,19 @@ function workloads(
   };
 }
 
-describe("pods are refused in these words", () => {
-  test("anywhere, for labels and annotations", async () => {
+describe("pods are refused with the expected message", () => {
+  test("for bad labels and annotations, in any namespace", async () => {
     await refusals("labelled", markRefusals);
     await refusals("plain", markRefusals);
   });
 
-  test("where they opt in, for what they are", async () => {
+  test("for an unsupported spec, only if they opted in", async () => {
     await refusals("labelled", shapeRefusals);
     for (const { name, pod } of shapeRefusals)
       expect(await injecting.refusal("plain", pod), name).toBe("");
   });
 
-  test("in the light of the settings", async () => {
+  test("for a conflict with the injection settings", async () => {
     await refusals("labelled", settingRefusals);
   });
 
@@ -76,7 +76,7 @@ describe("pods are refused in these words", () => {
   });
 });
 
-describe("templates of pods", () => {
+describe("pod templates", () => {
   const apply = ["apply", "--server-side", "--dry-run=server", "-n", "plain", "-f", "-"];
 
   test.each(Object.entries(workloads({ "spillway.dev/shm": "1Gi" })))(
@@ -89,7 +89,7 @@ describe("templates of pods", () => {
     },
   );
 
-  test("that stand already may be scaled and labelled, and not changed", async () => {
+  test("that predate the policy block template changes, but not scaling or labelling", async () => {
     const old = ["deployment", "old", "-n", "plain"];
     await injecting.cluster.admin.kubectl(["scale", ...old, "--replicas=0"]);
     await injecting.cluster.admin.kubectl(["label", ...old, "team=images"]);
@@ -103,7 +103,7 @@ describe("templates of pods", () => {
   });
 });
 
-describe("without usable settings", () => {
+describe("without usable injection settings", () => {
   test.each(badSettings)("($name) pods that opted in are refused", async ({ data, says }) => {
     await injecting.setSettings(data);
     await eventually(
@@ -116,7 +116,7 @@ describe("without usable settings", () => {
     expect(await injecting.refusal("plain", plainPod())).toBe("");
   });
 
-  test("(no ConfigMap at all) they are too, by the API server, and no others", async () => {
+  test("(no ConfigMap) the API server refuses opted-in pods, and no others", async () => {
     await injecting.removeSettings();
     await eventually(
       async () => {
@@ -132,7 +132,7 @@ describe("without usable settings", () => {
   });
 });
 
-test("the policies fit the types of the API server", async () => {
+test("the policies pass the API server's type checking", async () => {
   const path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
   const all = admissionManifests("policy", { operatorNamespace: operatorIdentity.namespace });
   const refusing = all.filter(({ kind }) => kind === "ValidatingAdmissionPolicy");

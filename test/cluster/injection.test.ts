@@ -86,8 +86,8 @@ const laterContainer = {
   ],
 };
 
-describe("the policy, the webhook's patch and inject", () => {
-  test.each(podShapes)("make the same of $name", async ({ pod }) => {
+describe("the policy, the webhook and spillway inject", () => {
+  test.each(podShapes)("produce the same pod for $name", async ({ pod }) => {
     const byPolicy = await injecting.tryPod("labelled", pod);
     expect(isInjected(byPolicy)).toBe(true);
     const byInject = await injecting.tryPod("plain", injectedPod(pod, injectionSettings));
@@ -101,7 +101,7 @@ describe("the policy, the webhook's patch and inject", () => {
     expect(comparable(byWebhook)).toEqual(comparable(byPolicy));
   });
 
-  test("make the same by other settings", async () => {
+  test("produce the same pod with non-default settings", async () => {
     const settings = {
       ...injectionSettings,
       multicast: "false",
@@ -125,7 +125,7 @@ describe("the policy, the webhook's patch and inject", () => {
     await injecting.setSettings(injectionSettings);
   });
 
-  test("change nothing of a pod that has its sidecar", async () => {
+  test("do not change a pod that already has its sidecar", async () => {
     for (const { pod } of podShapes) {
       const once = injectedPod(pod, injectionSettings);
       const [again, before] = [
@@ -136,7 +136,7 @@ describe("the policy, the webhook's patch and inject", () => {
     }
   });
 
-  test.each(Object.entries(taken))("give a pod its %s back", async (_, take) => {
+  test.each(Object.entries(taken))("restore a pod's missing %s", async (_, take) => {
     const pod = JSON.parse(JSON.stringify(injectedPod(plainPod(), injectionSettings)));
     take(pod);
     const byPolicy = await injecting.tryPod("labelled", pod);
@@ -146,7 +146,7 @@ describe("the policy, the webhook's patch and inject", () => {
     expect(comparable(byPolicy)).toEqual(comparable(whole));
   });
 
-  test("give a container its parts that somebody else adds after them", async () => {
+  test("add variables and mounts to a container that a later policy adds", async () => {
     await injecting.cluster.admin.kubectl(["apply", "-f", "-"], laterContainer);
     await eventually(
       async () => {
@@ -187,7 +187,7 @@ describe("a pod with its sidecar", () => {
   };
   const one = { image: "localhost/app:1", securityContext };
 
-  test("is taken under Pod Security restricted", async () => {
+  test("is admitted under Pod Security restricted", async () => {
     for (const initCount of [0, 1, 2]) {
       const initContainers = Array.from({ length: initCount }, (_, index) => ({
         name: `init-${String(index)}`,
@@ -202,7 +202,7 @@ describe("a pod with its sidecar", () => {
     expect(await injecting.refusal("restricted", plainPod())).not.toContain("spillway-sidecar");
   });
 
-  test("is what a Job gets", async () => {
+  test("is created for a Job too", async () => {
     const { spec } = JSON.parse(JSON.stringify(plainPod({ restartPolicy: "Never" })));
     const jobs = "/apis/batch/v1/namespaces/labelled/jobs";
     await injecting.cluster.admin.api.create(jobs, {
@@ -220,7 +220,7 @@ describe("a pod with its sidecar", () => {
     expect(pod?.["spec"].initContainers[0].name).toBe("spillway-sidecar");
   });
 
-  test("holds no token of the application's account", async () => {
+  test("does not mount the application's service account token in the sidecar", async () => {
     const { spec } = await injecting.tryPod("labelled", plainPod());
     const [sidecar] = spec.initContainers;
     const mounts = JSON.stringify(sidecar.volumeMounts);
@@ -248,7 +248,7 @@ describe("spillway inject", () => {
     );
   }
 
-  test("takes the settings of the cluster", async () => {
+  test("uses the cluster's settings", async () => {
     const { code, stdout } = await eventually(async () => {
       const ended = await inject(plainPod());
       return ended.stdout.includes("17077") && ended;
@@ -268,7 +268,7 @@ describe("spillway inject", () => {
     expect(refused.stderr).toMatch(/^spillway: Pod app: .*hostNetwork/);
   });
 
-  test("says that there was no pod", async () => {
+  test("reports input that has no pods", async () => {
     const { code, stderr } = await inject({ apiVersion: "v1", kind: "Service" });
     expect({ code, stderr }).toEqual({
       code: 0,
@@ -276,7 +276,7 @@ describe("spillway inject", () => {
     });
   });
 
-  test("says where it looked for the settings", async () => {
+  test("reports where it looked for the settings", async () => {
     const { code, stderr } = await inject(plainPod(), ["--operator-namespace", "plain"]);
     expect(code).toBe(2);
     expect(stderr).toContain("there is no ConfigMap spillway-injection in namespace plain");

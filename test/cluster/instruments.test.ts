@@ -15,7 +15,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("with one seat most of many requests at once are refused with 429", async () => {
+test("an API server limited to one seat refuses concurrent requests with 429", async () => {
   // Not of system:masters: those are exempt from every limit.
   const user = await cluster.addUser("crowd");
   const role = ["create", "clusterrole", "crowd", "--verb=list", "--resource=configmaps"];
@@ -41,7 +41,7 @@ test("with one seat most of many requests at once are refused with 429", async (
   expect(statuses).toContain(429);
 });
 
-test("permissions that are never used are named, with wildcards and Secrets everywhere", async () => {
+test("the permission audit finds unused grants, wildcards and cluster-wide Secret access", async () => {
   const account = { namespace: "default", name: "operator" };
   await cluster.addServiceAccount("default", "operator");
   const rbac = "/apis/rbac.authorization.k8s.io/v1";

@@ -109,32 +109,36 @@ async function problemsOf(namespace: string, code: string): Promise<string[]> {
   }, patient).finally(() => opened.close());
 }
 
-test("a crash is reported with its number, and a hand-over is not", options, async () => {
-  const [leaves, stays] = await startProducers("crash", ["web-0", "web-1"]);
-  if (leaves === undefined || stays === undefined) expect.fail("no pods");
-  await addReported(leaves);
-  // As a deletion by force: the hand-over comes after the operator has closed the stream.
-  const headers = { prefer: "respond-async" };
-  await fetch(`${leaves.opsUrl}/v1/drain`, { method: "POST", headers });
-  await eventually(async () => {
-    const { text } = await socketCall(leaves.appSocket, { path: "/v1/demands/jobs" });
-    return (JSON.parse(text) as DemandView).successor?.items === 1;
-  }, patient);
-  await deletePod(cluster.admin.api, leaves.pod);
-  await leaves.process.stop(60_000);
-  await add(stays, 29);
-  const isReported = async () => (await statusOf("crash", "demands")).items?.ready === 30;
-  await eventually(isReported, patient);
-  await stays.process.kill();
-  await stays.start();
-  const told = [withFacts("jobs", "about 30", "web-1")];
-  expect(await warningsOf("crash", "ItemsLost")).toEqual(told);
-  expect(await problemsOf("crash", "ITEMS_LOST")).toEqual(told);
-  expect(await operator.metrics()).toContain('items_lost{namespace="crash",demand="jobs"} 30');
-});
+test(
+  "items lost in a crash are reported with their count; handed-over items are not",
+  options,
+  async () => {
+    const [leaves, stays] = await startProducers("crash", ["web-0", "web-1"]);
+    if (leaves === undefined || stays === undefined) expect.fail("no pods");
+    await addReported(leaves);
+    // As a deletion by force: the hand-over comes after the operator has closed the stream.
+    const headers = { prefer: "respond-async" };
+    await fetch(`${leaves.opsUrl}/v1/drain`, { method: "POST", headers });
+    await eventually(async () => {
+      const { text } = await socketCall(leaves.appSocket, { path: "/v1/demands/jobs" });
+      return (JSON.parse(text) as DemandView).successor?.items === 1;
+    }, patient);
+    await deletePod(cluster.admin.api, leaves.pod);
+    await leaves.process.stop(60_000);
+    await add(stays, 29);
+    const isReported = async () => (await statusOf("crash", "demands")).items?.ready === 30;
+    await eventually(isReported, patient);
+    await stays.process.kill();
+    await stays.start();
+    const told = [withFacts("jobs", "about 30", "web-1")];
+    expect(await warningsOf("crash", "ItemsLost")).toEqual(told);
+    expect(await problemsOf("crash", "ITEMS_LOST")).toEqual(told);
+    expect(await operator.metrics()).toContain('items_lost{namespace="crash",demand="jobs"} 30');
+  },
+);
 
 test(
-  "a Job that leaves items is reported, but no finished Job and no restart with Disk",
+  "ItemsLost is reported for a Job that leaves items, not a finished Job or a Disk restart",
   options,
   async () => {
     const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {
@@ -160,7 +164,7 @@ test(
   },
 );
 
-test("all relief pods are lost together, and the sessions are reported", options, async () => {
+test("SessionsLost is reported when all relief pods are lost at once", options, async () => {
   const namespace = "sessions";
   await cluster.addNamespace(namespace);
   const manifest = tierManifest((it) => {

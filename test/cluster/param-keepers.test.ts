@@ -28,7 +28,7 @@ const list = (): object => {
   return { apiVersion: "v1", kind: "List", items };
 };
 
-test("the settings are found again, as they are now", async () => {
+test("injection uses the new settings after an uninstall and a reinstall", async () => {
   await injecting.removeSettings();
   await injecting.cluster.admin.kubectl(["delete", "-f", "-"], list());
   await delay(policyTickMs);

@@ -121,7 +121,7 @@ test.each([
   expect(nodesOf(await scheduledTier(name))).toEqual(nodes);
 });
 
-test("a tier says where its pods run, what they reserve, and how their image is pulled", async () => {
+test("a tier sets its pods' placement, resource requests and image pull options", async () => {
   await cluster.admin.kubectl(["create", "priorityclass", "sessions", "--value=1000"]);
   const taints = [{ key: "pool", value: "sessions", effect: "NoSchedule" }];
   const pooled = { metadata: { labels: { pool: "sessions" } }, spec: { taints } };
@@ -145,7 +145,7 @@ test("a tier says where its pods run, what they reserve, and how their image is 
   expect(await sharedNodes(cluster.admin, "pooled")).toEqual([]);
 });
 
-test("status and check say when relief pods share a node and need not", async () => {
+test("status and check report relief pods that share a node while another is free", async () => {
   const { admin } = cluster;
   const tainted = { spec: { taints: [{ key: "gpu", effect: "NoSchedule" }] } };
   await patchNodes({}, { spec: { taints: null, unschedulable: true } }, tainted);
@@ -170,7 +170,7 @@ test("status and check say when relief pods share a node and need not", async ()
   expect(await sharedNodes(admin, "crowded")).toEqual([]);
 });
 
-test("a user who may not list nodes is told of a free node that runs another pod", async () => {
+test("a user who may not list nodes learns of a free node from the pods that run on it", async () => {
   const { admin } = cluster;
   const readable = ["pods", ...resourcePlurals].join(",");
   const place = ["-n", "crowded"];

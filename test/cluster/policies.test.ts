@@ -70,7 +70,7 @@ describe("a Capability with scale", () => {
   const apply = async (user: User, manifest: Json) =>
     await user.tryKubectl(["apply", "--server-side", "-f", "-"], manifest);
 
-  test("is refused to an author who may not scale the target, and not to one who may", async () => {
+  test("is admitted only if its author may scale the target", async () => {
     const ann = await cluster.addUser("ann");
     const bea = await cluster.addUser("bea");
     // A policy takes a moment until it is in force.
@@ -92,7 +92,7 @@ describe("a Capability with scale", () => {
     expect(refused.stderr.endsWith(saying(deputyRefusals.otherKind)), refused.stderr).toBe(true);
   });
 
-  test("that somebody else made can be labelled and not changed", async () => {
+  test("can be labelled but not changed by a user who may not scale the target", async () => {
     const ann = await cluster.addUser("ann");
     const object = ["cap", "thumbnailer", "-n", namespace];
     await ann.kubectl(["label", ...object, "team=images"]);
@@ -101,7 +101,7 @@ describe("a Capability with scale", () => {
     expect(stderr.endsWith(saying(deputyRefusals.changed)), stderr).toBe(true);
   });
 
-  test("needs no right of its author once scale is taken out", async () => {
+  test("needs no scale permission once scale is removed", async () => {
     const ann = await cluster.addUser("ann");
     const plain = scalingCapability((it) => {
       it.metadata.name = "plain";
@@ -111,7 +111,7 @@ describe("a Capability with scale", () => {
   });
 });
 
-describe("of a pod the operator may change", () => {
+describe("the operator's patch of a pod", () => {
   const pod = `/api/v1/namespaces/${namespace}/pods/worker-0`;
   let operator: User;
 
@@ -127,18 +127,18 @@ describe("of a pod the operator may change", () => {
     metadata: { annotations: { [deletionCost]: value } },
   });
 
-  test("the cost of its removal, and nothing at all", async () => {
+  test("may set the deletion cost, or be empty", async () => {
     expect(await patch(cost("-1000"))).toBe("");
     expect(await patch({})).toBe("");
   });
 
-  test("not its status, by its role", async () => {
+  test("is refused for the status by RBAC", async () => {
     const answer = await patch({ status: { phase: "Failed" } }, `${pod}/status`);
     expect(answer).toMatch(/403.*cannot patch resource/s);
     await allowOperator(namespace, "pods/status", ["patch"]);
   });
 
-  test.each(podRefusals)("not $name", async ({ body, subresource, says }) => {
+  test.each(podRefusals)("is refused for $name", async ({ body, subresource, says }) => {
     const path = subresource === undefined ? pod : `${pod}/${subresource}`;
     // A policy takes a moment until it is in force, as a role does.
     await eventually(
@@ -153,12 +153,12 @@ describe("of a pod the operator may change", () => {
     );
   });
 
-  test("the cost, taken out again", async () => {
+  test("may remove the deletion cost", async () => {
     expect(await patch(cost(null))).toBe("");
   });
 });
 
-describe("of the ConfigMap that injection reads the operator may write", () => {
+describe("the operator's write to the injection ConfigMap", () => {
   const namespaced = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`;
   const path = `${namespaced}/spillway-injection`;
   let operator: User;
@@ -173,7 +173,7 @@ describe("of the ConfigMap that injection reads the operator may write", () => {
       operator.api.apply(`${namespaced}/${name}`, configMap(data, name), "spillway-trust"),
     );
 
-  test("what it keeps there, also where it was changed by others", async () => {
+  test("may set its own keys, even after another client changed them", async () => {
     const kept = { trustBundle: "PEM", operatorVersion: "1" };
     expect(await apply("spillway-injection", kept)).toBe("");
     await cluster.admin.api.merge(path, { data: { trustBundle: "other", image: "mine:2" } });
@@ -182,7 +182,7 @@ describe("of the ConfigMap that injection reads the operator may write", () => {
     expect(data).toEqual({ image: "mine:2", ...kept });
   });
 
-  test.each(configMapRefusals)("not $name", async ({ body, says }) => {
+  test.each(configMapRefusals)("is refused for $name", async ({ body, says }) => {
     // A policy takes a moment until it is in force.
     await eventually(
       async () => {
@@ -196,7 +196,7 @@ describe("of the ConfigMap that injection reads the operator may write", () => {
     );
   });
 
-  test("not more than that either where it is missing", async () => {
+  test("may create a missing ConfigMap with its own keys only", async () => {
     await cluster.admin.api.delete(path);
     expect(
       await apply("spillway-injection", { trustBundle: "PEM", image: "evil/any:1" }),
@@ -204,7 +204,7 @@ describe("of the ConfigMap that injection reads the operator may write", () => {
     expect(await apply("spillway-injection", { trustBundle: "PEM" })).toBe("");
   });
 
-  test("and nothing of another one, had its role allowed it", async () => {
+  test("is refused for other ConfigMaps, even if RBAC allows it", async () => {
     await allowOperator(operatorIdentity.namespace, "configmaps", ["create", "patch", "get"]);
     const trust = "spillway-trust-bundle";
     await eventually(async () => (await apply(trust, { trustBundle: "PEM" })) === "");
@@ -213,7 +213,7 @@ describe("of the ConfigMap that injection reads the operator may write", () => {
   });
 });
 
-describe("of Secrets the operator may not make", () => {
+describe("the operator may not create a Secret with", () => {
   const path = `/api/v1/namespaces/${operatorIdentity.namespace}/secrets`;
 
   test.each(secretRefusals)("$name", async ({ secret, says }) => {
@@ -260,11 +260,11 @@ describe("the operator may scale", () => {
     return await said(operator.api.merge(path, { spec: { replicas: 3 } }));
   };
 
-  test("a Deployment of a namespace that is neither the cluster's nor its own", async () => {
+  test("a Deployment outside the system namespaces and its own", async () => {
     expect(await scale(namespace)).toBe("");
   });
 
-  test.each(unscaledNamespaces)("none in %s", async (place) => {
+  test.each(unscaledNamespaces)("no Deployment in %s", async (place) => {
     const { says } = scaleRefusal(place);
     await eventually(
       async () => {
@@ -278,7 +278,7 @@ describe("the operator may scale", () => {
   });
 });
 
-describe("of StatefulSets the operator may make", () => {
+describe("the operator's write of a StatefulSet", () => {
   const sets = `/apis/apps/v1/namespaces/${namespace}/statefulsets`;
   let operator: User;
   let uid: string;
@@ -312,7 +312,7 @@ describe("of StatefulSets the operator may make", () => {
     return structuredClone(set) as Json;
   };
 
-  test("those that keep the sessions of a tier", async () => {
+  test("is admitted for a tier's relief pods", async () => {
     const [, budget] = reliefObjects({ namespace, name: "good", uid, ...room }, injectionSettings);
     const budgets = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`;
     const free = { ...budget, metadata: { name: "free" } };
@@ -332,7 +332,7 @@ describe("of StatefulSets the operator may make", () => {
     );
   });
 
-  test.each(reliefRefusals)("not with $name", async ({ change, says }) => {
+  test.each(reliefRefusals)("is refused for $name", async ({ change, says }) => {
     const changed = setOf("bad");
     change(changed);
     const denied = `${deniedBy(refusingPolicies.reliefs)}${says}`;
@@ -344,7 +344,7 @@ describe("of StatefulSets the operator may make", () => {
     { name: "memory", memory: "1024Mi" },
     { name: "disk", storage: "1024Mi" },
     { name: "valkey".repeat(10), isExternal: true },
-  ])("a new version, which keeps what people added: $name", async (kind) => {
+  ])("may update it, and keeps fields that users added: $name", async (kind) => {
     const tier = { namespace, uid, ...room, ...kind };
     const name = reliefSetName(tier);
     const path = `${sets}/${name}`;
@@ -380,7 +380,7 @@ describe("of StatefulSets the operator may make", () => {
     );
   });
 
-  test("and nothing of one that somebody else made", async () => {
+  test("is refused if another user created the StatefulSet", async () => {
     const own = setOf("mine");
     delete own.metadata.labels;
     await cluster.admin.api.create(sets, own);
@@ -389,7 +389,7 @@ describe("of StatefulSets the operator may make", () => {
     expect(await said(operator.api.merge(path, marks))).toContain(refusingPolicies.reliefs);
   });
 
-  test("and none while the settings are missing, which refuses nothing of other users", async () => {
+  test("is refused while the settings are missing; other users are not affected", async () => {
     const maps = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`;
     await cluster.admin.api.delete(`${maps}/spillway-injection`);
     const tryAs = ({ api }: User, set: Json) => said(api.create(`${sets}?dryRun=All`, set));
@@ -408,7 +408,7 @@ describe("of StatefulSets the operator may make", () => {
   });
 });
 
-test("without the webhook the operator may change nothing that admission is made of", async () => {
+test("the operator may not change any admission configuration in policy mode", async () => {
   const { user } = await createOperatorPod(cluster, "spillway-operator-3");
   const kinds = [
     "mutatingwebhookconfigurations",

@@ -26,7 +26,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("the next operator leads without waiting, and is ready when pods can be made", async () => {
+test("after a reinstall, the new operator leads at once and is ready with a trust bundle", async () => {
   const [before] = operators;
   const items = installation(operatorIdentity);
   const list = { apiVersion: "v1", kind: "List", items };

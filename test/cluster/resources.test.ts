@@ -44,8 +44,8 @@ const ready = {
   message: "",
 };
 
-describe("definitions", () => {
-  test("are established, structural, and wholly accepted", async () => {
+describe("the CRDs", () => {
+  test("are established, structural and fully accepted", async () => {
     const definitions = await cluster.admin.api.list(crdsPath);
     expect(definitions.map(({ metadata }) => metadata.name)).toEqual([
       "capabilities.spillway.dev",
@@ -63,7 +63,7 @@ describe("definitions", () => {
     }
   });
 
-  test("are kept as they were made, so that a drift can be seen", async () => {
+  test("are stored as generated, so that drift can be detected", async () => {
     for (const kind of definedKinds) {
       const { metadata, spec } = customResourceDefinition(kind);
       const kept = await cluster.admin.api.get(`${crdsPath}/${metadata.name}`);
@@ -79,7 +79,7 @@ describe("definitions", () => {
     expect((await cluster.admin.api.get(path)).metadata).toEqual(before.metadata);
   });
 
-  test("explain every field to kubectl", async () => {
+  test("document every field for kubectl explain", async () => {
     // What a server has is told a moment after it is there.
     const text = await eventually(
       async () => await cluster.admin.kubectl(["explain", "dmd.spec", "--recursive"]),
@@ -92,7 +92,7 @@ describe("definitions", () => {
 });
 
 describe("manifests", () => {
-  test("of the example are accepted as they are, strictly", async () => {
+  test("of the example pass strict validation unchanged", async () => {
     const said = await cluster.admin.kubectl([
       "apply",
       "--dry-run=server",
@@ -129,7 +129,7 @@ describe("manifests", () => {
     expect(generation).toBe(first.metadata.generation);
   });
 
-  test.each(["request", "response"])("keep the %s that they were made with", async (field) => {
+  test.each(["request", "response"])("cannot change their contract's %s", async (field) => {
     const name = `fixed-${field}`;
     await cluster.admin.api.create(demandsPath, demand(name));
     const change = { spec: { contract: { [field]: "images.v1.Other" } } };
@@ -159,7 +159,7 @@ describe("manifests", () => {
     await api.merge(`${demandsPath}/stays-own`, queue("Disk"));
   });
 
-  test("keep the kind of their contract, and the name of a JSON contract", async () => {
+  test("cannot change their contract's kind, or the name of a JSON contract", async () => {
     const { api } = cluster.admin;
     const typed = demand("stays-typed");
     const untyped = demand("stays-json");
@@ -192,7 +192,7 @@ describe("manifests", () => {
     ).rejects.toThrow("cannot be added or removed later");
   });
 
-  test("of a SessionTier with `relief` keep their hash seed", async () => {
+  test("of a SessionTier with `relief` cannot change their hash seed", async () => {
     const tiers = "/apis/spillway.dev/v1alpha1/namespaces/default/sessiontiers";
     const change = async (name: string, first: object, table: object) => {
       const tier = tierManifest((it) => Object.assign(it.spec, first));
@@ -208,7 +208,7 @@ describe("manifests", () => {
     await change("unshared-seed", { table: seed }, other);
   });
 
-  test("are found by short name, category and the fields that routes are made of", async () => {
+  test("can be listed by short name, category and the fields of their route", async () => {
     await cluster.admin.kubectl(["apply", ...exampleFiles]);
     const names = async (...args: string[]): Promise<string> =>
       (await cluster.admin.kubectl(["get", "-o", "name", ...args])).trim();
@@ -267,7 +267,7 @@ describe("a status", () => {
     expect(wide).toContain("REQUEST");
   });
 
-  test("with conditions of one type twice, a strange word or a negative count is refused", async () => {
+  test("with a duplicate condition type, an invalid value or a negative count is refused", async () => {
     await cluster.admin.api.create(demandsPath, demand("odd"));
     const write = async (part: object): Promise<ApiObject> =>
       await cluster.admin.api.merge(`${demandsPath}/odd/status`, { status: part });
@@ -298,7 +298,7 @@ describe("a status", () => {
     expect(row?.slice(0, -1)).toEqual(shown.split(" "));
   });
 
-  test("of a Capability takes all that the operator says of it", async () => {
+  test("of a Capability stores every field that the operator writes", async () => {
     const whole = {
       observedGeneration: 1,
       selectedPods: 3,
@@ -332,8 +332,8 @@ async function tableOf(...args: string[]): Promise<string[][]> {
     .map((line) => line.split(/\s+/));
 }
 
-describe("an object that is older than a rule", () => {
-  test("keeps working: other fields change, the field itself only into the new bounds", async () => {
+describe("an object created before a stricter validation rule", () => {
+  test("can still be updated, but the affected field only to a valid value", async () => {
     const path = `${demandsPath}/old`;
     await cluster.admin.api.create(
       demandsPath,

@@ -78,8 +78,8 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-describe("the client", () => {
-  it("creates, reads, changes and deletes, and says by code what it was refused", async () => {
+describe("the Kubernetes client", () => {
+  it("creates, reads, updates and deletes, and reports refusals by code", async () => {
     const created = await client.create(configMaps, configMap("verbs", "red"));
     const place = { namespace, name: "verbs" };
     const again = client.create(configMaps, configMap("verbs", "red"));
@@ -97,7 +97,7 @@ describe("the client", () => {
     await expect(invalid).rejects.toMatchObject({ code: "INVALID", status: 422 });
   });
 
-  it("applies under a manager's name: what the manager leaves out is given up", async () => {
+  it("uses server-side apply: fields that a manager omits are removed", async () => {
     const first = { metadata: { namespace, name: "applied" }, data: { a: "1", b: "2" } };
     await client.apply<ConfigMap>(configMaps, first, { fieldManager: "one" });
     const other = { metadata: { namespace, name: "applied" }, data: { c: "3" } };
@@ -110,7 +110,7 @@ describe("the client", () => {
     await expect(polite).rejects.toMatchObject({ code: "CONFLICT" });
   });
 
-  it("works with a service account's files, and is told what it may not do", async () => {
+  it("authenticates with service account files, and reports forbidden requests", async () => {
     const folder = join(cluster.folder, "service-account");
     mkdirSync(folder);
     const { token } = await client
@@ -138,7 +138,7 @@ describe("the client", () => {
 describe.each([{ streamedList: true }, { streamedList: false, pageSize: 7 }])(
   "the cache ($streamedList)",
   (options) => {
-    it("holds what is there, and follows what comes, changes and goes", async () => {
+    it("holds existing objects, and follows additions, updates and deletions", async () => {
       for (let at = 0; at < 20; at++) await paint(`follow-${at}`, at % 2 === 0 ? "red" : "blue");
       const cache = cacheOf(options);
       const seen: string[] = [];
@@ -161,7 +161,7 @@ describe.each([{ streamedList: true }, { streamedList: false, pageSize: 7 }])(
   },
 );
 
-describe("the cache when the API server is away", () => {
+describe("the cache after an API server outage", () => {
   it("lists again when its version was compacted, and misses no deletion", async () => {
     await paint("kept", "red");
     await paint("gone", "red");
@@ -184,7 +184,7 @@ describe("the cache when the API server is away", () => {
 });
 
 describe("a controller over a cache", () => {
-  it("brings the world to what the objects say, and writes nothing once it is so", async () => {
+  it("reconciles the cluster to the desired state, then stops writing", async () => {
     const cache = cacheOf();
     let writes = 0;
     const controller = new Controller(
@@ -242,7 +242,7 @@ describe("leader election", () => {
     return { election, told };
   }
 
-  it("lets one lead; another follows at once when the lease is given back", async () => {
+  it("elects one leader, and another takes over at once when the Lease is released", async () => {
     const one = candidate("one:1");
     const two = candidate("two:2");
     one.election.start();
@@ -260,7 +260,7 @@ describe("leader election", () => {
     await two.election.release();
   });
 
-  it("refuses the writes of who does not lead", async () => {
+  it("refuses writes from a candidate that is not the leader", async () => {
     const { election } = candidate("three:3");
     const guarded = client.guardedBy(election.isLeader);
     const refused = guarded.create(configMaps, configMap("guarded", "red"));

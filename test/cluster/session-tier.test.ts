@@ -77,13 +77,13 @@ function call(rest: Omit<SocketCall, "path"> = {}, tier = "carts"): Promise<Sock
   return socketCall(sidecar.appSocket, { ...rest, path: `/v1/tiers/${tier}/sessions/ann` });
 }
 
-test("it is accepted, and waits for pods", async () => {
+test("a new SessionTier is accepted and waits for pods", async () => {
   await apply("carts");
   expect(await reason("carts", "Accepted", "Valid")).toBe("The spec is valid.");
   await reason("carts", "Ready", "NoPods");
 });
 
-test("a selected pod has the table, and the status tells what is in it", async () => {
+test("a selected pod gets the table, and the status counts its sessions", async () => {
   const pod = await createPod(cluster.admin.api, {
     namespace,
     name: "web-0",
@@ -104,7 +104,7 @@ test("a selected pod has the table, and the status tells what is in it", async (
   process.stdout.write(await cluster.admin.kubectl(["get", "tier", "-n", namespace]));
 });
 
-test("a table that no pod has room for says so, with both sizes and the annotation", async () => {
+test("a table too large for its pod is reported with both sizes and the annotation", async () => {
   await apply("large", (it) => (it.spec.table = huge));
   const message = await reason("large", "Degraded", "VolumeTooSmall");
   expect(message).toMatch(/ in pod web-0: the table needs [\d.]+ MiB .* [\d.]+ MiB are free/);
@@ -112,7 +112,7 @@ test("a table that no pod has room for says so, with both sizes and the annotati
   await reason("large", "Ready", "VolumeTooSmall");
 });
 
-test("a tier that grows beyond its pods goes on as it was, and is told", async () => {
+test("a tier resized beyond its pods' volume keeps its old table and reports Degraded", async () => {
   await apply("carts", (it) => (it.spec.table = huge));
   expect(await reason("carts", "Degraded", "VolumeTooSmall")).toContain("pod web-0");
   expect((await call()).text).toBe("a cart");
@@ -121,7 +121,7 @@ test("a tier that grows beyond its pods goes on as it was, and is told", async (
   expect((await call()).text).toBe("a cart");
 });
 
-test("a tier that is deleted is gone from its pods, the others are not", async () => {
+test("a deleted tier is removed from its pods, and other tiers remain", async () => {
   await cluster.admin.api.delete(`${tiers}/large`);
   await eventually(async () => (await call({}, "large")).text.includes("UNKNOWN_TIER"), {
     what: "the end of the tier",
@@ -164,7 +164,7 @@ describe("a tier with relay", () => {
     await hasStatus({ relays: 2, readyRelays: 1 });
   });
 
-  test("is scaled by kubectl scale, and shows autoscalers its pods", async () => {
+  test("is scaled by kubectl scale, and exposes its pod selector to autoscalers", async () => {
     await kubectl("scale", "tier/shared", "--replicas=3");
     await hasStatus({ relays: 3 });
     expect(await cluster.admin.api.get(`${tiers}/shared/scale`)).toMatchObject({

@@ -133,7 +133,7 @@ test("kubectl apply of the example is accepted, and Ready waits for pods", async
   expect(await condition("demands", "Ready")).toMatchObject({ status: "False", reason: "NoPods" });
 });
 
-test("Ready follows when sidecars with the pods' tokens have what selects them", async () => {
+test("resources become Ready once the sidecars of their pods have received them", async () => {
   const port = await reservePort();
   webUrl = `http://127.0.0.1:${port}/thumbnails?width=128`;
   web = await startApp("web-0", "web", { PORT: String(port) });
@@ -187,7 +187,7 @@ test("what kubectl apply changed is served within a second", async () => {
   expect(tookMs).toBeLessThan(1_000);
 });
 
-test("a new leader serves what kubectl apply changes within a second, items flow meanwhile", async () => {
+test("a new leader serves applied changes within a second, and items keep flowing", async () => {
   const leader = await leaderOf(operators);
   await leader.stop();
   const startedMs = performance.now();
@@ -203,7 +203,7 @@ test("a new leader serves what kubectl apply changes within a second, items flow
   expect(await condition("demands", "Ready")).toMatchObject({ status: "True" });
 });
 
-test("a sidecar that is started again while no operator is there works as before", async () => {
+test("a sidecar that restarts while no operator runs works as before", async () => {
   for (const it of operators) await it.kill();
   const [worker] = workers;
   if (worker === undefined) throw new Error("no worker");
@@ -222,7 +222,7 @@ test("a sidecar that is started again while no operator is there works as before
   tell(`the change made after that is served after ${await changeAndServe(2)} ms`);
 });
 
-test("Ready is False when the last sidecar is killed, of providers and then of queues", async () => {
+test("Ready becomes False when the last provider or the last queue sidecar is killed", async () => {
   await become("demands", "Ready", "True");
   for (const it of workers) await it.process.kill();
   tell(`Ready False ${await become("demands", "Ready", "False")} ms after the last provider`);

@@ -126,7 +126,7 @@ async function refusal(asked: Promise<unknown>): Promise<string> {
   );
 }
 
-test("without usable settings opted-in pods are refused in words, others are created", async () => {
+test("without usable settings, opted-in pods are refused with a reason; others are created", async () => {
   await eventually(
     async () => {
       expect(await refusal(tryPod("labelled"))).toMatch(
@@ -139,7 +139,7 @@ test("without usable settings opted-in pods are refused in words, others are cre
   expect(isInjected(await tryPod("plain"))).toBe(false);
 });
 
-test("with settings opted-in pods get what the template says, and no others", async () => {
+test("the webhook injects the sidecar template into opted-in pods only", async () => {
   await setSettings(chartSettings);
   await eventually(async () => isInjected(await tryPod("labelled")), {
     intervalMs: 200,
@@ -162,7 +162,7 @@ test("with settings opted-in pods get what the template says, and no others", as
   expect(await refusal(tryPod("labelled", unknown))).toContain("Write spillway.dev/shm-size.");
 });
 
-test("it adds a few milliseconds to a pod's creation", async () => {
+test("the webhook adds a few milliseconds to a pod's creation", async () => {
   // Far above what is seen: machines differ.
   expect(await creationCost("webhook", tryPod)).toBeLessThan(50);
 });
@@ -221,7 +221,7 @@ async function authorities(): Promise<{ readonly current: string; readonly all: 
   };
 }
 
-test("another authority signs while pods are created: none is refused", {
+test("no pod is refused during a CA rotation", {
   timeout: 300_000,
 }, async () => {
   const before = await authorities();
@@ -247,7 +247,7 @@ test("another authority signs while pods are created: none is refused", {
   }
 });
 
-test("a replica ends in order while pods are created: none is refused", async () => {
+test("no pod is refused while a webhook replica shuts down gracefully", async () => {
   const [first] = operators;
   service.forwardTo(
     ports.slice(1).map((port) => `127.0.0.1:${port}`),
@@ -258,7 +258,7 @@ test("a replica ends in order while pods are created: none is refused", async ()
   expect(stream.failures).toEqual([]);
 });
 
-test("with no replica left opted-in pods are refused, others are created", async () => {
+test("with no webhook replica left, opted-in pods are refused and others are created", async () => {
   for (const it of operators) await it.stop();
   expect(await refusal(tryPod("labelled"))).toMatch(/failed calling webhook "namespace\.inject\./);
   expect(isInjected(await tryPod("plain"))).toBe(false);
@@ -266,7 +266,7 @@ test("with no replica left opted-in pods are refused, others are created", async
   expect(await refusal(tryPod("plain", asks))).toMatch(/failed calling webhook "pod\.inject\./);
 });
 
-test("of what the webhook is granted nothing was left unused, and nothing was refused", async () => {
+test("the operator uses all its webhook permissions, and no request is forbidden", async () => {
   const account = { ...operatorIdentity, name: operatorIdentity.serviceAccount };
   const granted = await grantedTo(cluster.admin.api, account);
   const events = cluster.audit.read(({ user }) => user.username === operatorUser);

@@ -69,7 +69,7 @@ describe.each([
       { gone: "revoked by its user", compareAndSet },
       { gone: "revoked by its id", compareAndSet },
     ]),
-  )("do not come back by a request that was under way: %o", async ({ gone, compareAndSet }) => {
+  )("are not resurrected by a request in flight: %o", async ({ gone, compareAndSet }) => {
     const [writes, reads] = [new Held(), new Held()];
     const more: Routes = {
       "/writes": async (session) => {
@@ -90,7 +90,7 @@ describe.each([
     expect(await sessions.get(id)).toBeUndefined();
   });
 
-  test("lose no change to a request that only reads, though it saves", async () => {
+  test("lose no change when a concurrent request saves without modifying them", async () => {
     const held = new Held();
     const { get } = await signedIn({
       "/reads": async (session) => {
@@ -110,7 +110,7 @@ describe.each([
   test.each([
     [false, "saved", { user: "ann", color: "red" }],
     [true, "SESSION_CONFLICT", { user: "ann", note: "first" }],
-  ])("changed by two at once: compareAndSet %s", async (compareAndSet, said, left) => {
+  ])("handle two concurrent changes with compareAndSet %s", async (compareAndSet, said, left) => {
     const held = new Held();
     const slowly: Routes[string] = async (session) => {
       session.data.color = "red";
@@ -133,7 +133,7 @@ describe.each([
     expect(await get("/me")).toEqual(left);
   });
 
-  test("may be saved again and again by one request, also without waiting", async () => {
+  test("can be saved repeatedly by one request, even without awaiting each save", async () => {
     const more: Routes = {
       "/often": async (session) => {
         session.data.note = "1";
@@ -148,7 +148,7 @@ describe.each([
     expect(await get("/me")).toEqual({ user: "ann", note: "3" });
   });
 
-  test("saved by hundreds of requests at once: the last one wins, and none is refused", async () => {
+  test("can be saved by 150 concurrent requests, and none is refused", async () => {
     const [arrived, mayGoOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     let waiting = 0;
     const { get } = await signedIn({
@@ -167,7 +167,7 @@ describe.each([
     expect(await get("/me")).toEqual({ user: "ann", note: "one of many" });
   });
 
-  test("end by the date that a program gives their cookie", async () => {
+  test("expire at the date that the program sets on their cookie", async () => {
     const { sessions, id, get } = await signedIn({
       "/longer": ({ data }) => void (data.cookie.expires = new Date(Date.now() + 30 * minuteMs)),
       "/ended": ({ data }) => void (data.cookie.expires = new Date(0)),
@@ -178,7 +178,7 @@ describe.each([
     await eventually(async () => (await sessions.get(id)) === undefined);
   });
 
-  test("are written under a new id with what a program copies from the old one", async () => {
+  test("keep the data that the program copies over when their id is regenerated", async () => {
     const { get } = await signedIn({
       "/again": async (session) => {
         const members = Object.entries(session.data).filter(([name]) => name !== "cookie");
@@ -190,7 +190,7 @@ describe.each([
     expect(await get("/me")).toEqual({ user: "ann" });
   });
 
-  test("are gone once they were renewed, also one that the same request saved", async () => {
+  test("are deleted under the old id on regeneration, even if just saved", async () => {
     const { sessions, id, get } = await signedIn({
       "/twice": async (session) => {
         await session.renew();
@@ -205,7 +205,7 @@ describe.each([
     expect([await sessions.get(id), await sessions.get(saved)]).toEqual([undefined, undefined]);
   });
 
-  test("get an id of their own where the cookie's session has ended: nobody can plant one", async () => {
+  test("get a new id if the cookie names a deleted session (no session fixation)", async () => {
     const { id, get } = await signedIn({
       "/note": (session) => {
         session.data.note = "new";
@@ -217,7 +217,7 @@ describe.each([
     expect(await get("/me")).toEqual({ note: "new" });
   });
 
-  test("live as long as their cookie, from each request on", async () => {
+  test("have their TTL reset to the cookie's lifetime by each request", async () => {
     const { sessions, id, get } = await signedIn();
     const life = async () => ((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs;
     expect(await life()).toBeCloseTo(1, 0);
@@ -226,7 +226,7 @@ describe.each([
     expect(await life()).toBeCloseTo(1, 0);
   });
 
-  test("live on after a request that took longer than they live without one", async () => {
+  test("survive a request that takes longer than their TTL", async () => {
     const { sessions, id, get } = await signedIn({
       "/long": async (session) => {
         // As others do meanwhile.
@@ -244,12 +244,12 @@ describe.each([
     expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(1, 0);
   });
 
-  test("live as long as the manager says when their cookie does not", async () => {
+  test("use the manager's TTL if their cookie has no lifetime", async () => {
     const { sessions, id } = await signedIn({}, { maxAge: undefined });
     expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(5, 0);
   });
 
-  test("are not over when they were only touched since they were written", async () => {
+  test("do not expire by a stale cookie date stored in their data", async () => {
     const { sessions, id, get } = await signedIn({
       "/end": ({ data }) => data.cookie.expires,
     });
@@ -259,7 +259,7 @@ describe.each([
     expect(Date.parse(String(await get("/end")))).toBeGreaterThan(Date.now());
   });
 
-  test("keep the life that a request gives their cookie, though it changes nothing else", async () => {
+  test("take a new cookie lifetime even if the request changes nothing else", async () => {
     const { sessions, id, get } = await signedIn({
       "/remember-me": ({ data }) => void (data.cookie.maxAge = 30 * minuteMs),
     });
@@ -268,7 +268,7 @@ describe.each([
     expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(30, 0);
   });
 
-  test("tell of a save that the table refuses", async () => {
+  test("report an error for a save that the table refuses", async () => {
     const { get } = await signedIn({
       "/large": async (session) => {
         session.data.note = "x".repeat(2_000);
@@ -282,7 +282,7 @@ describe.each([
   });
 });
 
-test("a renewed session that got its old id back is refused, with what to do", async () => {
+test("a regenerated session that gets its old id back is refused with advice", async () => {
   const url = await startFastify(
     { sessions: opened() },
     {

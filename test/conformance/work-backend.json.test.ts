@@ -57,7 +57,7 @@ describe.each(["sidecar", "embedded"] as const)(
 );
 
 test.each([{ json: "letter" }, { request: Text, response: Text }])(
-  "a program with another contract than its manifest is told both (%#)",
+  "a program whose contract differs from its manifest gets an error naming both (%#)",
   async (contract) => {
     const host = await hostOf("sidecar");
     const capability = new Capability({ ...contract, name: "mail" }, () => ({}), host);

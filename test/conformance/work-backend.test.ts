@@ -63,7 +63,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     return made;
   }
 
-  test("gets the result of its item, and who made it", async () => {
+  test("gets its item's result and the name of the provider", async () => {
     capability(({ value }) => ({ value: `${value}!` }));
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({
@@ -74,7 +74,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
   });
 
-  test("carries empty messages and large ones", async () => {
+  test("sends and receives empty and large messages", async () => {
     capability((item) => item);
     const queue = demand();
     const large = "x".repeat(12 * 2 ** 20);
@@ -115,7 +115,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
   });
 
-  test("gets an error cut to its bounds, whatever was thrown", async () => {
+  test("gets errors truncated to their size limits", async () => {
     const message = `${"m".repeat(4_095)}😀`;
     capability((_item, { attempt }) => {
       const details = "d".repeat(20_000);
@@ -138,7 +138,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(outcome.kind === "error" && outcome.error.message).toHaveLength(4_096);
   });
 
-  test("sees a failed attempt tried again", async () => {
+  test("sees a failed attempt retried", async () => {
     capability((item, { attempt }) => {
       if (attempt < 3) throw new RetryableError("NOT_YET", "Again.");
       return item;
@@ -147,7 +147,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(await outcome).toMatchObject({ kind: "result" });
   });
 
-  test("hands the options of an item over", async () => {
+  test("passes an item's options to the queue", async () => {
     const options = {
       priority: 9,
       delayMs: 10,
@@ -160,7 +160,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(node.optionsOf(ticket)).toMatchObject(options);
   });
 
-  test("gives the function what remains of the deadline, and the trace", async () => {
+  test("passes the remaining deadline and the trace context to the function", async () => {
     const seen: unknown[] = [];
     capability((item, { deadlineMs, traceparent, ticket }) => {
       seen.push({ deadlineMs, traceparent, ticket });
@@ -172,7 +172,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(seen).toEqual([{ deadlineMs: 60_000, traceparent, ticket: await ticket.id }]);
   });
 
-  test("shows with its item how far it is; a long text is cut and ends no work", async () => {
+  test("reports progress by heartbeat; long text is truncated and does not abort the work", async () => {
     const goOn = Promise.withResolvers<void>();
     const said = Promise.withResolvers<void>();
     let aborted = false;
@@ -235,7 +235,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(node.settled.map(({ verb }) => verb.kind)).toEqual(["release", "complete"]);
   });
 
-  test("gets the outcome of an item that another object added with the same key", async () => {
+  test("gets the outcome of an item that another Demand object added with the same key", async () => {
     const options = { idempotencyKey: "order-1" };
     const first = demand().addWorkItem({ value: "a" }, options);
     const firstId = await first.id;
@@ -252,13 +252,13 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(await third.outcome).toMatchObject({ kind: "result" });
   });
 
-  test("is refused what the queue refuses, with the queue's code", async () => {
+  test("gets the queue's error code when the queue refuses an item", async () => {
     node.maxItems = 0;
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({ run: 0, system: { code: "QUEUE_FULL" } });
   });
 
-  test("goes on pulling after its pulls were refused for a while", async () => {
+  test("resumes pulling after its pulls were refused for a while", async () => {
     const pull = node.pull.bind(node);
     let refusals = 0;
     node.pull = async (...args) => {
@@ -271,7 +271,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(refusals).toBe(3);
   });
 
-  test("that closes a Capability gives its item back unharmed", async () => {
+  test("releases its item without using an attempt when it closes a Capability", async () => {
     const begun = Promise.withResolvers<void>();
     const never = capability(() => {
       begun.resolve();

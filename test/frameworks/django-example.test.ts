@@ -36,7 +36,7 @@ async function press(browser: Visitor, site: Site, button: string, name = ""): P
   expect(status, up.output()).toBe(302);
 }
 
-test("both replicas know a user, also after a kill, until she signs out everywhere", async () => {
+test("a user stays signed in at both replicas through a kill, until signing out everywhere", async () => {
   const { programs } = up.status();
   const siteOf = (replica: number): Site => {
     const port = programs.find((it) => it.name === "shop" && it.replica === replica)?.port;

@@ -79,7 +79,7 @@ describe.each(frameworks.map((it) => [it.name, it] as const))("%s", (_name, fram
     if (task.result?.state === "fail") process.stderr.write(shop.output());
   });
 
-  test("a sign-in gives the session a new id, and the old id signs nobody in", async () => {
+  test("a sign-in gives the session a new id, and the old id is no longer valid", async () => {
     const browser = new Visitor();
     await browser.get(first, "/form");
     const before = browser.copy();
@@ -124,7 +124,7 @@ function testLocks(): void {
 }
 
 function testRevocation({ locks = false, reusesIds = false }: Framework): void {
-  test("sign out everywhere ends a user's sessions, and a late save brings none back", async () => {
+  test("signing out everywhere revokes a user's sessions, and a late save restores none", async () => {
     const [laptop, other] = [await signIn(), await signIn()];
     const phone = await signIn(laptop.id);
     const status = await laptop.browser.addSlowly(first, async () => {
@@ -145,7 +145,7 @@ function testRevocation({ locks = false, reusesIds = false }: Framework): void {
 
   // With a lock, the form would wait for the slow request.
   if (!reusesIds || locks) return;
-  test("a late save does not spoil the form with which a revoked user signs in again", async () => {
+  test("a late save does not invalidate the sign-in form of a revoked user", async () => {
     const { id, browser } = await signIn();
     let token = "";
     await browser.addSlowly(first, async () => {

@@ -9,14 +9,14 @@ function withoutIndent(text: string): string {
   return text.replaceAll(/^\s+/gm, "");
 }
 
-test("each snippet is part of an application", () => {
+test("each snippet in the docs is part of a tested application", () => {
   const texts = readFiles(/^test\/frameworks\/apps\//).map(({ text }) => withoutIndent(text));
   const snippets = blocksOf(sectionOf("Frameworks")).map(({ text }) => withoutIndent(text));
   const others = snippets.filter((snippet) => !texts.some((text) => text.includes(snippet)));
   expect(others).toEqual([oauth2Flags]);
 });
 
-test("the paths of tags are those with which the applications are signed out", () => {
+test("the tag paths in the docs are those that the tested applications use", () => {
   const rows = sectionOf("Sign out everywhere").matchAll(/^\| [^|]+ \| `([^`]+)` \|/gm);
   const tested = allFrameworks.flatMap(({ tagPath }) => tagPath ?? []);
   expect(new Set([...rows].map(([, path]) => path))).toEqual(new Set(tested));

@@ -100,9 +100,9 @@ const addressOf: Readonly<Record<Pod, string>> = {
 const hostIps: Readonly<Record<string, string>> = { a: "192.168.77.1", b: "192.168.77.2" };
 
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
-  "two machines whose pods hear multicast of their own machine only",
+  "two hosts whose pods receive only local multicast",
   () => {
-    test("know each other by the agents, and tell truly what multicast reaches", async () => {
+    test("discover each other through the agents, and report multicast reach correctly", async () => {
       const ns = makeCluster();
       const securityOf = await securities();
       const start = (pod: Pod) => {

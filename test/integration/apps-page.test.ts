@@ -8,7 +8,7 @@ import { repository, startFolder } from "../support/running-folder.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
-test("the example answers what the page says", async () => {
+test("the example in the apps.yaml docs responds as documented", async () => {
   const page = readFileSync(join(repository, "docs/apps.md"), "utf8");
   const [port, folder] = [await reservePort(), temporaryFolder()];
   const textOf = (wanted: string): string =>

@@ -6,7 +6,7 @@ import { TierProcesses } from "../support/tier-processes.ts";
 import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
 
 skipUnless(isRoot(), "needs root: it mounts small volumes")("full relief pods", () => {
-  test("refuse new sessions, and serve the others, also through a failover", async () => {
+  test("refuse new sessions and serve existing ones, even during a failover", async () => {
     const volumes = new Map(idsOf("relief", 3).map((name) => [name, smallVolume(8)]));
     const volumeOf = (name: string) => volumes.get(name);
     const tier = await TierProcesses.start({ fronts: 2, reliefs: 3, volumeOf });

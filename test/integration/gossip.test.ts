@@ -46,7 +46,7 @@ const program = `
 `;
 
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
-  "on plain hosts",
+  "gossip on plain hosts",
   () => {
     beforeAll(() => {
       const certs = ["node_modules/spillway/dist/cli/main.js", "certs", "."];
@@ -67,17 +67,20 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
     test.each([
       ["multicast", "7001", []],
       ["gossip", "7003", ["10.78.0.2:7700"]],
-    ])("a second process with one node certificate fails, found by %s", async (_, port, peers) => {
-      const [a = "", b = "", c = ""] = makeHosts(3);
-      const neighbour = start(b, "program.js", "neighbour", "my-service", "7002");
-      const first = start(a, "program.js", "producer", "single", "7001", "10.78.0.2:7700");
-      await prints(neighbour, '"peer":"single"');
-      await prints(start(c, "program.js", "worker", "single", port, ...peers), "already runs as");
-      start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
-      await prints(first, `sum ${(111 * 112) / 2} result`);
-    });
+    ])(
+      "a second process with the same node certificate fails, detected by %s",
+      async (_, port, peers) => {
+        const [a = "", b = "", c = ""] = makeHosts(3);
+        const neighbour = start(b, "program.js", "neighbour", "my-service", "7002");
+        const first = start(a, "program.js", "producer", "single", "7001", "10.78.0.2:7700");
+        await prints(neighbour, '"peer":"single"');
+        await prints(start(c, "program.js", "worker", "single", port, ...peers), "already runs as");
+        start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");
+        await prints(first, `sum ${(111 * 112) / 2} result`);
+      },
+    );
 
-    test("a program whose peers cannot be reached says so, with the address", async () => {
+    test("a program reports unreachable peers with their address", async () => {
       const [a = ""] = makeHosts(1);
       const alone = start(a, "program.js", "worker", "my-service", "7001", "10.78.0.1:7701");
       await prints(alone, "10.78.0.1:7701");

@@ -52,8 +52,8 @@ async function shout(port: number, ...packets: Uint8Array[]): Promise<void> {
   socket.close();
 }
 
-describe("on loopback", () => {
-  test("nodes know each other with address, port and demands", async () => {
+describe("multicast on loopback", () => {
+  test("nodes discover each other's address, port and demands", async () => {
     const port = await reservePort();
     const a = await started({ nodeId: "a", peerPort: 7001, ...onLoopback(port) });
     a.announcements.setDemands([demand("thumbs")]);
@@ -71,7 +71,7 @@ describe("on loopback", () => {
     ]);
   });
 
-  test("1,000 demands come over in several packets", async () => {
+  test("1,000 demands are announced in several packets", async () => {
     const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const b = await started({ nodeId: "b", ...onLoopback(port) });
@@ -82,7 +82,7 @@ describe("on loopback", () => {
     await eventually(() => b.neighbours()[0]?.demands?.length === 3);
   });
 
-  test("a clean stop is a goodbye: the other forgets at once", async () => {
+  test("a node that stops cleanly is removed from its peer's list at once", async () => {
     const port = await reservePort();
     const slow = onLoopback(port, { periodMs: 60_000 });
     const a = await started({ nodeId: "a", ...slow });
@@ -99,7 +99,7 @@ describe("on loopback", () => {
     await knows(a, "b");
   });
 
-  test("another cluster, namespace or key is not heard, and counted", async () => {
+  test("announcements with another cluster, namespace or key are refused and counted", async () => {
     const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     await started({ nodeId: "b", clusterId: "d", ...onLoopback(port) });
@@ -111,7 +111,7 @@ describe("on loopback", () => {
     expect(a.neighbours()).toEqual([]);
   });
 
-  test("replayed, garbled and strange packets are counted, and nothing else happens", async () => {
+  test("replayed, corrupt and unknown packets are counted and ignored", async () => {
     const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const key = announcementKey(new Uint8Array(32).fill(7), "c", "ns");
@@ -133,7 +133,7 @@ describe("on loopback", () => {
     expect(a.neighbours().map((n) => n.nodeId)).toEqual(["b"]);
   });
 
-  test("a node that starts again is the same node in a newer incarnation", async () => {
+  test("a restarted node is the same node with a newer incarnation", async () => {
     const port = await reservePort();
     const a = await started({ nodeId: "a", ...onLoopback(port) });
     const b = await started({ nodeId: "b", peerPort: 7001, ...onLoopback(port) });

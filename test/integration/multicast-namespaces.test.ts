@@ -60,9 +60,9 @@ function startNode(ns: string, nodeId: string, multicast: object = {}) {
 }
 
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
-  "in network namespaces",
+  "multicast in network namespaces",
   () => {
-    test("two networks: one goes down and comes back with another address", async () => {
+    test("discovery recovers when one of two networks returns with another address", async () => {
       const [nsA, nsB] = twoNamespaces(2);
       for (const [net, subnet] of ["10.77.0", "10.77.1"].entries()) {
         setAddress(nsA, `net${net}`, `${subnet}.1`);
@@ -90,7 +90,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       await eventually(() => a.hosts()?.includes("10.77.0.2"));
     });
 
-    test("an interface that appears later is taken up", async () => {
+    test("an interface that appears later is used", async () => {
       const [nsA, nsB] = twoNamespaces(1);
       const a = startNode(nsA, "a", { group6: "" });
       const b = startNode(nsB, "b", { group6: "" });
@@ -110,7 +110,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       await eventually(() => linkLocal.test(b.hosts()?.[0] ?? ""));
     });
 
-    test("a starting node soon knows its peer: the time is printed", async () => {
+    test("a starting node discovers its peer quickly (prints the time)", async () => {
       const [nsA, nsB] = twoNamespaces(1);
       setAddress(nsA, "net0", "10.77.0.1");
       setAddress(nsB, "net0", "10.77.0.2");

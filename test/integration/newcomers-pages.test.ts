@@ -160,7 +160,7 @@ function nameOf(page: string, { line }: { readonly line: number }): string | und
 }
 
 test.for(["docs/tutorial.md", "docs/sdk.md"])(
-  "%s does what it shows",
+  "the examples in %s work as shown",
   { timeout: 600_000 },
   async (path, { skip }) => {
     skip(path === "docs/tutorial.md" && !hasPython(), needsPython);

@@ -54,7 +54,7 @@ function send(folder: string, width: number): Json {
 }
 
 describe("push delivery", () => {
-  it("posts an item to the application's port and takes its answer as the result", async () => {
+  it("posts an item to the application's port, and uses the response as the result", async () => {
     const { folder } = await start();
     const { item, stderr } = send(folder, 640);
     expect(stderr).toBe("");
@@ -63,7 +63,7 @@ describe("push delivery", () => {
     expect(image).toBe("640 by attempt 1");
   });
 
-  it("takes a 4xx answer as the item's end", async () => {
+  it("treats a 4xx response as a permanent failure", async () => {
     const { folder } = await start();
     const { item } = send(folder, 13);
     expect(item.state).toBe("dead");
@@ -71,7 +71,7 @@ describe("push delivery", () => {
     expect(item.outcome.error).toMatchObject({ code: "HTTP_422", retryable: false });
   });
 
-  it("takes a changed manifest without a restart", async () => {
+  it("applies a changed manifest without a restart", async () => {
     const { folder, running } = await start();
     const pidsBefore = running.status().programs.map(({ sidecar }) => sidecar.pid);
     const file = join(folder, "capability.yaml");

@@ -18,7 +18,7 @@ const said = [...page.matchAll(/It prints (`[^`]+`(?:, then `[^`]+`)*)/g)].map((
 );
 
 test.each(programs.map(({ text }, index) => [index + 1, text, said[index]] as const))(
-  "program %d of the README prints what the README says",
+  "program %d in the README prints the documented output",
   async (_, program, lines) => {
     onTestFinished(() => {
       // The table of sessions stays for others.

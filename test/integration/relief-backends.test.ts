@@ -104,9 +104,9 @@ function testContract(startBackend: (onEnd: OnEnd) => Promise<Json>, relays = 0)
   test.each(Object.entries(promises))("%s", (_name, check) => check(running));
 }
 
-describe("in the relief pods", () => testContract(() => Promise.resolve({})));
+describe("sessions stored in the relief pods", () => testContract(() => Promise.resolve({})));
 
-skipUnless(hasValkey(), "needs redis-server")("in a Redis", () =>
+skipUnless(hasValkey(), "needs redis-server")("sessions stored in Redis", () =>
   testContract(async (onEnd) => {
     const { port } = await startValkey([], { onEnd });
     return { valkey: { address: `redis://127.0.0.1:${port}` } };
@@ -114,19 +114,22 @@ skipUnless(hasValkey(), "needs redis-server")("in a Redis", () =>
 );
 
 if (isFull) {
-  describe("in the relief pods, behind a relay", () => testContract(() => Promise.resolve({}), 1));
+  describe("sessions stored in the relief pods, behind a relay", () =>
+    testContract(() => Promise.resolve({}), 1));
 
-  skipUnless(hasValkey(), "needs redis-server")("in a Redis, behind a relay", () =>
+  skipUnless(hasValkey(), "needs redis-server")("sessions stored in Redis, behind a relay", () =>
     testContract(async (onEnd) => {
       const { port } = await startValkey([], { onEnd });
       return { valkey: { address: `redis://127.0.0.1:${port}` } };
     }, 1),
   );
 
-  skipUnless(hasValkey(), "needs redis-server")("in a Redis cluster with replicas", () =>
-    testContract(async (onEnd) => {
-      const [first] = await startValkeyCluster(onEnd);
-      return { valkey: { address: `redis://127.0.0.1:${first?.port}`, cluster: true } };
-    }),
+  skipUnless(hasValkey(), "needs redis-server")(
+    "sessions stored in a Redis cluster with replicas",
+    () =>
+      testContract(async (onEnd) => {
+        const [first] = await startValkeyCluster(onEnd);
+        return { valkey: { address: `redis://127.0.0.1:${first?.port}`, cluster: true } };
+      }),
   );
 }

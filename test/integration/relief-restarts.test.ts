@@ -25,7 +25,7 @@ async function startTier(plan: Omit<TierPlan, "fronts">) {
   return { tier, users };
 }
 
-test("with one relief process dead for good, the others may be killed and restarted", async () => {
+test("sessions survive restarts of relief processes while one is permanently down", async () => {
   const { tier, users } = await startTier({ reliefs: 3 });
   await tier.end("relief-0", "SIGKILL");
   for (const names of restarted) {
@@ -38,7 +38,7 @@ test("with one relief process dead for good, the others may be killed and restar
   expect(await users.check("web-0", ids)).toEqual([]);
 });
 
-test("a former store that learns of its successor deletes its sessions and stays out", async () => {
+test("a superseded store deletes its sessions and does not rejoin the ring", async () => {
   const volume = temporaryFolder();
   const volumeOf = (name: string) => (name === "relief-2" ? volume : undefined);
   const { tier, users } = await startTier({ reliefs: 3, volumeOf });

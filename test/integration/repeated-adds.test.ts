@@ -82,7 +82,7 @@ test("after a hand-over, repeats get their first tickets, and those that never a
   expect(readyAt(backup)).toBe(1_000);
 });
 
-test("after restarts from the disk, a repeat gets the ticket of an item that was dropped", async () => {
+test("after restarts from disk, a repeated add gets the ticket of an item that was dropped", async () => {
   const start = await starter("disk", ["a"]);
   let node = await start("a");
   const tickets = await addAll(node, 5, false);

@@ -67,7 +67,7 @@ async function printsResult(output: () => string): Promise<void> {
   await eventually(() => expect(output()).toMatch(printed) ?? true);
 }
 
-test("their types are right", () => {
+test("the seed programs pass type checking", () => {
   writePrograms();
   const tsc = join(repository, "node_modules/@typescript/native/bin/tsc");
   const options = "--noEmit --strict --skipLibCheck --allowImportingTsExtensions --types node";
@@ -76,7 +76,7 @@ test("their types are right", () => {
 });
 
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
-  "in three processes on two hosts",
+  "the seed programs, in three processes on two hosts",
   () => {
     /** @returns for each process, whether it has warned that certificates are not checked. */
     async function run(): Promise<boolean[]> {
@@ -89,26 +89,26 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       return [...producers, provider].map((output) => output().includes("NO_CA_MODE"));
     }
 
-    test("they run as they are: setNoCAMode wins, and each process warns", async () => {
+    test("run unchanged: setNoCAMode takes precedence, and each process warns", async () => {
       writePrograms();
       expect(await run()).toEqual([true, true, true]);
     });
 
-    test("they run without setNoCAMode, with one service certificate", async () => {
+    test("run without setNoCAMode, with one service certificate", async () => {
       writePrograms(["CML.Config.setNoCAMode()", ""]);
       expect(await run()).toEqual([false, false, false]);
     });
   },
 );
 
-test("they run on loopback, with a multicast port of their own", async () => {
+test("run on loopback, with their own multicast port", async () => {
   const options = `{ port: ${await reservePort()}, interfaces: ["127.0.0.1"] }`;
   writePrograms(['"224.0.0.1"', `"239.255.77.79", ${options}`]);
   start(process.execPath, "provider.ts");
   await printsResult(start(process.execPath, "producer.ts"));
 });
 
-test("they run through sidecars, with one more line", async () => {
+test("run through sidecars, with one extra line", async () => {
   writePrograms([imports, '$&CML.Config.useSidecar(process.env.SPILLWAY_SOCKET ?? "");']);
   await printsResult(start(process.execPath, cli, "up", "."));
 });

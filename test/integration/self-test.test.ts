@@ -57,7 +57,7 @@ async function sidecarSocket(): Promise<string> {
   return running.status().programs[0]?.sidecar.socketPath ?? "";
 }
 
-test("an item goes through a sidecar and comes back done, each time", async () => {
+test("the self-test sends an item through a sidecar and gets its result, on every run", async () => {
   const args = [`--socket=${await sidecarSocket()}`, `--name=${name}`];
   for (let run = 1; run <= 2; run += 1) {
     const { code, stdout, stderr } = await selfTest(args);
@@ -67,22 +67,22 @@ test("an item goes through a sidecar and comes back done, each time", async () =
   }
 });
 
-test("a Demand that the sidecar is not told of ends it with what was answered", async () => {
+test("the self-test fails with the sidecar's response if the Demand is unknown", async () => {
   const args = [`--socket=${await sidecarSocket()}`, "--name=other", "--timeout=1s"];
   const { code, stderr } = await selfTest(args);
   expect(code).toBe(1);
   expect(stderr).toContain('GET /v1/demands/other answered 404 "UNKNOWN_DEMAND"');
 });
 
-describe("without one", () => {
-  test("a socket that is not there ends the test in time", async () => {
+describe("the self-test without a sidecar", () => {
+  test("fails within its timeout if the socket does not exist", async () => {
     const args = ["--socket=/nowhere/app.sock", `--name=${name}`, "--timeout=1s"];
     const { code, stderr } = await selfTest(args);
     expect(code).toBe(1);
     expect(stderr).toContain("the operator did not configure it: connect ENOENT");
   });
 
-  test("a pod that was not injected is told so", async () => {
+  test("reports that the pod was not injected", async () => {
     const { code, stderr } = await selfTest(["--socket=$(SPILLWAY_SOCKET)", `--name=${name}`]);
     expect(code).toBe(2);
     expect(stderr).toContain("the pod has no sidecar");
@@ -91,7 +91,7 @@ describe("without one", () => {
   test.each([
     [["--socket=/s"], "--name"],
     [["--socket=/s", "--name=a", "--timeout=soon"], "--timeout"],
-  ])("arguments %j are refused", async (args, says) => {
+  ])("refuses the arguments %j", async (args, says) => {
     const { code, stderr } = await selfTest(args);
     expect(code).toBe(2);
     expect(stderr).toContain(says);

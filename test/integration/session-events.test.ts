@@ -68,7 +68,7 @@ test("a WebSocket at one pod closes within a second of a sign-out at another", a
   expect(await cleo.closed).toBe(1008);
 });
 
-test("each listener for `missed` gets it first, and then events name sessions by handle", async () => {
+test("each `missed` listener is called on subscription, and events name sessions by handle", async () => {
   const [here, other] = [managerAt("web-0"), managerAt("web-1")];
   const [first, second, arrive] = [vi.fn<() => void>(), vi.fn<() => void>(), vi.fn<() => void>()];
   here.on("arrive", arrive, scope);

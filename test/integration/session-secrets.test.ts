@@ -30,7 +30,7 @@ function toldBy(text: string): readonly string[] {
   });
 }
 
-test("no log, metric, status or error tells a session's id, value or tag", async () => {
+test("no log, metric, status or error reveals a session's id, value or tag", async () => {
   const { folder } = await copyExample("thumbnails");
   onTestFinished(() => {
     rmSync(folder, { recursive: true, force: true });

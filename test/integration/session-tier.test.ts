@@ -111,7 +111,7 @@ describe("a session tier", () => {
     expect((await sidecar.call("/sessions/ann")).status).toBe(404);
   });
 
-  test("outlives its sidecar, killed or ended; another size keeps the sessions", async () => {
+  test("keeps its sessions when its sidecar is killed or stopped, and when it is resized", async () => {
     const sidecar = await started();
     await sidecar.call("/sessions/ann", { method: "PUT", body: "kept" });
     await sidecar.end("SIGKILL");
@@ -129,7 +129,7 @@ describe("a session tier", () => {
     expect(readdirSync(sidecar.memory)).toContain("web.2");
   });
 
-  test("stays as it is when its next configuration is refused; readiness says why", async () => {
+  test("is unchanged if its new configuration is refused, and readiness reports why", async () => {
     const sidecar = await started();
     await sidecar.call("/sessions/ann", { method: "PUT", body: "kept" });
     const ready = await sidecar.readiness();

@@ -18,7 +18,7 @@ const cwd = usersFolder(["express", "express-session", "@fastify/cookie", "@fast
 const page = readFileSync(join(repository, "docs/sessions.md"), "utf8");
 const programs = blocksOf(page).filter(({ language }) => language === "ts");
 
-test("each SessionTier is one that the operator takes", () => {
+test("each SessionTier in the sessions docs is valid", () => {
   const manifests = blocksOf(page).filter(({ language }) => language === "yaml");
   expect(manifests).not.toEqual([]);
   for (const { text } of manifests) {
@@ -29,7 +29,7 @@ test("each SessionTier is one that the operator takes", () => {
 test.each([
   ["without a framework", "getLocal", "ann\nrevoked { tag: 'ann' }\nnobody\n"],
   ["with a user's devices", "handle", "laptop, phone\n1\n"],
-])("the program %s prints what the page says", (_what, part, printed) => {
+])("the program %s prints the documented output", (_what, part, printed) => {
   const text = programs.find((block) => block.text.includes(part))?.text ?? "";
   const program = text.replace("/dev/shm/shop", shmTable());
   const args = ["--input-type=module-typescript", "--eval", program];
@@ -37,20 +37,23 @@ test.each([
   expect(output).toBe(printed);
 });
 
-test.each(["express-session", "@fastify/session"])("the program with %s signs in", async (name) => {
-  const text = programs.find((block) => block.text.includes(`from "${name}"`))?.text ?? "";
-  const port = await reservePort();
-  const program = text.replace("3000", String(port)).replace("/dev/shm/shop", shmTable());
-  const args = ["--input-type=module-typescript", "--eval", program];
-  const child = spawn(process.execPath, args, { cwd, stdio: "inherit" });
-  const ended = once(child, "exit");
-  onTestFinished(async () => {
-    child.kill();
-    await ended;
-  });
-  const browser = new Browser();
-  const get = (path: string): Promise<string> => browser.text(`http://localhost:${port}${path}`);
-  expect(await eventually(() => get("/"), { what: "its answer" })).toBe("nobody");
-  await get("/sign-in");
-  expect(await get("/")).toBe("ann");
-});
+test.each(["express-session", "@fastify/session"])(
+  "the documented program with %s signs a user in",
+  async (name) => {
+    const text = programs.find((block) => block.text.includes(`from "${name}"`))?.text ?? "";
+    const port = await reservePort();
+    const program = text.replace("3000", String(port)).replace("/dev/shm/shop", shmTable());
+    const args = ["--input-type=module-typescript", "--eval", program];
+    const child = spawn(process.execPath, args, { cwd, stdio: "inherit" });
+    const ended = once(child, "exit");
+    onTestFinished(async () => {
+      child.kill();
+      await ended;
+    });
+    const browser = new Browser();
+    const get = (path: string): Promise<string> => browser.text(`http://localhost:${port}${path}`);
+    expect(await eventually(() => get("/"), { what: "its answer" })).toBe("nobody");
+    await get("/sign-in");
+    expect(await get("/")).toBe("ann");
+  },
+);

@@ -21,7 +21,7 @@ async function startTier(plan: TierPlan) {
   return { tier, users };
 }
 
-test("a sign-out everywhere holds at once, also at pods that save, pause or are cut off", async () => {
+test("a sign-out everywhere applies at once, even at pods that save, pause or are partitioned", async () => {
   const { tier, users } = await startTier({ fronts: 6, reliefs: 3 });
   const [own, others] = [idsOf("ann", 12), idsOf("bea", 12)];
   await users.write("web-0", own, { tags: ["ann"] });
@@ -87,8 +87,8 @@ test("a relay that is stopped fails no call, and one that is killed loses no ses
   expect(await users.check("web-1", ids)).toEqual([]);
 });
 
-skipUnless(hasWrongClocks, "needs faketime")("with clocks that are an hour off", () => {
-  test("nobody is signed out, and a sign-out holds an hour later", async () => {
+skipUnless(hasWrongClocks, "needs faketime")("sessions with a clock skew of one hour", () => {
+  test("no user is signed out, and a sign-out still applies an hour later", async () => {
     const aheadS: Record<string, number> = { "relief-1": 3_600, "web-1": 3_600 };
     const envOf = (name: string) => clockAhead(aheadS[name] ?? 0);
     const { tier, users } = await startTier({ fronts: 2, reliefs: 3, envOf });

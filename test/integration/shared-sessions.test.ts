@@ -42,46 +42,49 @@ async function startedExample(relief = "{}") {
 
 const browser = chromiumPath();
 
-skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")("in a browser", () => {
-  test("a user stays signed in while each program, sidecar and relief process is killed", async () => {
-    const { programOf, call, ports } = await startedExample();
-    const chrome = await chromium.launch({
-      executablePath: browser ?? "",
-      args: [
-        ...["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"],
-        // Else it loads a page again that it did not get, and breaks off what is asked of it.
-        "--disable-auto-reload",
-      ],
+skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")(
+  "shared sessions in a browser",
+  () => {
+    test("a user stays signed in while each program, sidecar and relief process is killed", async () => {
+      const { programOf, call, ports } = await startedExample();
+      const chrome = await chromium.launch({
+        executablePath: browser ?? "",
+        args: [
+          ...["--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking"],
+          // Else it loads a page again that it did not get, and breaks off what is asked of it.
+          "--disable-auto-reload",
+        ],
+      });
+      onTestFinished(() => chrome.close());
+      const page = await chrome.newPage();
+      const isSignedIn = async (): Promise<void> => {
+        for (const [replica, port] of ports.entries()) {
+          // Each error page costs the browser so much CPU that the killed program hardly starts.
+          await eventually(async () => await call(replica, "/user", ""));
+          await eventually(async () => page.goto(`http://127.0.0.1:${String(port)}/`));
+          await page.getByText("Signed in as Cleo").waitFor();
+        }
+      };
+      await page.goto(`http://127.0.0.1:${String(ports[0])}/`);
+      await page.getByLabel("Your name").fill("Cleo");
+      await page.getByRole("button", { name: "Sign in" }).click();
+      await page.getByText("Signed in as Cleo").waitFor();
+      for (const [name, replica] of [
+        ["relief", 0],
+        ["web", 0],
+        ["web", 1],
+      ] as const) {
+        const { pid, sidecar } = programOf(name, replica);
+        for (const each of [pid, sidecar.pid]) {
+          if (each !== null) process.kill(each, "SIGKILL");
+          await isSignedIn();
+        }
+      }
     });
-    onTestFinished(() => chrome.close());
-    const page = await chrome.newPage();
-    const isSignedIn = async (): Promise<void> => {
-      for (const [replica, port] of ports.entries()) {
-        // Each error page costs the browser so much CPU that the killed program hardly starts.
-        await eventually(async () => await call(replica, "/user", ""));
-        await eventually(async () => page.goto(`http://127.0.0.1:${String(port)}/`));
-        await page.getByText("Signed in as Cleo").waitFor();
-      }
-    };
-    await page.goto(`http://127.0.0.1:${String(ports[0])}/`);
-    await page.getByLabel("Your name").fill("Cleo");
-    await page.getByRole("button", { name: "Sign in" }).click();
-    await page.getByText("Signed in as Cleo").waitFor();
-    for (const [name, replica] of [
-      ["relief", 0],
-      ["web", 0],
-      ["web", 1],
-    ] as const) {
-      const { pid, sidecar } = programOf(name, replica);
-      for (const each of [pid, sidecar.pid]) {
-        if (each !== null) process.kill(each, "SIGKILL");
-        await isSignedIn();
-      }
-    }
-  });
-});
+  },
+);
 
-test("who signs in at one is signed in at both, and stays so while each process is killed", async () => {
+test("a sign-in at one replica is valid at both, and survives a kill of each process", async () => {
   const { programOf, call } = await startedExample();
   const { cookie = "" } = (await call(0, "/sign-in", "", "Ann")) ?? {};
   const answered: unknown[] = [];
@@ -113,8 +116,8 @@ test("who signs in at one is signed in at both, and stays so while each process 
   expect(await call(0, "/user", cookie)).toMatchObject({ user: null });
 });
 
-skipUnless(hasValkey(), "needs redis-server")("a Redis that keeps the sessions", () => {
-  test("knows who signed in at all programs, and signs nobody out by being away", async () => {
+skipUnless(hasValkey(), "needs redis-server")("Redis as the session backend", () => {
+  test("shares sign-ins between programs, and its outage gives 503 instead of a sign-out", async () => {
     const server = await startValkey();
     const address = `redis://127.0.0.1:${String(server.port)}`;
     const { call } = await startedExample(`{ valkey: { address: "${address}" } }`);
@@ -132,7 +135,7 @@ skipUnless(hasValkey(), "needs redis-server")("a Redis that keeps the sessions",
   });
 });
 
-test("a session that another system knows is taken over once, and not after its end", async () => {
+test("a session from another system is imported once, and not again after a sign-out", async () => {
   const asked: string[] = [];
   const gateway = createServer((request, response) => {
     void text(request).then((body) => {

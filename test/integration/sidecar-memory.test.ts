@@ -99,33 +99,38 @@ async function rig() {
   };
 }
 
-skipUnless(canBoundMemory(), "needs root and control groups")("a sidecar stays alive", () => {
-  test("when its program fills all queues, and has its memory back afterwards", async () => {
-    const { call, fill } = await rig();
-    // glibc does not return buffers of this size to the system by itself.
-    const request = payload(100_000);
-    const tickets: string[] = [];
-    for (const demand of demands) tickets.push(...(await fill(demand, request)));
-    // The last one stays, at the end of the heap.
-    for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/items/${ticket}`);
-    let added = 0;
-    await eventually(async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20);
-  });
+skipUnless(canBoundMemory(), "needs root and control groups")(
+  "a sidecar stays within its memory limit",
+  () => {
+    test("when its program fills all queues, and frees the memory afterwards", async () => {
+      const { call, fill } = await rig();
+      // glibc does not return buffers of this size to the system by itself.
+      const request = payload(100_000);
+      const tickets: string[] = [];
+      for (const demand of demands) tickets.push(...(await fill(demand, request)));
+      // The last one stays, at the end of the heap.
+      for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/items/${ticket}`);
+      let added = 0;
+      await eventually(
+        async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20,
+      );
+    });
 
-  test("and takes new items, when a worker rejects all large ones", async () => {
-    const { fill, settle } = await rig();
-    for (let deadMib = 0; deadMib < 240; ) {
-      const { length } = await fill("first", payload(2 * mib), 20);
-      await settle(length, "reject", "{}");
-      deadMib += 2 * length;
-    }
-  });
+    test("and accepts new items when a worker rejects many large ones", async () => {
+      const { fill, settle } = await rig();
+      for (let deadMib = 0; deadMib < 240; ) {
+        const { length } = await fill("first", payload(2 * mib), 20);
+        await settle(length, "reject", "{}");
+        deadMib += 2 * length;
+      }
+    });
 
-  test("when a worker answers with large results", async () => {
-    const { call, fill, settle } = await rig();
-    for (const demand of demands) await fill(demand, payload(1), 16);
-    await settle(16 * demands.length, "complete", payload(4 * mib));
-    const [ticket = ""] = await fill("first", payload(1), 1);
-    expect(await call("GET", `/v1/items/${ticket}`)).toMatchObject({ status: 200 });
-  });
-});
+    test("when a worker returns large results", async () => {
+      const { call, fill, settle } = await rig();
+      for (const demand of demands) await fill(demand, payload(1), 16);
+      await settle(16 * demands.length, "complete", payload(4 * mib));
+      const [ticket = ""] = await fill("first", payload(1), 1);
+      expect(await call("GET", `/v1/items/${ticket}`)).toMatchObject({ status: 200 });
+    });
+  },
+);

@@ -87,7 +87,7 @@ describe("thumbnails under faults", () => {
     expect(await uploadOne(port)).toBe(128);
   });
 
-  it("up killed by -9 takes all with it and starts again; Ctrl-C ends all within 10 s, leaving nothing", {
+  it("up restarts after kill -9, which stops all children; Ctrl-C cleans up within 10 s", {
     timeout: 120_000,
   }, async () => {
     const { folder, port } = await copyExample("thumbnails");

@@ -51,7 +51,7 @@ async function refusal(body: Uint8Array, query?: string) {
 }
 
 describe("POST /thumbnails", () => {
-  test.each(samples)("answers with the thumbnail of $name", async (sample) => {
+  test.each(samples)("responds with the thumbnail of $name", async (sample) => {
     const { status, headers, body } = await post(await drawPlain(sample));
     expect([status, headers.get("content-type")]).toEqual([200, "image/webp"]);
     expect(headers.get("thumbnail-made-by")).toMatch(/^.+\/\d+$/);
@@ -93,7 +93,7 @@ describe("POST /thumbnails", () => {
     expect(makers.size).toBe(3);
   });
 
-  test("names the reason for what cannot be done, and no worker dies of it", async () => {
+  test("refuses bad input with a reason, and no worker crashes", async () => {
     const workersBefore = workerPids();
     const image = await drawLandscape(samples[0] ?? expect.fail("no sample"));
     const huge = {
@@ -133,7 +133,7 @@ describe("POST /thumbnails", () => {
   });
 });
 
-describe("who is signed in", () => {
+describe("a signed-in user", () => {
   const call = async (path: string, cookie: string, body?: string) => {
     const response = await fetch(`http://127.0.0.1:${running.port}${path}`, {
       headers: { cookie, connection: "close" },
@@ -143,7 +143,7 @@ describe("who is signed in", () => {
     return { ...json, cookie: response.headers.get("set-cookie")?.split(";")[0] ?? cookie };
   };
 
-  test("at one process of the web program is so at the other, at once, and out at both", async () => {
+  test("is signed in at both web processes at once, and can sign out of both", async () => {
     const ann = await call("/sign-in", "", "Ann");
     const phone = await call("/sign-in", "", "Ann");
     const answers = await Promise.all(Array.from({ length: 8 }, () => call("/user", ann.cookie)));
@@ -155,7 +155,7 @@ describe("who is signed in", () => {
     expect(after.map(({ user }) => user)).toEqual([null, null]);
   });
 
-  test("has their thumbnails kept, and nobody else sees them", async () => {
+  test("has a gallery of thumbnails that other users cannot see", async () => {
     const [sample] = samples;
     if (sample === undefined) expect.fail("no sample");
     const [ann, bea] = [await call("/sign-in", "", "Ann"), await call("/sign-in", "", "Bea")];
@@ -177,7 +177,7 @@ describe("who is signed in", () => {
     expect((await image(bea.cookie)).status).toBe(404);
   });
 
-  test("has their list for as long as they look at it", async () => {
+  test("extends the gallery's TTL by viewing it", async () => {
     const ann = await call("/sign-in", "", "Ann");
     const web = running.status().programs.find(({ name }) => name === "web");
     const socketPath = web?.sidecar.socketPath ?? "";
@@ -193,7 +193,7 @@ describe("who is signed in", () => {
   });
 });
 
-test("another user of the machine cannot end the work: no port takes a drain", async () => {
+test("another user of the host cannot drain a sidecar: no TCP port accepts a drain", async () => {
   for (const { sidecar } of running.status().programs) {
     const answer = await fetch(`${sidecar.adminUrl}/v1/drain`, { method: "POST" });
     expect(answer.status).toBe(404);
@@ -201,7 +201,7 @@ test("another user of the machine cannot end the work: no port takes a drain", a
   }
 });
 
-describe("from the shell", () => {
+describe("the command line", () => {
   test.each([
     [["explain", "abc"], /^spillway: "abc" is refused as UNKNOWN_TICKET\. .+\.\n$/],
     [
@@ -209,13 +209,13 @@ describe("from the shell", () => {
       /^spillway: the request message is refused as INVALID_PAYLOAD\. .*colour.*\.\n$/,
     ],
     [["send", "thumbnails", "7"], /^spillway: the request message is refused as .+\.\n$/],
-  ])("bad input ends with 2 and one error: %j", ([command = "", ...words], message) => {
+  ])("bad input exits with 2 and one error: %j", ([command = "", ...words], message) => {
     const { code, stdout, stderr } = runCli([command, running.folder, ...words]);
     expect([code, stdout]).toEqual([2, ""]);
     expect(stderr).toMatch(message);
   });
 
-  test("a dead item is explained with the application's sentence and its attempts", () => {
+  test("explain shows a dead item with the application's error message and its attempts", () => {
     const bytes = Buffer.from("no image").toString("base64");
     const message = JSON.stringify({ image: bytes, width: 128 });
     const sent = runCli(["send", running.folder, "thumbnails", message, "--wait"]);

@@ -156,7 +156,7 @@ async function expectRecovery(programs: Programs, left: string[], lose: () => Pr
   expect(findViolation(history)).toBeDefined();
 }
 
-skipUnless(hasValkey(), "needs redis-server")("5 s after a Redis has lost writes", () => {
+skipUnless(hasValkey(), "needs redis-server")("5 s after Redis has lost writes", () => {
   test("by FLUSHALL, no pod serves them and calls are linearizable", async () => {
     const server = await startValkey();
     const programs = await Programs.start({ address: `redis://127.0.0.1:${server.port}` });

@@ -89,7 +89,7 @@ async function openStore(where: Partial<ValkeyAddress> & { port: number }, ahead
 
 const withRedis = skipUnless(hasValkey(), "needs redis-server");
 
-withRedis("the contract of a store", () => {
+withRedis("the store contract", () => {
   let server: ValkeyServer;
   beforeAll(async () => void (server = await startValkey([], { onEnd: () => undefined })));
   afterAll(() => server.kill());
@@ -97,7 +97,7 @@ withRedis("the contract of a store", () => {
   test.each(storeContract(open).map(({ name, run }) => [name, run]))("%s", (_name, run) => run());
 });
 
-withRedis("a write", () => {
+withRedis("a write to Valkey", () => {
   test("takes effect only over the term, version and expiry that were read", async () => {
     const { store } = await openStore(await startValkey());
     const first = recordOf(1, { tags: [tag] });
@@ -134,7 +134,7 @@ withRedis("a write", () => {
     await openStore({ port });
   });
 
-  test("is not acknowledged once the replica has gone, which may have been promoted", async () => {
+  test("is not acknowledged once the replica is gone, since it may have been promoted", async () => {
     const master = await startValkey();
     const replica = await startReplica(master);
     const { store, unusable, runId } = await openStore(master);
@@ -148,7 +148,7 @@ withRedis("a write", () => {
   });
 });
 
-withRedis("a connection", () => {
+withRedis("a connection to Valkey", () => {
   test("reports a server that is down, and its new run_id when it is back", async () => {
     const server = await startValkey();
     const { store, usable, unusable, runId } = await openStore(server);
@@ -160,7 +160,7 @@ withRedis("a connection", () => {
     expect(await store.load("ann")).toBeUndefined();
   });
 
-  test("does not use a server that takes no writes", async () => {
+  test("does not use a server that refuses writes", async () => {
     const { port, client } = await startValkey();
     const { usable, unusable } = await openStore({ port });
     await client.config("SET", "min-replicas-to-write", "1");
@@ -169,13 +169,13 @@ withRedis("a connection", () => {
     await usable();
   });
 
-  test("goes by the server's clock", async () => {
+  test("uses the server's clock", async () => {
     const hourMs = 3_600_000;
     const { store } = await openStore(await startValkey(), hourMs);
     expect(Math.round(Math.abs(store.clock.nowEpochMs() - Date.now()) / hourMs)).toBe(0);
   });
 
-  test("is replaced when a firewall has forgotten it", async () => {
+  test("is replaced when a firewall silently drops it", async () => {
     const { port } = await startValkey();
     const proxy = await TcpProxy.open({ host: "127.0.0.1", port });
     onTestFinished(() => proxy.close());
@@ -240,7 +240,7 @@ function statusesOf(settings: ValkeySettings, secrets: string): readonly StoreSt
   return statuses;
 }
 
-withRedis("with TLS", () => {
+withRedis("Valkey with TLS", () => {
   test("the password of a Secret is sent only to the address in that Secret", async () => {
     const [{ secrets, argsFor }, port] = [tlsSetup(), await reservePort()];
     const { client } = await startValkey(argsFor(port));
@@ -255,7 +255,7 @@ withRedis("with TLS", () => {
     await eventually(() => withPassword.at(-1)?.runId);
   });
 
-  test("a sentinel and its master are both reached encrypted", async () => {
+  test("connections to a sentinel and to its master are both encrypted", async () => {
     const { secrets, argsFor } = tlsSetup();
     const [masterPort, port] = [await reservePort(), await reservePort()];
     await startValkey(argsFor(masterPort));

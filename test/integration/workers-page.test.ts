@@ -100,7 +100,7 @@ async function pullByHand(call: Call): Promise<Json> {
   return items;
 }
 
-test("all workers answer, and each call answers what the page shows", async () => {
+test("all workers in the docs return results, and each call responds as documented", async () => {
   const running = await startPage();
   onTestFinished(() => running.remove());
   const call = callsOf(running);

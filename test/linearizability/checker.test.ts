@@ -24,7 +24,7 @@ test.each([
   ["a touched session after its new expiry", [expiring, touch], 7_000, null],
   ["a session whose tag was revoked", [put(true), revoke], 20, null],
   ["a session without the revoked tag", [put(false), revoke], 20, "a"],
-])("a read of %s has only one right result", (_, before, startMs, value) => {
+])("a read of %s has only one valid result", (_, before, startMs, value) => {
   const right = at(startMs, { kind: "get", value });
   const wrong = at(startMs, { kind: "get", value: value === null ? "a" : null });
   expect(findViolation([...before, right])).toBeUndefined();

@@ -17,7 +17,7 @@ test("Porcupine accepts the histories of the simulation", async () => {
   expect(await checkWithPorcupine(histories)).toEqual(histories.map(() => "Ok"));
 });
 
-test("the simulation's checker has Porcupine's result on 3,000 random histories", async () => {
+test("the simulation's checker agrees with Porcupine on 3,000 random histories", async () => {
   const random = new SeededRandom(1);
   const histories = Array.from({ length: 3_000 }, () => randomHistory(random));
   const results = await checkWithPorcupine(histories);

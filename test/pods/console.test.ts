@@ -131,7 +131,7 @@ test("with pods/exec, a user sees the items of all pods, and the audit log shows
   expect([code, JSON.parse(stdout).items.length]).toEqual([0, 3]);
 });
 
-test("with port forwards only, a user sees live numbers, and is told that items need pods/exec", async () => {
+test("with port forwards only, a user sees live numbers and a note that items need pods/exec", async () => {
   const client = await consoleOf(as("forwarder"));
   await soon(() => expectLive(client));
   const { queues } = await client.read("demand", { name: "asks" });
@@ -147,7 +147,7 @@ test("with port forwards only, a user sees live numbers, and is told that items 
   });
 });
 
-test("with list only, a user sees the operator's numbers, and is told the missing right", async () => {
+test("with list only, a user sees the operator's numbers and the missing permission", async () => {
   const client = await consoleOf(as("lister"));
   const text = expect.stringContaining("may not get pods/portforward");
   await soon(async () => {

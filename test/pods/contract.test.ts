@@ -129,7 +129,7 @@ function statefulSet(): object {
 }
 
 test.for(shapes)(
-  "$name: every container works with its sidecar, then all of them end",
+  "$name: every container works with its sidecar, then all of them exit",
   async (shape) => {
     const { name, namespace = restricted, user = 65_532, groups = [], pod: wanted } = shape;
     const pod = await inPhase({ namespace, name }, "Succeeded");
@@ -153,7 +153,7 @@ test.for(shapes)(
   },
 );
 
-test("over a port of loopback only who has the token is answered", async () => {
+test("the loopback port serves only requests that have the token", async () => {
   const [told] = factsOf(
     restricted,
     await inPhase({ namespace: restricted, name: "http-port" }, "Succeeded"),
@@ -161,7 +161,7 @@ test("over a port of loopback only who has the token is answered", async () => {
   expect(told?.port).toEqual({ withToken: 200, withoutToken: 401 });
 });
 
-test("annotations change the sidecar: memory, its limit, CPU, its log", async () => {
+test("annotations set the sidecar's memory, memory limit, CPU and log level", async () => {
   const name = { namespace: restricted, name: "annotated" };
   const pod = await inPhase(name, "Running");
   await eventually(
@@ -191,7 +191,7 @@ const limitCode = `
   console.log(fs.readFileSync(file, "utf8").trim());
 `;
 
-test("a Job completes: its sidecar ends after its application", async () => {
+test("a Job completes: its sidecar exits after its application", async () => {
   kubectl(["-n", restricted, "wait", "job/job", "--for=condition=complete", "--timeout=60s"]);
   const { items } = read<{ items: readonly PodObject[] }>([
     ...["pods", "-n", restricted, "-l", "job-name=job"],
@@ -203,7 +203,7 @@ test("a Job completes: its sidecar ends after its application", async () => {
   }
 });
 
-test("pods of a StatefulSet get theirs", async () => {
+test("pods of a StatefulSet get their sidecars", async () => {
   kubectl(["-n", restricted, "rollout", "status", "statefulset/stateful", "--timeout=60s"]);
   const pod = await inPhase({ namespace: restricted, name: "stateful-0" }, "Running");
   expect(pod.metadata.labels["spillway.dev/injected"]).toBe("true");
@@ -216,7 +216,7 @@ test("pods of a StatefulSet get theirs", async () => {
   );
 });
 
-test("root is refused under restricted by Pod Security, not by us", () => {
+test("a root pod is refused by Pod Security restricted, not by Spillway", () => {
   const rooted = programPod("rooted", {
     ...facts,
     securityContext: { runAsNonRoot: false, runAsUser: 0 },

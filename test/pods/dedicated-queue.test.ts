@@ -71,7 +71,7 @@ describe.each([
 
   afterAll(() => void kubectl(["delete", "namespace", namespace, "--wait=false"]));
 
-  test("a CronJob adds 1,000 items and ends, and its pod never keeps the queue", async () => {
+  test("a CronJob adds 1,000 items and completes, and its pod never hosts the queue", async () => {
     apply(namespace, [cronJob()]);
     const firstJob = async () => (await run("get", "jobs", "-o", "name")).split("\n")[0] || false;
     const job = await eventually(firstJob, { ...waiting, what: "a Job" });
@@ -126,7 +126,7 @@ describe.each([
   });
 
   if (storage !== undefined) {
-    test("the queue goes on after both pods were killed and deleted by force", async () => {
+    test("the queue recovers after both pods are killed and force-deleted", async () => {
       tickets.push(...(await producers.add(producers.pod(), 50)));
       const names = ["asks-queue-0", "asks-queue-1"];
       for (const name of names) signalSidecar({ namespace, name }, "SIGKILL");

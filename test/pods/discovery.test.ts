@@ -110,7 +110,7 @@ afterAll(() => {
   installChart();
 });
 
-describe("with multicast switched off", () => {
+describe("discovery with multicast off", () => {
   beforeAll(async () => {
     installChart(["sidecar.multicast=false"]);
     await eventually(() => spillway(["check"]), waiting);
@@ -120,30 +120,30 @@ describe("with multicast switched off", () => {
     await runPods(names);
   });
 
-  test("the operator alone makes pods of one node and of two known to each other", async () => {
+  test("pods on the same and on different nodes find each other through the operator", async () => {
     await known(["does-0", "asks-0"], ["control"]);
     await known(["does-1", "asks-0"], ["control"]);
     await known(["asks-0", "does-1"], []);
     doneByAll();
   });
 
-  test("the Capability says so", async () => {
+  test("the Capability reports MulticastOff", async () => {
     await told("False", "MulticastOff", "from the operator");
   });
 });
 
-describe("with multicast", () => {
+describe("discovery with multicast", () => {
   beforeAll(async () => {
     installChart();
     await runPods(names);
   });
 
-  test("pods of one node's bridge hear each other", async () => {
+  test("pods on the same node's bridge receive each other's announcements", async () => {
     await known(["does-0", "asks-0"], ["control", "multicast"]);
     await known(["asks-1", "does-1"], ["multicast"]);
   });
 
-  test(`across nodes ${crosses ? "all arrives" : "none arrives"}; the Capability tells it`, async () => {
+  test(`across nodes ${crosses ? "all arrives" : "none arrives"}, as the Capability reports`, async () => {
     const measured = "2 sidecars measured it:";
     // Who provides is told of who asks; of each other providers know by being heard only.
     await (crosses
@@ -154,13 +154,13 @@ describe("with multicast", () => {
     doneByAll();
   });
 
-  test("where all pods share a node every known one is heard", async () => {
+  test("the Capability reports MulticastHeard when all pods share a node", async () => {
     await runPods(["asks-0", "does-0"]);
     await told("True", "MulticastHeard", "1 sidecar measured it: they hear 1 of 1");
   });
 });
 
-describe("with an agent on each node", () => {
+describe("discovery with an agent on each node", () => {
   beforeAll(async () => {
     installChart(["discoveryAgent.enabled=true"]);
     const rollout = ["rollout", "status", "daemonset/spillway-discovery-agent", "--timeout=90s"];
@@ -168,7 +168,7 @@ describe("with an agent on each node", () => {
     await runPods(names);
   });
 
-  test("announcements cross nodes by their network, and sidecars know by which way", async () => {
+  test("announcements cross nodes through the agents, and sidecars record the source", async () => {
     const multicast = crosses ? ["multicast"] : [];
     await known(["does-1", "asks-0"], ["agent", "control", ...multicast]);
     await known(["asks-0", "does-1"], ["agent", ...multicast]);
@@ -191,7 +191,7 @@ describe("with an agent on each node", () => {
     }
   });
 
-  test("who shows no certificate of the cluster is refused", async () => {
+  test("a client without a cluster certificate is refused", async () => {
     const [agent] = agents();
     if (agent === undefined) throw new Error("there is no agent");
     const before = metricSum(agentMetrics(agent.pod), "spillway_agent_server_refused_total");

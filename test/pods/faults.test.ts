@@ -115,8 +115,8 @@ async function scaleOperator(replicas: number): Promise<void> {
   await kubectlAside(["-n", systemNamespace, ...args]);
 }
 
-describe("pods and containers", () => {
-  test("a pod is deleted in order: nothing is lost", { timeout: timeoutMs }, async () => {
+describe("pod and container faults", () => {
+  test("a pod is deleted gracefully: nothing is lost", { timeout: timeoutMs }, async () => {
     const run = (): Promise<number> => deletePods("graceful");
     const row = await suffer({ name: "a pod deleted, in order", run });
     expectExactlyOnce(row);
@@ -147,7 +147,7 @@ describe("pods and containers", () => {
   );
 });
 
-describe("nodes", () => {
+describe("node faults", () => {
   test("the network of a node is cut", { timeout: timeoutMs }, async () => {
     await suffer({
       name: `network of a node cut for ${String(campaign.cutMs / 1_000)} s`,
@@ -188,8 +188,8 @@ describe("rolling restarts lose nothing", () => {
   });
 });
 
-describe("the control plane", () => {
-  test("the operator is away, and a pod begins meanwhile", { timeout: timeoutMs }, async () => {
+describe("control plane faults", () => {
+  test("a pod starts while the operator is down", { timeout: timeoutMs }, async () => {
     await suffer({
       name: `operator scaled to 0 for ${String(campaign.awayMs / 1_000)} s, a new worker meanwhile`,
       run: async () => {
@@ -239,7 +239,7 @@ async function startsAndWaits(): Promise<void> {
   );
 }
 
-describe("life in a cluster", () => {
+describe("routine cluster operations", () => {
   test("the sidecar's image is upgraded: nothing is lost", { timeout: timeoutMs }, async () => {
     const image = "docker.io/library/spillway-sidecar";
     openedRig().tagImage(`${image}:${version}`, `${image}:${secondTag}`);

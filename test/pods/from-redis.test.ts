@@ -127,7 +127,7 @@ async function signIn(user: string, [first, second]: [PortForward, PortForward])
   return browser;
 }
 
-test("the page moves the sessions, and then they survive Redis and every pod", async () => {
+test("the documented migration moves sessions, which then survive losing Redis and each pod", async () => {
   let pods = await openPods();
   const early = await eventually(() => signIn("5", pods), { what: "a sign-in with Redis" });
   expect(await early.get(pods[0], "/me")).toBe("5");

@@ -26,13 +26,13 @@ const ways: readonly (readonly [string, string, readonly string[]])[] = [
   ["in a namespace that alone is watched", watched, [`watchNamespaces={${watched}}`]],
 ];
 
-test.each(ways)("an item comes back, %s, and nothing of it is left", (_, namespace, values) => {
+test.each(ways)("helm test passes (%s) and cleans up", (_, namespace, values) => {
   installChart(values);
   expect(helmTest()).toMatch(/TEST SUITE: +spillway-helm-test\n[^]*Phase: +Succeeded/);
   expect(kubectl(["get", "demands,capabilities,jobs", "-n", namespace, "-o=name"])).toBe("");
 });
 
-test("it fails without an operator, and what it made stays to be looked at", () => {
+test("helm test fails without an operator, and keeps its objects for inspection", () => {
   installChart(["test.timeoutSeconds=40"]);
   const deployment = ["-n", systemNamespace, "scale", "deployment/spillway-operator"];
   kubectl([...deployment, "--replicas=0"]);

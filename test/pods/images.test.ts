@@ -84,7 +84,7 @@ describe.each([...imageTargets])("the image %s", (target) => {
     expect(files.filter((file) => /(^|\/)(sh|bash|dash|busybox)$/.test(file))).toEqual([]);
   });
 
-  test("has node and its libraries, and neither npm nor a source map nor a test", () => {
+  test("contains node and its libraries, but no npm, source maps or tests", () => {
     const { files } = image(target);
     expect(files).toContain("usr/local/bin/node");
     const unwanted = /(^|\/)(npm|npx|corepack)(\/|$)|\.map$|\.test\.|(^|\/)typescript\//;
@@ -100,7 +100,7 @@ describe.each([...imageTargets])("the image %s", (target) => {
   });
 });
 
-test("what the chart, the injected pod and the example start is in their images", () => {
+test("the images contain every script that the chart, injection and the example start", () => {
   const texts = startingPlaces.flatMap((place) =>
     paths.filter((path) => path.startsWith(place)).map((path) => readFileSync(path, "utf8")),
   );
@@ -112,8 +112,8 @@ test("what the chart, the injected pod and the example start is in their images"
   expect([...started].filter((file) => !files.has(file))).toEqual([]);
 });
 
-describe("the image of the sidecar", () => {
-  test("has at most 80 MB compressed", () => {
+describe("the sidecar image", () => {
+  test("is at most 80 MB compressed", () => {
     for (const target of imageTargets) {
       const megabytes = (image(target).compressedBytes / 1e6).toFixed(1);
       process.stdout.write(`images: spillway-${target}:${version} ${megabytes} MB compressed\n`);
@@ -121,7 +121,7 @@ describe("the image of the sidecar", () => {
     expect(image("sidecar").compressedBytes).toBeLessThanOrEqual(80e6);
   });
 
-  test("holds no client of Kubernetes, and of packages those that cannot be bundled", () => {
+  test("contains no Kubernetes client, and only packages that cannot be bundled", () => {
     const packages = image("sidecar").files.flatMap(
       (file) => /^app\/node_modules\/((?:@[^/]+\/)?[^/]+)\/$/.exec(file)?.[1] ?? [],
     );
@@ -147,7 +147,7 @@ describe("the image of the sidecar", () => {
 
 // The example has no build of its own: its bundle is made with these two, and it adds packages.
 test.each(["sidecar", "operator"] as const)(
-  "the image of the %s is the same, byte for byte, when it is built again from nothing",
+  "the %s image is byte-identical when rebuilt from scratch",
   { timeout },
   (target) => {
     const again = withImage(target, readImage, { fresh: true, tag: "again" });

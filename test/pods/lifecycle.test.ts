@@ -67,7 +67,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", namespace, "--wait=false"]);
 });
 
-test("the drain begins with the end of the pod, long before its application has ended", async () => {
+test("the drain begins when the pod is deleted, long before its application exits", async () => {
   // The log goes with the pod.
   const wholeLog = kubectlAside([...providerLog, "--follow"]);
   const held = send(namespace);
@@ -123,7 +123,7 @@ function kept(): { readonly incarnation: number; readonly token: string } {
   };
 }
 
-test("a killed sidecar comes back newer, at the same socket, with the same token", async () => {
+test("a killed sidecar restarts with a newer incarnation and the same socket and token", async () => {
   const before = kept();
   const ticket = send(namespace);
   const pod = readPod(asks);

@@ -107,7 +107,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", ...queues.map((it) => it.namespace), "--wait=false"]);
 });
 
-describe("Disk keeps its items, and Memory says that they are lost", () => {
+describe("Disk keeps its items, and Memory reports them lost", () => {
   test("when a sidecar is killed", async () => {
     const all = await filled();
     for (const { victim } of all) signalSidecar(victim, "SIGKILL");
@@ -135,7 +135,7 @@ describe("Disk keeps its items, and Memory says that they are lost", () => {
   });
 });
 
-test("items of a pod that is cut off are away, not lost, and come back with it", async () => {
+test("items of a partitioned pod are unavailable, not lost, and return with it", async () => {
   const all = await filled();
   const join = cutOff(all.map(({ victim }) => victim));
   for (const { producers, other, tickets, durability } of all) {
@@ -145,7 +145,7 @@ test("items of a pod that is cut off are away, not lost, and come back with it",
   await expectStates(all, { ...afterLoss, Memory: "ready" });
 });
 
-test("items are away while their node is lost, and come back with it", async () => {
+test("items are unavailable while their node is down, and return with it", async () => {
   const all = await filled();
   openedRig().cutNode(farNode());
   try {
@@ -156,7 +156,7 @@ test("items are away while their node is lost, and come back with it", async () 
   await expectStates(all, { ...afterLoss, Memory: "ready" });
 });
 
-test("after all these losses each item that was kept is done once", async () => {
+test("after all these faults, each surviving item is done once", async () => {
   for (const { namespace, producers, kept } of queues.slice(1)) {
     apply(namespace, [worker("does", 1)]);
     await eventually(() => {

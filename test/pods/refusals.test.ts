@@ -52,13 +52,13 @@ function deploymentOf(pod: Json): object {
 }
 
 test.for([...markRefusals, ...shapeRefusals])(
-  "kubectl apply of a Deployment with $name says what is wrong",
+  "kubectl apply of a Deployment with $name reports what is wrong",
   ({ pod, says }) => {
     expect(() => apply(labelled, [deploymentOf(pod)])).toThrow(says);
   },
 );
 
-test("while there is no trust bundle opted-in pods are refused with that sentence", async () => {
+test("opted-in pods are refused with a reason while there is no trust bundle", async () => {
   const operator = ["-n", systemNamespace, "scale", "deployment/spillway-operator"];
   kubectl([...operator, "--replicas=0"]);
   const operators = ["pod", "-l", "app.kubernetes.io/component=operator"];
@@ -89,7 +89,7 @@ async function accepted(name: string): Promise<void> {
   await inPhase({ namespace: labelled, name }, "Succeeded");
 }
 
-test("without its ConfigMap injection refuses opted-in pods, and stops no others", async () => {
+test("without its ConfigMap, injection refuses opted-in pods and admits the others", async () => {
   kubectl(["-n", systemNamespace, "delete", "configmap", "spillway-injection"]);
   await eventually(
     () => {
@@ -114,7 +114,7 @@ test("without its ConfigMap injection refuses opted-in pods, and stops no others
   await accepted("with-settings");
 });
 
-test("a pod that is older than its namespace's wish is told of: event, metric, check", async () => {
+test("a pod created before its namespace opted in is reported by event, metric and check", async () => {
   const events = ["events", "-n", late, "--field-selector", "reason=SidecarMissing"];
   const [event] = await eventually(
     () => {

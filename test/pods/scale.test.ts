@@ -74,16 +74,16 @@ async function reaches(wanted: (now: number) => boolean, what: string): Promise<
   await eventually(isThere, { timeoutMs: stepMs, intervalMs: 100, what });
 }
 
-test("without work there are no workers", { timeout: 2 * stepMs }, async () => {
+test("workers scale to zero without work", { timeout: 2 * stepMs }, async () => {
   await reaches((now) => now === 0, "no replicas");
 });
 
-test("work brings them back, as many as the queues admit", { timeout: 2 * stepMs }, async () => {
+test("workers scale up to maxProviders when work arrives", { timeout: 2 * stepMs }, async () => {
   uploads.setAtOnce(load.high);
   await reaches((now) => now === maxProviders, "all replicas");
 });
 
-test("an operator that is started again takes nobody away", { timeout: 300_000 }, async () => {
+test("an operator restart removes no workers", { timeout: 300_000 }, async () => {
   const removed = replicas.removed;
   const operator = "deployment/spillway-operator";
   await kubectlAside(["-n", systemNamespace, "rollout", "restart", operator]);
@@ -93,7 +93,7 @@ test("an operator that is started again takes nobody away", { timeout: 300_000 }
   expect(replicas.removed, replicas.toString()).toBe(removed);
 });
 
-test("each time that there is less work, some go; all work is done", {
+test("workers scale down each time the load drops, and work continues", {
   timeout: campaign.scaleIns * stepMs,
 }, async () => {
   while (replicas.lowered < campaign.scaleIns) {
@@ -107,7 +107,9 @@ test("each time that there is less work, some go; all work is done", {
   }
 });
 
-test("at the end there is nobody again, and nothing failed", { timeout: 2 * stepMs }, async () => {
+test("workers scale back to zero at the end, and no item has failed", {
+  timeout: 2 * stepMs,
+}, async () => {
   const counts = await uploads.stop();
   await reaches((now) => now === 0, "no replicas at the end");
   expect(counts.losses).toEqual([]);

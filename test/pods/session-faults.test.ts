@@ -46,7 +46,7 @@ const revoked = new SharedTier(namespace, "sessions");
 const absents = ["cut-off", "stopped"] as const;
 let doomedNode = "";
 
-describe.concurrent("side by side", () => {
+describe.concurrent("session faults (concurrent tests)", () => {
   const tiers = [surviving, isolated, revoked];
 
   beforeAll(async () => {
@@ -72,7 +72,7 @@ describe.concurrent("side by side", () => {
     kubectl(["-n", namespace, "delete", "pod", ...absents, "--wait=false"]);
   });
 
-  test("a node dies, and a second relief container restarts: nobody has to act", async (it) => {
+  test("a tier recovers by itself when a node dies and a second relief container restarts", async (it) => {
     const [dead = "", restarted = ""] = surviving.reliefs;
     const readDead = () => readAside<PodObject>(["-n", namespace, "pod", dead]);
     kubectl(["uncordon", doomedNode]);
@@ -102,7 +102,7 @@ describe.concurrent("side by side", () => {
     expect(Object.keys(others)).toEqual(["204"]);
   });
 
-  test("while no relief pod can be reached, no session is said to be gone", async (it) => {
+  test("no session is reported as missing while all relief pods are unreachable", async (it) => {
     const all = { to: 100 };
     await writeAll(isolated, all);
     const load = { ...all, verb: "use", perSecond: 10 } as const;
@@ -118,7 +118,7 @@ describe.concurrent("side by side", () => {
     expect(await isolated.statuses("web-1", { ...all, verb: "read" })).toEqual({ 200: 100 });
   });
 
-  test("a sign-out everywhere wins over saves, also where a pod is cut off or stopped", async (it) => {
+  test("a sign-out everywhere wins over saves, even at a partitioned or stopped pod", async (it) => {
     const [revoker = "", ...savers] = webs;
     const one = { to: 1, tag: "ann" };
     await writeAll(revoked, one);
@@ -150,7 +150,7 @@ describe.concurrent("side by side", () => {
 });
 
 // Its 20 pods would starve the other tests of a small machine, so it runs alone.
-test("a user who comes to another pod each time stays signed in, with few touches", async (it) => {
+test("a user who reaches a different pod each time stays signed in, with few touches", async (it) => {
   const idle = new SharedTier(namespace, "idle");
   const pods = namesOf("idle", fronts);
   idle.apply({}, `${idleMs}ms`);
@@ -200,7 +200,7 @@ async function writeAll(tier: SharedTier, range: { readonly from?: number; reado
   expect(made + again).toBe(range.to - (range.from ?? 0));
 }
 
-test("a full tier refuses new sessions, and those that it has go on", async ({
+test("a full tier refuses new sessions, and keeps serving existing ones", async ({
   onTestFinished,
 }) => {
   const full = new SharedTier(namespace, "full");
@@ -219,7 +219,7 @@ test("a full tier refuses new sessions, and those that it has go on", async ({
   }
 });
 
-describe("with disks", () => {
+describe("relief pods with disks", () => {
   const kept = new SharedTier(namespace, "kept");
 
   beforeAll(async () => {
@@ -239,7 +239,7 @@ describe("with disks", () => {
   const readAll = async (what: string) =>
     sumUp(what, await endAll(await beginAll("read", 0, sessions)));
 
-  test("every acknowledged write is found, though one relief pod after another is killed", async () => {
+  test("no acknowledged write is lost when relief pods are killed one after another", async () => {
     const { kills } = campaign;
     const tallies: Tally[] = [];
     for (let round = 0; round < kills; round += 1) {

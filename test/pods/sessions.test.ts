@@ -68,7 +68,7 @@ function call(container: keyof typeof ports, path: string, options: object) {
   return JSON.parse(runInside(pod, container, code)) as { user: string | null; cookie: string };
 }
 
-test("who signs in at one container is signed in at the other, and out of both", async () => {
+test("a sign-in or sign-out at one container applies at the other", async () => {
   const signedIn = await eventually(
     () => {
       const answer = call("one", "/sign-in", { method: "POST", body: "Ann" });
@@ -82,7 +82,7 @@ test("who signs in at one container is signed in at the other, and out of both",
   expect(call("one", "/user", { headers }).user).toBeNull();
 });
 
-test("kubectl get tier tells that it serves, and how full it is", async () => {
+test("kubectl get tier shows that the tier is serving, and how full it is", async () => {
   call("one", "/sign-in", { method: "POST", body: "Bea" });
   const said = await eventually(
     () => {
@@ -95,7 +95,7 @@ test("kubectl get tier tells that it serves, and how full it is", async () => {
   process.stdout.write(`sessions: ${said}\n`);
 });
 
-test("a table that does not fit the pod's volume is told with both sizes and the way out", async () => {
+test("a table too large for the pod's volume is reported with both sizes and the fix", async () => {
   const front = { selector: { matchLabels: { app: "thumbnails-web" } } };
   const table = { entryCount: 100_000, entrySizeBytes: 1_024 };
   const metadata = { name: "large" };

@@ -73,7 +73,7 @@ test("an empty SessionTier with relief gets three relief pods, and serves", asyn
   process.stdout.write(`shared sessions: ${said}\n`);
 });
 
-test("who signs in at one pod is signed in at all others", async () => {
+test("a sign-in at one pod is valid at all others", async () => {
   const { cookie } = call("web-0", "/sign-in", { method: "POST", body: "Ann" });
   headers = { cookie: cookie.split(";")[0] ?? "" };
   expect(await users()).toEqual(signedIn);
@@ -153,7 +153,7 @@ function resize(count: number): void {
   tier.apply({ expansion: { minReplicas: count, maxReplicas: count } });
 }
 
-test("and growing from 3 to 5 relief pods, while one is killed", async () => {
+test("sessions survive scaling from 3 to 5 relief pods while one is killed", async () => {
   resize(5);
   await ringIs("(3 4|4 4|4 5|5 5) 5");
   killPod({ namespace, name: reliefs[1] ?? "" });
@@ -162,7 +162,7 @@ test("and growing from 3 to 5 relief pods, while one is killed", async () => {
   expect(await callForAll("read", 2)).toEqual(each(200));
 });
 
-test("and shrinking to 3 again, and no call fails", async () => {
+test("sessions survive scaling back to 3 relief pods, and no call fails", async () => {
   await withoutErrors("written while 5 relief pods become 3", async () => {
     resize(3);
     await ringIs("3 3 3", "3");
@@ -170,13 +170,13 @@ test("and shrinking to 3 again, and no call fails", async () => {
   expect(await callForAll("read", 3)).toEqual(each(200));
 });
 
-test("a sign-out everywhere counts at every pod as soon as it is acknowledged", async () => {
+test("a sign-out everywhere applies at every pod as soon as it is acknowledged", async () => {
   expect(await users()).toEqual(signedIn);
   call("web-1", "/sign-out-everywhere", { method: "POST", headers });
   expect(await users()).toEqual(webs.map(() => null));
 });
 
-test("no log, metric, event or status of all this tells a session's id or tag", () => {
+test("no log, metric, event or status reveals a session's id or tag", () => {
   const logs = ["logs", "--all-containers", "--tail=-1", "-l"];
   const said = [
     kubectl(["-n", namespace, ...logs, "spillway.dev/injected"]),

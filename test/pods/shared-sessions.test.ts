@@ -4,7 +4,7 @@ import { kubectl, openedRig } from "./pod-cluster.ts";
 import { namespace, tier } from "./shared-sessions-story.ts";
 import { SharedTier } from "./shared-tier.ts";
 
-test("sessions on disks are there again when all relief pods were deleted at once", async () => {
+test("sessions on disk survive the deletion of all relief pods at once", async () => {
   openedRig().addDisks(tier.reliefs.length);
   const kept = new SharedTier(namespace, "kept");
   kept.apply({ aging: { storage: "64Mi" } });

@@ -56,7 +56,7 @@ afterAll(() => {
 
 skipAfterFailure();
 
-test("helm install brings the operator up, pods can be made, check finds nothing wrong", async () => {
+test("helm install starts the operator, pods can be created, and spillway check passes", async () => {
   next("helm install");
   const pods = read<Listed<PodObject>>(["pods", "-n", systemNamespace]).items;
   expect(new Set(pods.map(({ spec }) => spec.nodeName)).size, "one operator on each node").toBe(2);
@@ -68,7 +68,7 @@ test("helm install brings the operator up, pods can be made, check finds nothing
   await eventually(() => spillway(["check"]), { intervalMs: 500 });
 });
 
-test("kubectl apply gives every pod a sidecar, and kubectl get says so", () => {
+test("kubectl apply gives every pod a sidecar, and kubectl get lists the Demand", () => {
   next("kubectl create namespace thumbnails");
   next("kubectl label namespace thumbnails spillway.dev/inject=true");
   next("kubectl apply");
@@ -107,7 +107,7 @@ test("an upload through a port forward comes back as a thumbnail", async () => {
   expect(tookMs, "with images loaded").toBeLessThanOrEqual(60_000);
 });
 
-test("once it serves, kubectl get says so", async () => {
+test("kubectl get shows the Demand and the Capability as Serving", async () => {
   await eventually(
     () => {
       const shown = kubectl(["-n", namespace, "get", "demands,capabilities"]);
@@ -119,7 +119,7 @@ test("once it serves, kubectl get says so", async () => {
   );
 });
 
-test("status finds it healthy, describe counts it, explain knows the item", async () => {
+test("spillway status, kubectl describe and spillway explain report a healthy example", async () => {
   // Pods that keep sessions are the last that are ready.
   await eventually(
     () => {
@@ -146,7 +146,7 @@ test("status finds it healthy, describe counts it, explain knows the item", asyn
   );
 });
 
-test("without workers an item waits, and explain says why; with them it is done", async () => {
+test("an item waits without workers, explain reports why, and it finishes when they return", async () => {
   kubectl(["-n", namespace, "scale", "deployment/worker", "--replicas=0"]);
   await eventually(
     () => {
@@ -169,7 +169,7 @@ test("without workers an item waits, and explain says why; with them it is done"
   );
 });
 
-test("workers are killed, and every upload still gets its thumbnail", {
+test("every upload gets its thumbnail although workers are killed", {
   timeout: 300_000,
 }, async () => {
   const uploads = new Uploads({ url: webUrl(), atOnce: 3, withinMs: 90_000, seed: 1 });
@@ -216,7 +216,7 @@ test("a user who signs in at one process of a web pod is signed in at the other"
   expect([...users]).toEqual(["Ann"]);
 });
 
-test("helm uninstall takes the operator, and leaves resources and running programs", async () => {
+test("helm uninstall removes the operator, and leaves resources and running programs", async () => {
   uninstallChart();
   await eventually(
     () => read<Listed<PodObject>>(["pods", "-n", systemNamespace]).items.length === 0,

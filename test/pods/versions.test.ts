@@ -90,7 +90,7 @@ test("after an upgrade both versions work together, and an old pod's items are l
   await replaceProducer("404 UNKNOWN_TICKET");
 });
 
-test("on the way back they do too, and a sidecar says how many items it loses", async () => {
+test("after a rollback both versions work together, and a sidecar logs how many items it loses", async () => {
   install(before);
   await expectWork();
   const lines = (await replaceProducer("421 TICKET_ELSEWHERE")).split("\n");

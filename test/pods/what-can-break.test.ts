@@ -201,7 +201,7 @@ describe("while no operator runs", () => {
   });
 });
 
-describe("with another authority", () => {
+describe("after the CA was replaced", () => {
   beforeAll(() => {
     apply(namespace, [cutOffDemand]);
     kubectl(["-n", systemNamespace, "delete", "secret", "spillway-authority"]);

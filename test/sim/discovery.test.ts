@@ -196,7 +196,7 @@ function expectAllKnown(network: Network): void {
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
 
 describe.each(seeds)("seed %i", (seed) => {
-  test("on a calm network everybody knows everybody within 50 ms of the last start", () => {
+  test("on a healthy network all nodes discover each other within 50 ms of the last start", () => {
     const network = new Network(seed, calm);
     for (let i = 0; i < 8; i++) {
       network.boot(`n${i}`);
@@ -209,7 +209,7 @@ describe.each(seeds)("seed %i", (seed) => {
     expectAllKnown(network);
   });
 
-  test("through loss, crashes, restarts and a partition the lists come right again", () => {
+  test("neighbour lists converge after packet loss, crashes, restarts and a partition", () => {
     const network = new Network(seed, rough);
     for (let i = 0; i < 8; i++) network.boot(`n${i}`);
     for (let round = 0; round < 12; round++) {
@@ -231,7 +231,7 @@ describe.each(seeds)("seed %i", (seed) => {
     expectAllKnown(network);
   });
 
-  test("with 2 % of all packets lost no living node expires in ten minutes", () => {
+  test("with 2 % of all packets lost no live node expires in ten minutes", () => {
     const network = new Network(seed, { ...rough, loss: 0.02 });
     for (let i = 0; i < 4; i++) network.boot(`n${i}`);
     network.run(10_000);
@@ -241,7 +241,7 @@ describe.each(seeds)("seed %i", (seed) => {
     }
   });
 
-  test("a crashed node is gone after its ttl, a stopped one at once", () => {
+  test("a crashed node is removed after its TTL, a stopped node at once", () => {
     const network = new Network(seed, calm);
     for (const nodeId of ["a", "b", "c"]) network.boot(nodeId);
     network.run(10_000);
@@ -254,7 +254,7 @@ describe.each(seeds)("seed %i", (seed) => {
   });
 });
 
-test("60 nodes that start at once do not answer each other into a storm", () => {
+test("60 nodes that start at once cause no storm of responses", () => {
   const network = new Network(1, { loss: 0, duplication: 0, maxDelayMs: 5 });
   const nodes = Array.from({ length: 60 }, (_, i) => network.boot(`n${i}`));
   network.run(2_000);
@@ -263,8 +263,8 @@ test("60 nodes that start at once do not answer each other into a storm", () => 
   for (const node of nodes) expect(node.packetsSent).toBeLessThanOrEqual(2 + 5 + 10);
 });
 
-describe("the checker can fail", () => {
-  test("when goodbyes are lost, a stopped node is still listed", () => {
+describe("the discovery checker", () => {
+  test("detects a stopped node that is still listed because its goodbyes were lost", () => {
     const network = new Network(1, calm);
     for (const nodeId of ["a", "b"]) network.boot(nodeId);
     network.run(1_000);

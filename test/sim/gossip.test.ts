@@ -150,7 +150,7 @@ test("the two sides of a long partition find each other again", () => {
   expect(network.knowing("n15")).toBe(19);
 });
 
-test("a node that stops in order is forgotten at once, with its services", () => {
+test("a node that stops gracefully is removed at once, with its services", () => {
   const network = new Network();
   network.startMany(20);
   const leaving = network.start("leaving", "n3");
@@ -164,7 +164,7 @@ test("a node that stops in order is forgotten at once, with its services", () =>
   expect(network.nodes.get("n9")?.gossip.nodesWith("relief/web")).toEqual([]);
 });
 
-test("a passive node learns of all through its seed, and nobody learns of it", () => {
+test("a passive node learns of all nodes through its seed, and no node learns of it", () => {
   const network = new Network();
   network.startMany(20);
   const passive = network.start("passive", "n3", true);

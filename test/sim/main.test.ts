@@ -30,7 +30,7 @@ function runCommand(...args: readonly string[]): Promise<{
   });
 }
 
-describe.concurrent("a damaged engine is noticed", () => {
+describe.concurrent("a deliberately broken engine", () => {
   const breaks = [
     ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
     ...handOverBreaks.map((it) => ({ firstSeed: 50, ...it, simulation: "queues" })),
@@ -40,7 +40,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
     ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
   ];
-  test.each(breaks)("$simulation: $name by $checker", async (damage) => {
+  test.each(breaks)("in $simulation: $name is detected by $checker", async (damage) => {
     const { simulation, name, checker, firstSeed = 1 } = damage;
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
     // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
@@ -54,7 +54,7 @@ describe.concurrent("a damaged engine is noticed", () => {
     expect(run.stdout).toMatch(new RegExp(`^seed \\d+: ${checker}: `, "m"));
   });
 
-  test("a break whose text is gone is an error", () => {
+  test("cannot be built if the source text to replace is missing", () => {
     const [first] = workBreaks;
     if (first === undefined) throw new Error("no breaks");
     expect(() => brokenSource({ ...first, from: "text that stands nowhere" })).toThrow(
@@ -63,7 +63,7 @@ describe.concurrent("a damaged engine is noticed", () => {
   });
 });
 
-describe("the command", () => {
+describe("the simulation command", () => {
   test.each([
     { args: ["nothing"], says: "no simulation" },
     { args: ["work", "--seeds", "0"], says: "--seeds" },

@@ -11,7 +11,7 @@ test("relief nodes agree on every epoch, and finish each change, through crashes
   expect(results.reduce((sum, { facts }) => sum + facts.wipes, 0)).toBeGreaterThan(20);
 });
 
-test.each(membershipBreaks)("$checker notices $name", ({ name, checker, firstSeed = 1 }) => {
+test.each(membershipBreaks)("$checker detects $name", ({ name, checker, firstSeed = 1 }) => {
   const flags = ["--break", name, "--seed", String(firstSeed), "--seeds", "50"];
   const { stdout } = spawnSync(process.execPath, ["test/sim/main.ts", "membership", ...flags]);
   expect(String(stdout)).toContain(`: ${checker}: `);

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { runRepeatsSimulation } from "./queues/repeats-scenario.ts";
 
-test("no add is doubled or lost across restarts and hand-overs, in 12 seeds", () => {
+test("no add is duplicated or lost across restarts and hand-overs, in 12 seeds", () => {
   const results = Array.from({ length: 12 }, (_, index) => runRepeatsSimulation(index + 1));
   for (const { seed, violation, facts } of results) {
     expect(violation, `seed ${seed}`).toBeUndefined();

@@ -21,32 +21,32 @@ function election(seed: number, brokenBy?: ElectionBreak): string[] {
   return world.violations.map((violation) => `seed ${seed}: ${violation}`);
 }
 
-describe("a list-watch before a server that fails", () => {
-  it("ends with what the collection is, goes back to nothing, does not storm", () => {
+describe("a list-watch against a failing API server", () => {
+  it("converges on the collection, never goes back in time, and causes no request storm", () => {
     expect(seeds.flatMap((seed) => listWatch(seed).slice(0, 1))).toEqual([]);
   });
 
   it.each<ListWatchBreak>(["keepsDeleted", "hearsLateStreams", "waitsForSilence"])(
-    "is caught when it is broken: %s",
+    "fails the checker when it is deliberately broken: %s",
     (brokenBy) => {
       expect(seeds.flatMap((seed) => listWatch(seed, brokenBy))).not.toEqual([]);
     },
   );
 });
 
-describe("an election among machines that stop and sleep", () => {
-  it("never has two who may write, and ends with one who does", () => {
+describe("leader election among hosts that stop and sleep", () => {
+  it("never has two leaders that may write, and ends with one leader", () => {
     expect(seeds.flatMap((seed) => election(seed).slice(0, 1))).toEqual([]);
   });
 
-  it("changes its leader often enough to mean something", () => {
+  it("changes the leader often enough for the simulation to be meaningful", () => {
     const world = new ElectionWorld(new SeededRandom(1));
     world.run(600_000);
     expect(world.electedCount).toBeGreaterThan(10);
   });
 
   it.each<ElectionBreak>(["holdsForEver", "ignoresSleep"])(
-    "is caught when it is broken: %s",
+    "fails the checker when it is deliberately broken: %s",
     (brokenBy) => {
       expect(seeds.flatMap((seed) => election(seed, brokenBy))).not.toEqual([]);
     },

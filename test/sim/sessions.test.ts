@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { promisedWaitsMs } from "./sessions/faults.ts";
 import { runSessionsSimulation } from "./sessions/scenario.ts";
 
-test("sessions stay linearizable through 16 storms of faults", () => {
+test("sessions stay linearizable through the random faults of 16 seeds", () => {
   const sums = { hits: 0, unknown: 0, epochs: 0 };
   for (let seed = 1; seed < 20; seed += 1) {
     if (seed % 5 === 0) continue;
@@ -20,7 +20,7 @@ test.each(
   Object.keys(promisedWaitsMs).map(
     (fault, index, all) => [fault, 5 * (all.length + index)] as const,
   ),
-)("calls wait no longer than is promised after the fault %s", (fault, seed) => {
+)("calls wait no longer than promised after the fault %s", (fault, seed) => {
   const { violation, facts } = runSessionsSimulation(seed);
   expect(facts.single?.fault).toBe(fault);
   expect(violation).toBeUndefined();

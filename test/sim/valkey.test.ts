@@ -14,7 +14,7 @@ test.each([
   ["emptied", 0],
   ["failover", 5],
   ["podLosesServer", 10],
-])("calls wait no longer than is promised after the server's fault %s", (fault, seed) => {
+])("calls wait no longer than promised after the Valkey fault %s", (fault, seed) => {
   const { violation, facts } = runValkeySimulation(seed);
   expect(facts.single?.fault).toBe(fault);
   expect(violation).toBeUndefined();

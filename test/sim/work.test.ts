@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { runWorkSimulation } from "./work/scenario.ts";
 
-test("40 seeds of faults break no promise", () => {
+test("queues and workers violate no invariant through the faults of 40 seeds", () => {
   const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0 };
   for (let seed = 1; seed <= 40; seed++) {
     const result = runWorkSimulation(seed);

@@ -35,7 +35,7 @@ describe("MemoryNetwork", () => {
     expect(got).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
   });
 
-  test("what is written while the way is cut off arrives after it is healed", async () => {
+  test("bytes that are written during a partition arrive after it heals", async () => {
     const { time, network, got, lane } = await connected();
     network.halfOpen("a", "b");
     lane.write(Uint8Array.of(1));
@@ -45,7 +45,7 @@ describe("MemoryNetwork", () => {
     expect(got).toEqual([1]);
   });
 
-  test("one way can be cut off alone", async () => {
+  test("a partition can block one direction only", async () => {
     const { time, network, got, lane, acceptor } = await connected();
     const closes: string[] = [];
     acceptor.onClose(({ reason }) => closes.push(reason));
@@ -56,7 +56,7 @@ describe("MemoryNetwork", () => {
     expect(closes).toEqual([]);
   });
 
-  test("a cut ends both sides, each told once", async () => {
+  test("a cut closes both sides and notifies each once", async () => {
     const { time, network, dialled, acceptor, lane } = await connected();
     const told: string[] = [];
     dialled.onClose(() => told.push("a"));
@@ -78,7 +78,7 @@ describe("MemoryNetwork", () => {
     );
   });
 
-  test("the room before a view is the raw connection's", async () => {
+  test("a write may overwrite the headroom in front of the given view", async () => {
     const { time, got, lane } = await connected(undefined, 4);
     const buffer = Uint8Array.of(0, 0, 0, 0, 7);
     lane.write(buffer.subarray(4));

@@ -5,7 +5,7 @@ import { SeededRandom } from "./seeded-random.ts";
 import { skipUnless, verdictOn } from "./skip-unless.ts";
 
 describe("eventually", () => {
-  test("answers as soon as the probe does, and takes a thrown error as not yet", async () => {
+  test("resolves as soon as the probe does, and retries when the probe throws", async () => {
     let calls = 0;
     const answer = await eventually(
       () => {
@@ -18,7 +18,7 @@ describe("eventually", () => {
     expect(answer).toBe(3);
   });
 
-  test("names what was waited for and the last error at the deadline", async () => {
+  test("reports the awaited condition and the last error at the deadline", async () => {
     const never = eventually(
       () => {
         throw new Error("2 of 3 there");
@@ -30,14 +30,14 @@ describe("eventually", () => {
     );
   });
 
-  test("takes false as not yet", async () => {
+  test("retries when the probe returns false", async () => {
     const never = eventually(() => false, { timeoutMs: 5, intervalMs: 1 });
     await expect(never).rejects.toThrow("within 5 ms");
   });
 });
 
 describe("FakeClock", () => {
-  test("passes only when told, and never back", () => {
+  test("moves only when it is advanced, and never backwards", () => {
     const clock = new FakeClock(10);
     expect(clock.advance(5)).toBe(15);
     expect(clock.advanceTo(20)).toBe(20);
@@ -56,7 +56,7 @@ describe("SeededRandom", () => {
     expect(run(7)).not.toEqual(run(8));
   });
 
-  test("spreads evenly over its range, ends included", () => {
+  test("is uniform over its range, both ends included", () => {
     const random = new SeededRandom(1);
     const counts = [0, 0, 0, 0];
     for (let draw = 0; draw < 40_000; draw++) {
@@ -74,7 +74,7 @@ describe("skipUnless", () => {
     expect(verdictOn(false, true)).toBe("fail");
   });
 
-  skipUnless(true, "never said")("runs the suite when the condition holds", () => {
-    test("inside", () => expect(true).toBe(true));
+  skipUnless(true, "never said")("a suite whose condition holds", () => {
+    test("runs", () => expect(true).toBe(true));
   });
 });

@@ -47,25 +47,28 @@ const gone = written("delete", 100_000);
 /** Of Helm, which applies: what is not there is made by a patch as well. */
 const given = written("patch", 110_000);
 
-describe("a refusal is none of the operator's", () => {
-  test.each(["create", "patch", "update"])("while a binding is gone, until its %s", (verb) => {
-    const log = [gone, written(verb, 110_000)];
-    const times = [99_999, 100_000, 111_000, 112_010, 112_011];
-    expect(times.map((ms) => excuses(log, ms))).toEqual([false, true, true, true, false]);
-  });
+describe("a denied request of the operator is excused", () => {
+  test.each(["create", "patch", "update"])(
+    "while a role binding is deleted, until its %s",
+    (verb) => {
+      const log = [gone, written(verb, 110_000)];
+      const times = [99_999, 100_000, 111_000, 112_010, 112_011];
+      expect(times.map((ms) => excuses(log, ms))).toEqual([false, true, true, true, false]);
+    },
+  );
 
-  test("for a while only, when the binding does not come back", () => {
+  test("only for a limited time if the binding is not restored", () => {
     const times = [100_000 + longestMs, 100_001 + longestMs];
     expect(times.map((ms) => excuses([gone], ms))).toEqual([true, false]);
   });
 
-  test("after an uninstallation, and at the installation much later; not between", () => {
+  test("after an uninstall and at a much later install, but not in between", () => {
     const log = [gone, written("create", 900_000)];
     const times = [130_000, 500_000, 899_999, 900_000, 902_010, 902_011];
     expect(times.map((ms) => excuses(log, ms))).toEqual([true, false, false, true, true, false]);
   });
 
-  test("in a namespace alone, where a binding of that namespace is gone", () => {
+  test("only in the namespace whose binding was deleted", () => {
     const log = [written("delete", 100_000, { namespace: system })];
     expect(excuses(log, 101_000, system)).toBe(true);
     expect(excuses(log, 101_000, "shop")).toBe(false);
@@ -83,7 +86,7 @@ function role(ms: number, resources: readonly string[]): AuditEvent {
   };
 }
 
-test("what an upgrade takes away may be refused to the operator of before, and nothing else", () => {
+test("for a minute after an upgrade, only for the permissions that it removed", () => {
   const log = [
     role(100_000, ["pods", "secrets"]),
     role(200_000, ["pods"]),
@@ -99,14 +102,14 @@ test("what an upgrade takes away may be refused to the operator of before, and n
   expect(isFree(200_001, "pods")).toBe(false);
 });
 
-describe("a refusal is the operator's", () => {
-  test("after an upgrade, which writes every binding again", () => {
+describe("a denied request of the operator is not excused", () => {
+  test("after an upgrade, which rewrites every binding", () => {
     const log = [gone, given, written("patch", 300_000), written("patch", 600_000)];
     const times = [112_011, 200_000, 300_001, 450_000, 600_001, 700_000];
     expect(times.map((ms) => excuses(log, ms))).toEqual(times.map(() => false));
   });
 
-  test("when another binding is taken away, that of the discovery agent", () => {
+  test("outside the discovery agent's namespace when the agent's binding is deleted", () => {
     const agents = { name: `${prefix}-discovery`, namespace: "agents" };
     const log = [written("delete", 100_000, agents), written("patch", 400_000)];
     expect(excuses(log, 101_000)).toBe(false);
@@ -115,7 +118,7 @@ describe("a refusal is the operator's", () => {
     expect(excuses(log, 300_000, "agents")).toBe(false);
   });
 
-  test("when one binding is back and the other was never gone", () => {
+  test("when one binding is restored and the other was never deleted", () => {
     const own = { namespace: system };
     const log = [gone, written("patch", 105_000, own), given, written("patch", 120_000, own)];
     const times = timesWithoutRights(log, prefix);
@@ -123,7 +126,7 @@ describe("a refusal is the operator's", () => {
     expect(times).toEqual([{ namespace: undefined, fromMs: begin + 100_000, toMs }]);
   });
 
-  test("when the binding was not there to delete, is somebody else's, or is no binding", () => {
+  test("after a delete that returned 404, or that removed an unrelated object", () => {
     const pod = { ...gone, objectRef: { resource: "pods", name: prefix, namespace: system } };
     const log = [
       written("delete", 100_000, {}, 404),

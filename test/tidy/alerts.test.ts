@@ -38,17 +38,17 @@ function strangeLabels({ alert, annotations = {} }: AlertRule, tried: readonly A
 }
 
 describe("alerts", () => {
-  test("tell severity, how long, what, with which numbers, and where to read on", () => {
+  test("have a severity, a duration, a summary, a description and a runbook link", () => {
     expect(rules.flatMap(lacks)).toEqual([]);
   });
 
-  test("have a page each in docs/runbooks, and no page is without its alert", () => {
+  test("each have a page in docs/runbooks, and every page there has an alert", () => {
     const pages = paths.filter((path) => path.startsWith(runbookFolder));
     const expected = rules.map(({ alert }) => runbookFolder + runbookOf(alert));
     expect(pages).toEqual(expected.toSorted());
   });
 
-  test("have pages with the same parts in the same order", () => {
+  test("have runbooks with the same sections in the same order", () => {
     const parts = ["Meaning", "Impact", "First look", "Causes and remedies", "When to escalate"];
     const differing = readFiles(/^docs\/runbooks\/.+\.md$/).filter(({ text }) => {
       const found = [...text.matchAll(/^## (.+)$/gm)].map((match) => match[1]);
@@ -57,14 +57,14 @@ describe("alerts", () => {
     expect(differing.map(({ path }) => path)).toEqual([]);
   });
 
-  test("have pages under their own names", () => {
+  test("have runbooks whose title is the alert's name", () => {
     for (const { alert } of rules) {
       const [page] = readFiles(new RegExp(`^${runbookFolder}${runbookOf(alert)}$`));
       expect(page?.text.split("\n")[0]).toBe(`# ${alert}`);
     }
   });
 
-  test("name metrics that are exposed, and the Lease of the operator", async () => {
+  test("use only exposed metrics, and the name of the operator's Lease", async () => {
     const exposed = await exposedMetrics();
     const strange = rules.flatMap(({ alert, expr }) =>
       metricsIn(expr)
@@ -78,7 +78,7 @@ describe("alerts", () => {
     expect(new Set(leases.map((match) => match[1]))).toEqual(new Set([ownObjects.lease]));
   });
 
-  test("are made to fire once and held silent once", () => {
+  test("each have a test case that fires and one that does not", () => {
     for (const { alert } of rules) {
       const own = cases.filter(({ name }) => name.startsWith(`${alert} `));
       const fires = own.filter(({ firing }) => firing.some((it) => it.includes(`"${alert}"`)));
@@ -88,12 +88,12 @@ describe("alerts", () => {
     }
   });
 
-  test("name in their sentences only labels that they carry", () => {
+  test("use only their own labels in their annotations", () => {
     for (const rule of rules) expect(strangeLabels(rule, cases), rule.alert).toEqual([]);
   });
 });
 
-describe("rules of alerts can fail", () => {
+describe("the checks of alerts", () => {
   const rule: AlertRule = {
     alert: "SpillwayIdle",
     expr: "up == 0",
@@ -106,20 +106,20 @@ describe("rules of alerts can fail", () => {
     },
   };
 
-  test("on what an engineer needs", () => {
+  test("detect a missing or invalid field", () => {
     expect(lacks(rule)).toEqual([]);
     expect(lacks({ ...rule, labels: { severity: "page" } })).toHaveLength(1);
     expect(lacks({ alert: "Idle", expr: "up" })).toHaveLength(6);
   });
 
-  test("on labels that are not there", () => {
+  test("detect a label that the alert does not have", () => {
     const fired = (labels: string): AlertCase => ({ name: "SpillwayIdle", firing: [labels] });
     const labels = 'ALERTS{alertname="SpillwayIdle",namespace="a"}';
     expect(strangeLabels(rule, [fired(labels)])).toEqual([]);
     expect(strangeLabels(rule, [fired('ALERTS{alertname="SpillwayIdle"}')])).toEqual(["namespace"]);
   });
 
-  test("on metrics that are not there", async () => {
+  test("find the metrics of an expression, and detect one that is not exposed", async () => {
     const expression =
       'sum by (name, code) (rate(a_total{code!~"b|c"}[5m])) / on (job) group_left (pod) ' +
       "max_over_time(d:e[1h]) offset 5m > bool 1e3 and time() - f unless ignoring (g) h";

@@ -37,7 +37,7 @@ function overlap(a: Place, b: Place): boolean {
 }
 
 describe("the dashboard", () => {
-  test("asks only for metrics that are exposed", async () => {
+  test("queries only metrics that are exposed", async () => {
     const exposed = await exposedMetrics();
     const strange = dashboardExpressions()
       .flatMap(metricsIn)
@@ -45,7 +45,7 @@ describe("the dashboard", () => {
     expect(strange).toEqual([]);
   });
 
-  test("takes its data from where the reader says", () => {
+  test("uses the data source that the user selects", () => {
     const variables = drawn.templating.list.map(({ name, type }) => `${name}: ${type}`);
     expect(variables).toEqual(["datasource: datasource", "namespace: query", "demand: query"]);
     const panels = drawn.panels.filter(({ type }) => type !== "row");
@@ -54,12 +54,12 @@ describe("the dashboard", () => {
     );
   });
 
-  test("asks for nothing that the reader cannot choose", () => {
+  test("uses no undefined variable", () => {
     const named = dashboardExpressions().flatMap((expr) => expr.match(/\$\w+/g) ?? []);
     expect(new Set(named)).toEqual(new Set(["$namespace", "$demand", "$__rate_interval"]));
   });
 
-  test("has each panel in a place and under a number of its own", () => {
+  test("has panels with unique ids that do not overlap", () => {
     expect(new Set(drawn.panels.map(({ id }) => id)).size).toBe(drawn.panels.length);
     for (const [index, { gridPos, title }] of drawn.panels.entries()) {
       expect(gridPos.x + gridPos.w, title).toBeLessThanOrEqual(24);
@@ -71,7 +71,7 @@ describe("the dashboard", () => {
     }
   });
 
-  test("has a sentence and a legend for everything that it shows", () => {
+  test("has a description for every panel and a legend for every query", () => {
     for (const { panels } of dashboardRows) {
       for (const { title, about, queries } of panels) {
         expect(about, title).toMatch(/^[\w<].*\.$/);

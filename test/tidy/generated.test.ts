@@ -39,8 +39,8 @@ describe("proto", () => {
   });
 });
 
-describe("messages of the last version with a migration note", () => {
-  test("are not broken", { timeout }, async () => {
+describe("the protobuf messages", () => {
+  test("have no breaking change against the baseline", { timeout }, async () => {
     const { output, exitCode } = await buf(["breaking", "--against", "baseline.binpb"]);
     const remedy =
       "reserve the field and add another, or: a new value of `framing`, a migration note in " +
@@ -56,12 +56,12 @@ describe("generated code", () => {
     // Its code is not committed. test/integration/grpc-page.test.ts generates and runs it.
     .filter((folder) => folder !== "examples/go");
 
-  test("is looked for wherever a buf.gen.yaml stands", () => {
+  test("is checked in every folder that has a buf.gen.yaml", () => {
     const known = ["examples/thumbnails", "proto", "test/support/seed-programs"];
     expect(folders).toEqual(expect.arrayContaining(known));
   });
 
-  test.each(folders)("%s: is what buf generate makes now", { timeout }, async (folder) => {
+  test.each(folders)("in %s matches the output of buf generate", { timeout }, async (folder) => {
     const made = temporaryFolder();
     const { output, exitCode } = await buf(["generate", "-o", made], folder);
     expect(exitCode, output).toBe(0);
@@ -74,15 +74,15 @@ describe("generated code", () => {
   });
 });
 
-describe("pages made from the source", () => {
-  test("are what npm run docs makes now", async () => {
+describe("generated reference pages", () => {
+  test("match the output of npm run docs", async () => {
     for (const [path, text] of Object.entries(await referencePages())) {
       const committed = readFileSync(join(top, path), "utf8");
       expect(committed === text, `${path} differs: run npm run docs`).toBe(true);
     }
   });
 
-  test("refuse a list that has no words or a word without a sentence", () => {
+  test("fail to build if a list is missing or an entry has no doc comment", () => {
     expect(() => documentedWords("sidecar/sdk/sdk-error.ts", "Gone")).toThrow("there is no list");
     const bare = (): unknown =>
       documentedWords("sidecar/work/engine/refusal.ts", "WorkRefusalCode");
@@ -90,8 +90,8 @@ describe("pages made from the source", () => {
   });
 });
 
-describe("definitions of the resources", () => {
-  test("are what npm run crds makes now, and nothing else", () => {
+describe("generated resource definitions", () => {
+  test("in crds/ match the output of npm run crds, with no extra file", () => {
     const made = crdFiles();
     const committed = paths.filter((path) => path.startsWith("crds/"));
     expect(committed, "run npm run crds").toEqual(Object.keys(made).sort());
@@ -102,15 +102,15 @@ describe("definitions of the resources", () => {
   });
 });
 
-test("the settings of the resources are what npm run crds makes now", () => {
+test("have settings files that match the output of npm run crds", () => {
   for (const [path, text] of Object.entries(settingsFiles())) {
     const same = readFileSync(join(top, path), "utf8") === text;
     expect(same, `${path} differs: run npm run crds`).toBe(true);
   }
 });
 
-describe("the example's resources for a cluster", () => {
-  test("are those of the folder that `spillway up` runs", { timeout }, async () => {
+describe("the example's cluster manifests", () => {
+  test("match the folder that `spillway up` runs", { timeout }, async () => {
     for (const [path, text] of Object.entries(await exampleManifests())) {
       const same = readFileSync(join(top, path), "utf8") === text;
       expect(same, `${path} differs: run npm run crds`).toBe(true);
@@ -119,7 +119,7 @@ describe("the example's resources for a cluster", () => {
 });
 
 describe("the chart", () => {
-  test("is what npm run chart makes now, as far as it is made", () => {
+  test("has generated files that match the output of npm run chart", () => {
     const made = chartFiles();
     const generated = paths.filter((path) => path.startsWith("helm/spillway/templates/generated/"));
     expect(Object.keys(made), "run npm run chart").toEqual(expect.arrayContaining(generated));
@@ -130,7 +130,7 @@ describe("the chart", () => {
   });
 });
 
-describe("the checks of proto can fail", () => {
+describe("the checks of proto", () => {
   /** A copy of proto/ in which one file is changed. */
   function changed(change: (text: string) => string): string {
     const folder = temporaryFolder();
@@ -143,7 +143,7 @@ describe("the checks of proto can fail", () => {
     return folder;
   }
 
-  test("on a message without the style", { timeout }, async () => {
+  test("detect a message that violates the style", { timeout }, async () => {
     const folder = changed((text) => `${text}\nmessage lower_case { uint32 Upper = 1; }\n`);
     expect((await buf(["lint", join(folder, "proto")])).exitCode).not.toBe(0);
     expect(
@@ -151,7 +151,7 @@ describe("the checks of proto can fail", () => {
     ).not.toBe(0);
   });
 
-  test("on a field whose number was changed", { timeout }, async () => {
+  test("detect a changed field number", { timeout }, async () => {
     const folder = changed((text) => text.replace("uint64 sequence = 1;", "uint64 sequence = 99;"));
     const args = ["breaking", join(folder, "proto"), "--against", join(top, "proto")];
     const { output, exitCode } = await buf(args);
@@ -159,7 +159,7 @@ describe("the checks of proto can fail", () => {
     expect(output).toContain("work.proto");
   });
 
-  test("on generated code that is older than its source", { timeout }, async () => {
+  test("detect generated code that is older than its source", { timeout }, async () => {
     const folder = changed(
       (text) => `${text}\n// Added.\nmessage Added {\n  // One.\n  uint32 one = 1;\n}\n`,
     );

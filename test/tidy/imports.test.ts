@@ -53,7 +53,7 @@ describe("import rules", () => {
     expect(unassigned, "add the module in test/tidy/modules.ts and ARCHITECTURE.md").toEqual([]);
   });
 
-  test("the table itself has no cycle and names only modules that it has", () => {
+  test("the table of modules has no cycle and names no unknown module", () => {
     const imports = new Map(modules.map((module) => [module.name, module.imports]));
     const reaches = (from: string, to: string, seen = new Set<string>()): boolean =>
       (imports.get(from) ?? []).some((next) => {
@@ -70,7 +70,7 @@ describe("import rules", () => {
   });
 });
 
-describe("import rules can fail", () => {
+describe("the checks of imports", () => {
   // dependency-cruiser remembers files by relative path: all stand in one tree, under own names.
   const files: Record<string, string> = {
     "sidecar/node/operator.ts": 'import { a } from "../../operator/reconcile/a.ts"; a();',

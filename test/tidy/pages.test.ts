@@ -62,7 +62,7 @@ function knownHere(): Known {
   };
 }
 
-describe("pages", () => {
+describe("documentation pages", () => {
   test("name only links, commands and paths that exist", () => {
     const known = knownHere();
     const findings = pages.flatMap((page) => [
@@ -73,7 +73,7 @@ describe("pages", () => {
     expect(asLines(findings)).toEqual([]);
   });
 
-  test("hold TypeScript that parses", () => {
+  test("contain only TypeScript that parses", () => {
     const broken = pages.flatMap((page) =>
       blocksOf(page.text)
         .filter(({ language }) => language === "ts")
@@ -91,15 +91,15 @@ describe("pages", () => {
     expect(broken).toEqual([]);
   });
 
-  test("hold YAML that parses", () => {
+  test("contain only YAML that parses", () => {
     expect(asLines(pages.flatMap(yamlFindings))).toEqual([]);
   });
 
-  test("hold tables without a gap", () => {
+  test("contain no table that is split by an empty line", () => {
     expect(asLines(pages.flatMap(tableFindings))).toEqual([]);
   });
 
-  test("map every module in ARCHITECTURE.md", () => {
+  test("list every module in ARCHITECTURE.md", () => {
     const present = modules.filter((module) =>
       paths.some((path) => path.endsWith(".ts") && moduleOf(path) === module),
     );
@@ -107,7 +107,7 @@ describe("pages", () => {
     expect(asLines(mapFindings(read("ARCHITECTURE.md") ?? "", names))).toEqual([]);
   });
 
-  test("say of each limit where it stands", () => {
+  test("name the place in the source that defines each limit", () => {
     const page = { path: "docs/limits.md", text: read("docs/limits.md") ?? "" };
     expect(limitRows(page.text).length).toBeGreaterThan(20);
     expect(asLines(limitFindings(page, read))).toEqual([]);
@@ -121,7 +121,7 @@ describe("pages", () => {
   });
 });
 
-describe("rules of pages can fail", () => {
+describe("the checks of documentation pages", () => {
   const known: Known = {
     paths: new Set(["README.md", "docs/limits.md", "sidecar/peers/transport/frames/frame.ts"]),
     scripts: new Set(["bench", "test"]),
@@ -132,7 +132,7 @@ describe("rules of pages can fail", () => {
   };
   const page = (text: string, path = "README.md"): SourceFile => ({ path, text });
 
-  test("links", () => {
+  test("detect a broken link", () => {
     expect(linkFindings(page("[a](docs/limits.md#the-one-heading)"), known)).toEqual([]);
     expect(linkFindings(page("[a](../README.md)", "docs/limits.md"), known)).toEqual([]);
     expect(linkFindings(page("[a](docs/gone.md)"), known)).toHaveLength(1);
@@ -141,7 +141,7 @@ describe("rules of pages can fail", () => {
     expect(linkFindings(page("`[a-z](gone)*`"), known)).toEqual([]);
   });
 
-  test("commands", () => {
+  test("detect a command that does not exist", () => {
     const wrong = (text: string): number => commandFindings(page(text), known).length;
     expect(
       wrong("`npm run bench -- transport`, `npm test`, `npx vitest run`, `spillway up a`"),
@@ -158,7 +158,7 @@ describe("rules of pages can fail", () => {
     expect(wrong("`node dist/main.js`, `node`, or a node of `frame.ts`")).toBe(0);
   });
 
-  test("paths", () => {
+  test("detect a path that does not exist", () => {
     expect(
       pathFindings(
         page(
@@ -170,20 +170,20 @@ describe("rules of pages can fail", () => {
     expect(pathFindings(page("`sidecar/peers/transport/frames/gone.ts`"), known)).toHaveLength(1);
   });
 
-  test("YAML", () => {
+  test("detect invalid YAML", () => {
     expect(yamlFindings(page("```yaml\na: [1]\n---\nb: 2\n```"))).toEqual([]);
     expect(yamlFindings(page("```yaml\na: [1\n```"))).not.toEqual([]);
     expect(yamlFindings(page("```text\na: [1\n```"))).toEqual([]);
   });
 
-  test("tables", () => {
+  test("detect a table that is split by an empty line", () => {
     const wrong = (text: string): number => tableFindings(page(text)).length;
     expect(wrong("| a |\n|---|\n| 1 |\n| 2 |\n\ntext")).toBe(0);
     expect(wrong("| a |\n|---|\n| 1 |\n\n| 2 |\n| 3 |")).toBe(1);
     expect(wrong("```text\n\n| drawn |\n```")).toBe(0);
   });
 
-  test("modules", () => {
+  test("detect a missing, extra or incomplete row in the table of modules", () => {
     const page = (rows: string): string => `## Modules\n\n${rows}\n\n## Next\n\n| \`a\` | b |\n`;
     const row = "| `sidecar/work` | queues | payloads |";
     expect(mapFindings(page(row), ["sidecar/work"])).toEqual([]);
@@ -192,13 +192,13 @@ describe("rules of pages can fail", () => {
     expect(mapFindings(page("| `sidecar/work` | |"), ["sidecar/work"])).toHaveLength(1);
   });
 
-  test("limits", () => {
+  test("detect a limit whose constant does not exist", () => {
     const limits = page("| a | 1 | none | `theHeading` in `docs/limits.md` |", "docs/limits.md");
     expect(limitFindings(limits, known.textOf)).toHaveLength(1);
     expect(limitFindings(limits, () => "const theHeading = 1;")).toEqual([]);
   });
 
-  test("snippets", () => {
+  test("extract code blocks with their language and line", () => {
     expect(blocksOf("```ts\nconst a = 1;\n```\n")).toEqual([
       { language: "ts", text: "const a = 1;", line: 1 },
     ]);

@@ -36,7 +36,7 @@ function spread(values: readonly number[]): string {
 }
 
 describe("source files", () => {
-  test("keep the hard limits of length", () => {
+  test("stay within the hard limits on length", () => {
     const functions = shipped.flatMap((file) => functionLengths(file).map(({ lines }) => lines));
     process.stdout.write(
       `lines a file: ${spread(shipped.map(({ text }) => lineCount(text)))} (${shipped.length} files); ` +
@@ -46,13 +46,13 @@ describe("source files", () => {
     expect(asLines(findings)).toEqual([]);
   });
 
-  test("use no any, no !, and no cast but where messages are read", () => {
+  test("use no `any`, no `!`, and casts only where messages are decoded", () => {
     // In tests and tools the linter alone decides: they may cast.
     const files = all.filter(({ path }) => !/^(test|tools)\//.test(path));
     expect(asLines(files.flatMap((file) => escapeFindings(file, mayCast(file.path))))).toEqual([]);
   });
 
-  test("decide without clock and waiting in PURE modules", () => {
+  test("use no clock and no async function in PURE modules", () => {
     const files = shipped.filter(({ path }) => moduleOf(path)?.pure === true);
     expect(files.length).toBeGreaterThan(0);
     expect(asLines(files.flatMap(pureFindings))).toEqual([]);
@@ -79,10 +79,10 @@ describe("source files", () => {
   });
 });
 
-describe("source rules can fail", () => {
+describe("the checks of source files", () => {
   const long = `export function f(): void {\n${"  f();\n".repeat(70)}}\n`;
 
-  test("a long file, line and function, and too many exports", () => {
+  test("detect a long file, line or function, and too many exports", () => {
     expect(asLines(lengthFindings(snippet("\n".repeat(801)), true))[0]).toContain("801 lines");
     expect(asLines(lengthFindings(snippet(`// ${"x".repeat(98)}`), true))[0]).toContain(
       "101 columns",
@@ -92,16 +92,16 @@ describe("source rules can fail", () => {
     expect(asLines(lengthFindings(snippet(many), true))[0]).toContain("value exports: 9");
   });
 
-  test("a sentence in a string is not cut", () => {
+  test("allow a long line that contains a long string", () => {
     const text = `const a = 1;\nconst b = "${"x ".repeat(60)}";\n`;
     expect(lengthFindings(snippet(text), true)).toEqual([]);
   });
 
-  test("limits of functions do not bind a test's describe", () => {
+  test("do not limit the length of functions in tests", () => {
     expect(lengthFindings(snippet(long), false)).toEqual([]);
   });
 
-  test("any, !, as and enum", () => {
+  test("detect `any`, `!`, `as` and `enum`", () => {
     const text =
       "const a = 1 as any; const b = a!; enum C {} const d = <number>a; const e = 1 as const;";
     const messages = escapeFindings(snippet(text), false).map(({ message }) => message);
@@ -115,7 +115,7 @@ describe("source rules can fail", () => {
     expect(escapeFindings(snippet("const a = 1 as number;"), true)).toEqual([]);
   });
 
-  test("the clock and async in a PURE module", () => {
+  test("detect the clock and async functions in a PURE module", () => {
     const text =
       "const a = new Date(); const b = new Date; async function c() {} const d = async () => a;";
     const messages = pureFindings(snippet(text)).map(({ message }) => message);
@@ -128,13 +128,13 @@ describe("source rules can fail", () => {
     expect(pureFindings(snippet("const a = new Date(5);"))).toEqual([]);
   });
 
-  test("export * and default", () => {
+  test("detect `export *` and default exports", () => {
     const text = 'export * from "./a.ts";\nexport default 1;\nexport default function f() {}';
     expect(exportFindings(snippet(text))).toHaveLength(3);
     expect(exportFindings(snippet('export { a } from "./a.ts";'))).toEqual([]);
   });
 
-  test("a bare export and a bare option field", () => {
+  test("detect an undocumented export or option field", () => {
     const text =
       "/** Said. */\nexport const a = 1;\nexport type B = 1;\nexport interface COptions { d: 1; e: { f: number }; g: Date }";
     const file = snippet(text);

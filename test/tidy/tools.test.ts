@@ -11,12 +11,12 @@ const compiler = "node_modules/@typescript/native/bin/tsc";
 const linter = "node_modules/oxlint/bin/oxlint";
 
 describe("tools", () => {
-  test("the linter, which knows types, finds nothing", { timeout: wholeTreeMs }, async () => {
+  test("the type-aware linter finds nothing", { timeout: wholeTreeMs }, async () => {
     const { output, exitCode } = await runTool(linter, []);
     expect(exitCode, `npm run lint shows the same:\n${output}`).toBe(0);
   });
 
-  test("biome would format nothing differently", { timeout: wholeTreeMs }, async () => {
+  test("biome format would change nothing", { timeout: wholeTreeMs }, async () => {
     const { output, exitCode } = await runTool("node_modules/@biomejs/biome/bin/biome", [
       "format",
       ".",
@@ -71,7 +71,7 @@ describe("the linter", () => {
   ];
   const decision = "export function late(nowMs: number): boolean { return nowMs > 5; }";
 
-  test("refuses clock, timers, chance and Node in every PURE module, and no decision", async () => {
+  test("rejects clocks, timers, randomness and Node in every PURE module, and allows pure code", async () => {
     const present = modules.filter(
       (module) => module.pure === true && paths.some((path) => moduleOf(path) === module),
     );
@@ -88,7 +88,7 @@ describe("the linter", () => {
     }
   });
 
-  test("refuses floating promises, any, ! and five positional parameters", async () => {
+  test("rejects floating promises, `any`, `!` and five positional parameters", async () => {
     const found = await lintSnippets({
       "sidecar/no-floating-promises.ts": "async function f(): Promise<void> {}\nf();",
       "sidecar/no-misused-promises.ts": "[1].forEach(async () => {});",

@@ -12,16 +12,16 @@ import { asLines, paths, readFiles } from "./tree.ts";
 const known = new Set(paths);
 const textFiles = /\.(ts|js|mjs|json|md|ya?ml|proto|html|css|sh|toml|txt)$|^\.ci\//;
 
-describe("the tree", () => {
-  test("names files and folders in kebab-case, and none after what they are not about", () => {
+describe("the repository", () => {
+  test("has only kebab-case file and folder names, and no generic ones", () => {
     expect(asLines(paths.flatMap(nameFindings))).toEqual([]);
   });
 
-  test("has each unit test where its source is", () => {
+  test("has each unit test at the path that mirrors its source file", () => {
     expect(asLines(paths.flatMap((path) => mirrorFindings(path, known)))).toEqual([]);
   });
 
-  test("holds no unfinished marks, no path of a machine, no registry host", () => {
+  test("contains no marker of unfinished work, no local path and no registry host", () => {
     expect(asLines(readFiles(textFiles).flatMap(wordFindings))).toEqual([]);
   });
 
@@ -41,13 +41,13 @@ describe("the tree", () => {
     expect(text).toMatch(/^ARG NODE_IMAGE=\S+@sha256:[0-9a-f]{64}$/m);
   });
 
-  test("locks the packages of every platform, or npm ci refuses the file", () => {
+  test("locks the packages of every platform, as npm ci requires", () => {
     const [file] = readFiles(/^package-lock\.json$/);
     const lock = JSON.parse(file?.text ?? "") as LockFile;
     expect(missingPackages(lock), "run npm run lock").toEqual([]);
   });
 
-  test("says of every package with a script of installation whether it may run", () => {
+  test("lists every package that has an install script in allowScripts", () => {
     const [file] = readFiles(/^package-lock\.json$/);
     const [manifest] = readFiles(/^package\.json$/);
     const lock = JSON.parse(file?.text ?? "") as LockFile;
@@ -58,8 +58,8 @@ describe("the tree", () => {
   });
 });
 
-describe("rules of the tree can fail", () => {
-  test("install scripts", () => {
+describe("the checks of the repository", () => {
+  test("detect a missing or needless entry in allowScripts", () => {
     const lock = {
       packages: {
         "": { version: "1.0.0" },
@@ -75,7 +75,7 @@ describe("rules of the tree can fail", () => {
     ]);
   });
 
-  test("names", () => {
+  test("detect an invalid file or folder name", () => {
     expect(asLines(nameFindings("sidecar/peers/transport/frames/frameCodec.ts"))[0]).toContain(
       "not kebab-case",
     );
@@ -90,7 +90,7 @@ describe("rules of the tree can fail", () => {
     expect(nameFindings("examples/thumbnails/thumbnail_pb.ts")).toHaveLength(1);
   });
 
-  test("mirrors", () => {
+  test("detect a unit test without a source file", () => {
     const files = new Set(["sidecar/peers/transport/frames/frame.ts"]);
     expect(mirrorFindings("test/unit/sidecar/peers/transport/frames/frame.test.ts", files)).toEqual(
       [],
@@ -103,7 +103,7 @@ describe("rules of the tree can fail", () => {
     ).toHaveLength(1);
   });
 
-  test("words", () => {
+  test("detect markers of unfinished work, local paths and registry hosts", () => {
     const wrong = (text: string): number => wordFindings({ path: "a.ts", text }).length;
     expect(wrong(`// ${"TO"}DO later`)).toBe(1);
     expect(wrong(`// ${"FIX"}ME`)).toBe(1);
@@ -113,7 +113,7 @@ describe("rules of the tree can fail", () => {
     expect(wrong("// the work that remains")).toBe(0);
   });
 
-  test("a lock file without another platform's package", () => {
+  test("detect a lock file that lacks another platform's package", () => {
     const optionalDependencies = { "@a/cli-darwin-arm64": "1.0.0", "@a/cli-linux-x64": "1.0.0" };
     const lock: LockFile = {
       packages: {
@@ -134,14 +134,14 @@ describe("rules of the tree can fail", () => {
     });
   });
 
-  test("versions", () => {
+  test("detect a version range", () => {
     const file = { path: "package.json", text: '{"dependencies":{"a":"^1.2.3","b":"1.2.3"}}' };
     expect(asLines(versionFindings(file))).toEqual([
       "package.json: versions: a@^1.2.3 is a range. Remedy: npm install --save-exact",
     ]);
   });
 
-  test("peers", () => {
+  test("allow a peer range only if the peer is optional and a pinned dev dependency", () => {
     const peerDependencies = { a: "^1.2.3" };
     const peerDependenciesMeta = { a: { optional: true } };
     const devDependencies = { a: "1.2.3" };

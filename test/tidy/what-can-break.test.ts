@@ -67,7 +67,7 @@ function unclaimed({ says, made }: Situation): string[] {
 }
 
 describe("docs/what-can-break.md", () => {
-  test("has a row for every bad reason of a condition, problem of status, and alert", () => {
+  test("has a row for every failure reason of a condition, status problem and alert", () => {
     expect(without(situations, tellable), "add a row to test/support/situations").toEqual([]);
   });
 
@@ -77,13 +77,13 @@ describe("docs/what-can-break.md", () => {
     expect(named.filter((alert) => !alerts.has(alert))).toEqual([]);
   });
 
-  test("has 40 rows or more, each with a name of its own and a place that is not green", () => {
+  test("has 40 rows or more, each with a unique name and at least one symptom", () => {
     expect(situations.length).toBeGreaterThanOrEqual(40);
     expect(new Set(situations.map(({ name }) => name)).size).toBe(situations.length);
     expect(situations.filter(({ says }) => Object.keys(says).length === 0)).toEqual([]);
   });
 
-  test("leaves at most 35 % of its rows to other tests, which have the words", () => {
+  test("leaves at most 35 % of its rows to other tests, which contain the quoted messages", () => {
     expect(Object.fromEntries(situations.map((it) => [it.name, unclaimed(it)]))).toEqual(
       Object.fromEntries(situations.map(({ name }) => [name, []])),
     );
@@ -91,7 +91,7 @@ describe("docs/what-can-break.md", () => {
     expect(left.length / situations.length).toBeLessThanOrEqual(0.35);
   });
 
-  test("would miss a new reason, and words that no test reads", () => {
+  test("has checks that detect a reason without a row, and a message that no test contains", () => {
     expect(without(situations, ["NoProviders", "NewReason"])).toEqual(["NewReason"]);
     const [row] = situations.filter(({ made }) => typeof made !== "string");
     expect(unclaimed({ ...row, says: { check: "never said" } } as Situation)).toEqual([

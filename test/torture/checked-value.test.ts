@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { checkedValue, faultOf } from "./checked-value.ts";
 
-test("a value is whole, or what is wrong with it is found", () => {
+test("a checked value reveals a wrong key, a torn write and truncation", () => {
   const value = checkedValue("key-1", 7, 100);
   expect(faultOf("key-1", value)).toBeUndefined();
   expect(faultOf("key-2", value)).toBe("key-2: the value is of key-1");

@@ -44,8 +44,8 @@ async function dryRun(manifests: string | object) {
   return await cluster.admin.tryKubectl(["apply", ...how, "-f", "-"], manifests);
 }
 
-describe.each(names)("%s", (name) => {
-  test("is accepted, every object", async () => {
+describe.each(names)("the installation %s", (name) => {
+  test("has only objects that the API server accepts", async () => {
     const text = await rendered(installations[name]);
     const { code, stdout, stderr } = await dryRun(text);
     expect(code, stderr).toBe(0);
@@ -54,7 +54,7 @@ describe.each(names)("%s", (name) => {
     expect(accepted).toHaveLength(objectsOf(text).length);
   });
 
-  test("has pods that Pod Security lets in", async () => {
+  test("has only pods that Pod Security admits", async () => {
     const made = objectsOf(await rendered(installations[name]));
     const owners = made.filter(({ spec }) => spec?.template?.spec?.containers !== undefined);
     for (const { metadata, spec } of owners) {
@@ -70,8 +70,8 @@ function podOf({ name, namespace }: Json, { metadata, spec }: Json): object {
   return { apiVersion: "v1", kind: "Pod", metadata: named, spec };
 }
 
-describe("the check itself", () => {
-  test("refuses a field that is unknown", async () => {
+describe("the server-side dry run", () => {
+  test("refuses an unknown field", async () => {
     const made = objectsOf(await rendered(installations.plain));
     const deployment = made.find(({ kind }) => kind === "Deployment");
     const { code, stderr } = await dryRun({
@@ -82,7 +82,7 @@ describe("the check itself", () => {
     expect(stderr).toContain(".spec.replica: field not declared in schema");
   });
 
-  test("refuses a pod on its host's network beside the operator", async () => {
+  test("refuses a hostNetwork pod in the operator's namespace", async () => {
     const made = objectsOf(await rendered(installations["discovery-agent"]));
     const { metadata, spec } = made.find(({ kind }) => kind === "DaemonSet");
     const place = { ...metadata, namespace: "spillway-system" };

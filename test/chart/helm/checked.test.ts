@@ -35,7 +35,7 @@ async function lineOf(subject: string): Promise<CheckLine | undefined> {
   return (await check()).find((line) => line.subject === subject);
 }
 
-describe("definitions that are older", () => {
+describe("outdated CRDs", () => {
   const name = "demands.spillway.dev";
   const apply = ["apply", "--server-side", "-f", crdFolder];
 
@@ -48,7 +48,7 @@ describe("definitions that are older", () => {
     await run("uninstall spillway -n spillway-system");
   });
 
-  test("are Helm's: kubectl alone is refused, and helm upgrade brings them up", async () => {
+  test("owned by Helm conflict with kubectl apply, and helm upgrade updates them", async () => {
     const { code, stderr } = await cluster.admin.tryKubectl(apply);
     expect(code).not.toBe(0);
     expect(stderr).toContain('conflict with "helm": .spec.versions');
@@ -63,7 +63,7 @@ describe("definitions that are older", () => {
     expect(await lineOf(name)).toMatchObject({ status: "ok" });
   });
 
-  test("are taken over by kubectl once, where the chart is to leave them alone", async () => {
+  test("can be taken over by kubectl with --force-conflicts, for crds.enabled=false", async () => {
     await run("rollback spillway 1 -n spillway-system");
     const { text = "" } = (await lineOf(name)) ?? {};
     expect(text).toMatch(/kubectl apply --server-side -f crds\/ --force-conflicts$/);
@@ -78,43 +78,48 @@ describe("definitions that are older", () => {
   });
 });
 
-describe.each(["policy", "webhook"])("a release outside the usual namespace, by %s", (mode) => {
-  beforeAll(async () => {
-    const set = `--set injection.mode=${mode} --take-ownership`;
-    await run(`install spillway helm/spillway -n platform ${set}`);
-  });
+describe.each(["policy", "webhook"])(
+  "spillway check of a release in a custom namespace (%s injection)",
+  (mode) => {
+    beforeAll(async () => {
+      const set = `--set injection.mode=${mode} --take-ownership`;
+      await run(`install spillway helm/spillway -n platform ${set}`);
+    });
 
-  afterAll(async () => {
-    await run("uninstall spillway -n platform");
-  });
+    afterAll(async () => {
+      await run("uninstall spillway -n platform");
+    });
 
-  /** What is admission's: no operator runs here. */
-  async function admission(): Promise<CheckLine[]> {
-    const lines = await check("platform");
-    return lines.filter(({ subject }) =>
-      /^(?!demands|capabilities|sessiontiers).*\.spillway\.dev/.test(subject),
-    );
-  }
-
-  test("is told with the option that names it, and with no other remedy", async () => {
-    const bad = (await check()).filter(({ status }) => status === "bad");
-    expect(bad.length).toBeGreaterThan(11);
-    for (const { subject, text } of bad) {
-      const isOperator = ["operator", "certificates", "command"].includes(subject);
-      const told = isOperator ? /--operator-namespace/ : / platform[,: ].* with --operator-namesp/;
-      expect(text, subject).toMatch(told);
+    /** What is admission's: no operator runs here. */
+    async function admission(): Promise<CheckLine[]> {
+      const lines = await check("platform");
+      return lines.filter(({ subject }) =>
+        /^(?!demands|capabilities|sessiontiers).*\.spillway\.dev/.test(subject),
+      );
     }
-  });
 
-  test("is as it should be once that is given", async () => {
-    const bad = (await admission()).filter(({ status }) => status !== "ok");
-    // The webhook's authorities are the operator's to write.
-    const wanting = mode === "webhook" ? [expect.stringContaining("has no caBundle")] : [];
-    expect(bad.map(({ text }) => text)).toEqual(wanting);
-  });
+    test("suggests --operator-namespace for every failed check", async () => {
+      const bad = (await check()).filter(({ status }) => status === "bad");
+      expect(bad.length).toBeGreaterThan(11);
+      for (const { subject, text } of bad) {
+        const isOperator = ["operator", "certificates", "command"].includes(subject);
+        const told = isOperator
+          ? /--operator-namespace/
+          : / platform[,: ].* with --operator-namesp/;
+        expect(text, subject).toMatch(told);
+      }
+    });
 
-  test("has a line of its own for each thing", async () => {
-    const subjects = (await check("platform")).map(({ subject }) => subject);
-    expect(new Set(subjects).size).toBe(subjects.length);
-  });
-});
+    test("finds the admission objects correct once --operator-namespace is given", async () => {
+      const bad = (await admission()).filter(({ status }) => status !== "ok");
+      // The webhook's authorities are the operator's to write.
+      const wanting = mode === "webhook" ? [expect.stringContaining("has no caBundle")] : [];
+      expect(bad.map(({ text }) => text)).toEqual(wanting);
+    });
+
+    test("prints each subject only once", async () => {
+      const subjects = (await check("platform")).map(({ subject }) => subject);
+      expect(new Set(subjects).size).toBe(subjects.length);
+    });
+  },
+);

@@ -48,7 +48,7 @@ async function end(pod: Json, phase: "Succeeded" | "Failed"): Promise<void> {
   await cluster.admin.api.merge(`${pods}/${pod.metadata.name}/status`, { status: { phase } });
 }
 
-test("a pod that injection gave a sidecar, with its Demand and Capability; nothing is left", async () => {
+test("helm test creates an injected pod, a Demand and a Capability, then cleans up", async () => {
   const running = helm(["test", "spillway"]);
   const pod = await podOfTest();
   expect(pod.metadata.labels).toMatchObject({ "spillway.dev/injected": "true" });
@@ -74,7 +74,7 @@ test("a pod that injection gave a sidecar, with its Demand and Capability; nothi
   expect(await cluster.admin.kubectl(left)).toBe("");
 });
 
-test("a test that failed stays to be looked at, until the next", async () => {
+test("a failed helm test keeps its pod for inspection until the next run", async () => {
   const running = helm(["test", "spillway"]);
   const pod = await podOfTest();
   await end(pod, "Failed");

@@ -37,7 +37,7 @@ const imagesOf = (objects: readonly Json[]): string[] => [
   ...new Set(JSON.stringify(objects).match(/[\w./-]*spillway-\w+:\d[\w.]*/g)),
 ];
 
-describe("without Helm", () => {
+describe("the instructions for installing without Helm", () => {
   const command = beforeKubectl("Without Helm", "helm template ");
   let objects: Json[];
 
@@ -45,29 +45,29 @@ describe("without Helm", () => {
     objects = await objectsBy(command);
   });
 
-  test("an operator is installed and injection is in force", () => {
+  test("install the operator and enable injection", () => {
     const ids = objects.map(idOf);
     expect(ids).toContain("Deployment spillway-system/spillway-operator");
     expect(ids).toContain("MutatingAdmissionPolicy inject.spillway.dev");
   });
 
-  test("definitions are not of this part: they were applied before", () => {
+  test("apply the CRDs first, and do not render them again", () => {
     expect(commandsUnder(page, "Without Helm")[0]).toMatch(/^kubectl apply .* -f crds\/$/);
     expect(objects.filter(({ kind }) => kind === "CustomResourceDefinition")).toEqual([]);
   });
 
-  test("nothing of `helm test` is applied as a part of the installation", async () => {
+  test("apply no `helm test` hooks", async () => {
     expect(hooksOf(objects)).toEqual([]);
     const withTests = await objectsBy(command.replace(" --skip-tests", ""));
     expect(hooksOf(withTests)).toContain("Job spillway-helm-test/spillway-helm-test");
   });
 
-  test("test.enabled=false leaves the same out, for tools that render by themselves", async () => {
+  test("render the same objects with test.enabled=false as with --skip-tests", async () => {
     const other = command.replace(" --skip-tests", " --set test.enabled=false");
     expect((await objectsBy(other)).map(idOf)).toEqual(objects.map(idOf));
   });
 
-  test("images come from the registry", () => {
+  test("take the images from the given registry", () => {
     expect(imagesOf(objects)).toEqual([
       `${registry}/spillway-sidecar:0.1.0`,
       `${registry}/spillway-operator:0.1.0`,
@@ -75,7 +75,7 @@ describe("without Helm", () => {
   });
 });
 
-test("the example's images come from the registry, all of them", () => {
+test("all images of the example come from the given registry", () => {
   const command = beforeKubectl("The first work", "sed ");
   const made = execFileSync("sh", ["-ec", command], { cwd: top, encoding: "utf8" });
   expect(imagesOf(objectsOf(made))).toEqual([`${registry}/spillway-example:0.1.0`]);

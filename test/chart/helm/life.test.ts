@@ -115,7 +115,7 @@ describe("an upgrade from an earlier chart", () => {
     expect((await applied(demand())).code).toBe(0);
   });
 
-  test("brings new fields of the definitions, and keeps what stands", async () => {
+  test("adds the new CRD fields and keeps existing resources", async () => {
     expect((await applied(demand(limited))).stderr).toContain(unknownField);
     const before = await cluster.admin.api.get(`${demandPath}/thumbnails`);
 
@@ -127,14 +127,14 @@ describe("an upgrade from an earlier chart", () => {
     expect(code, stderr).toBe(0);
   });
 
-  test("keeps what the operator wrote, and takes out settings that are no more", async () => {
+  test("keeps the settings that the operator wrote, and removes obsolete ones", async () => {
     await run(["upgrade", "spillway", chartFolder, "-n", home]);
     const after = await settings();
     expect(after).toMatchObject({ trustBundle: "PEM", operatorVersion: "0.0.9", shmSize: "64Mi" });
     expect(after).not.toHaveProperty("heapSize");
   });
 
-  test("as docs/upgrade.md writes it takes new defaults, and keeps values that were given", async () => {
+  test("by the command in docs/upgrade.md applies new defaults and keeps user values", async () => {
     const command = commandsUnder("docs/upgrade.md", "The order").find((it) =>
       it.startsWith("helm upgrade "),
     );
@@ -148,7 +148,7 @@ describe("an upgrade from an earlier chart", () => {
     expect(await settings()).toMatchObject({ shmSize: "96Mi", logLevel: "debug" });
   });
 
-  test("is rolled back with nothing lost, and made again", async () => {
+  test("can be rolled back and repeated without losing data", async () => {
     await run(["upgrade", "spillway", chartFolder, "-n", home]);
     expect((await applied(demand(limited))).code).toBe(0);
     await run(["rollback", "spillway", "1", "-n", home]);
@@ -166,7 +166,7 @@ describe("an upgrade from an earlier chart", () => {
     expect(seen["spec"]).toMatchObject(limited);
   });
 
-  test("with another way of injection leaves one way in force", async () => {
+  test("that changes the injection mode leaves only the new mode installed", async () => {
     const set = ["--set", "injection.mode=webhook"];
     await run(["upgrade", "spillway", chartFolder, "-n", home, ...set]);
     const path = "/apis/admissionregistration.k8s.io/v1";
@@ -180,7 +180,7 @@ describe("an upgrade from an earlier chart", () => {
     expect(await cluster.admin.api.find(policy)).toBeDefined();
   });
 
-  test("keeps the authorities that the operator wrote into the webhook", async () => {
+  test("keeps the caBundle that the operator wrote into the webhook", async () => {
     const upgrade = ["upgrade", "spillway", chartFolder, "-n", home];
     await run([...upgrade, "--set", "injection.mode=webhook"]);
     const path =
@@ -210,7 +210,7 @@ describe("an uninstall", () => {
     await run(["uninstall", "spillway", "-n", home]);
   });
 
-  test("leaves the definitions, what was made by them, and what keeps settings read, no more", async () => {
+  test("leaves only the CRDs, their resources and the parameters.spillway.dev policies", async () => {
     expect(await cluster.admin.api.find(`${demandPath}/thumbnails`)).toBeDefined();
     const selector = "labelSelector=app.kubernetes.io%2Fname%3Dspillway";
     const ours = async (path: string): Promise<number> =>
@@ -230,7 +230,7 @@ describe("an uninstall", () => {
     );
   });
 
-  test("leaves nothing once the commands of docs/uninstall.md were run, none of which fails", async () => {
+  test("leaves nothing after the commands in docs/uninstall.md, which all succeed", async () => {
     for (const command of commandsUnder("docs/uninstall.md", "4. Remove the rest")) {
       const [program, ...args] = command.split(" ");
       expect(program).toBe("kubectl");
@@ -241,7 +241,7 @@ describe("an uninstall", () => {
     await cluster.addNamespace(home);
   });
 
-  test("is followed by another installation, by name and namespace, that takes over", async () => {
+  test("lets a release with another name and namespace take over with --take-ownership", async () => {
     const again = ["install", "other", chartFolder, "-n", "elsewhere"];
     const { exitCode, stderr } = await tryRun(again);
     expect(exitCode).not.toBe(0);
@@ -258,14 +258,14 @@ describe("an uninstall", () => {
     });
   });
 
-  test("is followed by one of the same name without a word", async () => {
+  test("lets a release of the same name be installed without extra flags", async () => {
     await run(["install", "spillway", chartFolder, "-n", home]);
     expect(await cluster.admin.api.find(`${demandPath}/thumbnails`)).toBeDefined();
   });
 });
 
-describe("the notes", () => {
-  test("say the next commands, and what an uninstall leaves", async () => {
+describe("the release notes printed by Helm", () => {
+  test("list the next commands, and what an uninstall leaves behind", async () => {
     await removeAll();
     const said = await run(["install", "spillway", chartFolder, "-n", home]);
     expect(said).toContain(`kubectl -n ${home} rollout status deployment/spillway-operator`);
@@ -275,7 +275,7 @@ describe("the notes", () => {
     expect(said).toContain("no Prometheus Operator");
   });
 
-  test("say how pods get a sidecar without injection", async () => {
+  test("explain how pods get a sidecar when injection is off", async () => {
     const set = ["--set", "injection.mode=none"];
     const said = await run(["upgrade", "spillway", chartFolder, "-n", home, ...set]);
     expect(said).toContain("spillway inject -f -");

@@ -71,7 +71,7 @@ async function rangeOf(name: string, limits: object): Promise<string> {
   return await namespaceWith(name, "LimitRange", { limits: [{ type: "Container", ...limits }] });
 }
 
-test("a quota on limits.cpu refuses the sidecar, until a limit range gives it a limit", async () => {
+test("a quota on limits.cpu refuses the sidecar until a LimitRange gives it a limit", async () => {
   const shop = await namespaceWith("quota", "ResourceQuota", { hard: { "limits.cpu": "10" } });
   const refusal = "must specify limits.cpu for: spillway-sidecar";
   expect(await madeIn(shop)).toEqual({ refusal: expect.stringContaining(refusal) });
@@ -92,7 +92,7 @@ test("a quota on requests and memory counts the sidecar", async () => {
   expect(await madeIn(shop)).toEqual({ refusal: expect.stringContaining(refusal) });
 });
 
-test("a default or a maximum of CPU becomes the sidecar's limit; its requests stay", async () => {
+test("a default or maximum CPU limit becomes the sidecar's limit; its requests are unchanged", async () => {
   const asked = { cpu: "100m", memory: "160Mi" };
   const byDefault = await rangeOf("by-default", { default: { cpu: "500m", memory: "256Mi" } });
   expect(await madeIn(byDefault)).toEqual({
@@ -104,7 +104,7 @@ test("a default or a maximum of CPU becomes the sidecar's limit; its requests st
   });
 });
 
-test("a maximum of memory refuses the sidecar, until an annotation lowers its limit", async () => {
+test("a memory maximum refuses the sidecar until an annotation lowers its limit", async () => {
   const shop = await rangeOf("memory", { max: { memory: "512Mi" } });
   const refusal = "maximum memory usage per Container";
   expect(await madeIn(shop)).toEqual({ refusal: expect.stringContaining(refusal) });
@@ -112,7 +112,7 @@ test("a maximum of memory refuses the sidecar, until an annotation lowers its li
   expect(await madeIn(shop, { annotations })).toHaveProperty("sidecar");
 });
 
-test("a minimum of CPU refuses the sidecar, until an annotation raises its request", async () => {
+test("a CPU minimum refuses the sidecar until an annotation raises its request", async () => {
   const shop = await rangeOf("minimum", { min: { cpu: "150m" }, default: { cpu: "500m" } });
   const refusal = "minimum cpu usage per Container is 150m";
   expect(await madeIn(shop)).toEqual({ refusal: expect.stringContaining(refusal) });
@@ -120,7 +120,7 @@ test("a minimum of CPU refuses the sidecar, until an annotation raises its reque
   expect(await madeIn(shop, { annotations })).toHaveProperty("sidecar");
 });
 
-test("a ratio refuses the sidecar below 3.6 for memory, and for CPU while it has no limit", async () => {
+test("a limit/request ratio refuses the sidecar below 3.6 for memory, or with no CPU limit", async () => {
   const refusalOf = async (namespace: string) => {
     const made = await madeIn(namespace);
     return "refusal" in made ? made.refusal : "none";

@@ -42,7 +42,7 @@ beforeAll(async () => {
 
 const of = (name: InstallationName): readonly Json[] => policies.get(name) ?? [];
 
-describe("the operator is reached", () => {
+describe("the operator is reachable", () => {
   const ways: readonly (readonly [string, End, number, boolean, boolean])[] = [
     ["by sidecars: control stream", appPod, 17_079, true, true],
     ["by who is on the host's network: control stream", noPod, 17_079, true, true],
@@ -57,7 +57,7 @@ describe("the operator is reached", () => {
     expect(isAllowed(of("webhook"), { from, to: operator, port })).toBe(byWebhook);
   });
 
-  test("at the webhook, by whom the values say and nobody else", () => {
+  test("on the webhook port only by the peers listed in the values", () => {
     const known = of("webhook-from-known");
     const reaches = (from: End) => isAllowed(known, { from, to: operator, port: 9_443 });
     expect(reaches({ address: "10.0.0.14" })).toBe(true);
@@ -68,12 +68,12 @@ describe("the operator is reached", () => {
     }
   });
 
-  test("by nobody over UDP", () => {
+  test("by no client over UDP", () => {
     const connection = { from: appPod, to: operator, port: 17_079, protocol: "UDP" } as const;
     expect(isAllowed(of("plain"), connection)).toBe(false);
   });
 
-  test("at no port besides, whoever it is", () => {
+  test("on no port except the control port, from any source", () => {
     const ends = fc.constantFrom(appPod, prometheus, stranger, noPod);
     fc.assert(
       fc.property(ends, fc.integer({ min: 1, max: 65_535 }), (from, port) => {
@@ -83,7 +83,7 @@ describe("the operator is reached", () => {
     );
   });
 
-  test("at the ports that the values say, by whom they say", () => {
+  test("on the ports set in the values, by the peers listed there", () => {
     const shop = of("as-large-shops-do");
     expect(isAllowed(shop, { from: appPod, to: operator, port: 27_079 })).toBe(true);
     expect(isAllowed(shop, { from: appPod, to: operator, port: 17_079 })).toBe(false);
@@ -92,8 +92,8 @@ describe("the operator is reached", () => {
   });
 });
 
-describe("the operator reaches", () => {
-  test("the API server, behind its Service and where it listens", () => {
+describe("the operator can reach", () => {
+  test("the API server, at its Service and at its own address", () => {
     expect(isAllowed(of("plain"), { from: operator, to: noPod, port: 443 })).toBe(true);
     expect(isAllowed(of("plain"), { from: operator, to: noPod, port: 6_443 })).toBe(true);
     expect(isAllowed(of("as-large-shops-do"), { from: operator, to: noPod, port: 16_443 })).toBe(
@@ -101,15 +101,15 @@ describe("the operator reaches", () => {
     );
   });
 
-  test("nothing else: sidecars come to it", () => {
+  test("nothing else, because sidecars connect to it", () => {
     for (const port of [17_077, 17_078, 17_080, 80, 53]) {
       expect(isAllowed(of("plain"), { from: operator, to: appPod, port })).toBe(false);
     }
   });
 });
 
-describe("pods of applications", () => {
-  test("are isolated by nothing of the chart", () => {
+describe("application pods", () => {
+  test("are not isolated by any policy of the chart", () => {
     const ends = fc.constantFrom(appPod, prometheus, stranger, noPod);
     const port = fc.integer({ min: 1, max: 65_535 });
     fc.assert(
@@ -119,14 +119,14 @@ describe("pods of applications", () => {
     );
   });
 
-  test("work with each other at the ports of their sidecars", () => {
+  test("can reach each other on their sidecars' ports", () => {
     const other = { ...appPod, namespace: "bakery" };
     expect(isAllowed(of("plain"), { from: appPod, to: other, port: 17_077 })).toBe(true);
     expect(isAllowed(of("plain"), { from: prometheus, to: appPod, port: 17_078 })).toBe(true);
   });
 });
 
-describe("with the policy of docs/security-model.md for pods with a sidecar", () => {
+describe("the network policy in docs/security-model.md for pods with a sidecar", () => {
   const page = parse(blocksUnder("docs/security-model.md", "Network", "yaml").join("---\n"));
   const policy: Json = { ...page, metadata: { ...page.metadata, namespace: "shop" } };
   const group: End = { address: "239.255.77.77" };
@@ -154,7 +154,7 @@ describe("with the policy of docs/security-model.md for pods with a sidecar", ()
     expect(isAllowed([...of("plain"), policy], { from, to, port, protocol })).toBe(isOpen);
   });
 
-  test("an announcement, in: from sidecars of its namespace", () => {
+  test("admits announcements only from sidecars in the same namespace", () => {
     // It went out to the group, so only the end that hears it is asked.
     const inward = [{ ...policy, spec: { ...policy.spec, policyTypes: ["Ingress"] } }];
     const isHeard = (from: End) =>
@@ -163,12 +163,12 @@ describe("with the policy of docs/security-model.md for pods with a sidecar", ()
   });
 });
 
-test("without policies everything is open, so that a check on them is one", () => {
+test("traffic is allowed when there are no policies (negative control)", () => {
   expect(of("least")).toEqual([]);
   expect(isAllowed(of("least"), { from: noPod, to: operator, port: 17_078 })).toBe(true);
 });
 
-test("what the evaluator does not know is an error, not a pass", () => {
+test("the policy evaluator throws on rules that it does not support", () => {
   const [policy] = of("plain");
   const to = operator;
   const changed = (rule: object): Json[] => [{ ...policy, spec: { ...policy.spec, ...rule } }];

@@ -13,17 +13,17 @@ function commandsIn(notes: string): string[] {
   return [...notes.matchAll(/spillway (check|inject).*$/gm)].map(([line]) => line);
 }
 
-describe("commands", () => {
+describe("the commands in the Helm notes", () => {
   const none = { injection: { mode: "none" } };
 
-  test("name the operator's namespace where it is not the usual one", async () => {
+  test("name the operator's namespace if it is not the default", async () => {
     expect(commandsIn(await notesOf("platform", none))).toEqual([
       "spillway inject --operator-namespace platform -f - | kubectl apply -f -",
       "spillway check --operator-namespace platform",
     ]);
   });
 
-  test("are short where it is", async () => {
+  test("omit the operator's namespace if it is the default", async () => {
     expect(commandsIn(await notesOf("spillway-system", none))).toEqual([
       "spillway inject -f - | kubectl apply -f -",
       "spillway check",
@@ -31,7 +31,7 @@ describe("commands", () => {
   });
 });
 
-test("an alert that is left out is told, with its page", async () => {
+test("the Helm notes name an omitted alert and its runbook", async () => {
   const told = /alert SpillwayOperatorDown.*\s.*docs\/runbooks\/operator-down\.md/;
   expect(await notesOf("spillway-system")).toMatch(told);
   const closed = { monitoring: { enabled: false, rules: false } };

@@ -159,7 +159,7 @@ test.each(unfit)("%s", async (_, values, facts) => {
   for (const fact of facts) expect(stderr).toContain(fact);
 });
 
-test("what a parent chart hands down is not refused", async () => {
+test("the chart accepts global values from a parent chart", async () => {
   const { exitCode, stderr } = await tryTemplate({ values: { global: { any: { thing: 1 } } } });
   expect(exitCode, stderr).toBe(0);
 });

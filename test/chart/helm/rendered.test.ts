@@ -55,7 +55,7 @@ function shortened(each: Json): Json {
   return each;
 }
 
-describe("golden files, recorded again by npm run test:chart -- -u", () => {
+describe("golden files (update with npm run test:chart -- -u)", () => {
   test.each(names)("%s", async (name) => {
     const texts = new Map((await objects(name)).map((each) => [idOf(each), textOf(each)]));
     const base = new Map((await objects("plain")).map((each) => [idOf(each), textOf(each)]));
@@ -75,7 +75,7 @@ describe("golden files, recorded again by npm run test:chart -- -u", () => {
   }
 });
 
-describe("is what the source says, with the chart's labels", () => {
+describe("the rendered chart matches the TypeScript source", () => {
   const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
   const watchNamespaces = watchedNamespaces;
   const sources: readonly (readonly [InstallationName, AccessOptions])[] = [
@@ -106,7 +106,7 @@ describe("is what the source says, with the chart's labels", () => {
     expect(extra.sort()).toEqual(["ClusterRole spillway-edit", "ClusterRole spillway-view"]);
   });
 
-  test("definitions, which Helm keeps", async () => {
+  test("CRDs, which Helm keeps on uninstall", async () => {
     for (const kind of definedKinds) {
       const definition = customResourceDefinition(kind);
       const made = await object("plain", `CustomResourceDefinition ${definition.metadata.name}`);
@@ -115,7 +115,7 @@ describe("is what the source says, with the chart's labels", () => {
     }
   });
 
-  test("what keeps parameters read, which Helm keeps too", async () => {
+  test("the parameters.spillway.dev policies, which Helm keeps on uninstall", async () => {
     for (const kind of ["MutatingAdmissionPolicy", "ValidatingAdmissionPolicy"]) {
       for (const each of [kind, `${kind}Binding`]) {
         const made = await object("plain", `${each} parameters.spillway.dev`);
@@ -131,8 +131,8 @@ describe("is what the source says, with the chart's labels", () => {
   }
 });
 
-describe.each(names)("%s", (name) => {
-  test("gives the operator options that it takes", async () => {
+describe.each(names)("the installation %s", (name) => {
+  test("passes valid options to the operator", async () => {
     const { spec } = await object(name, "Deployment spillway-system/spillway-operator");
     const [container] = spec.template.spec.containers;
     const environment = {
@@ -151,7 +151,7 @@ describe.each(names)("%s", (name) => {
     expect(ports.has("webhook")).toBe(config.injection === "webhook");
   });
 
-  test("gives injection every setting, in its form", async () => {
+  test("provides every injection setting in the right format", async () => {
     const { data } = await object(name, "ConfigMap spillway-system/spillway-injection");
     const forms = { ...settingFormats, ...installationFormats };
     expect(Object.keys(data).sort()).toEqual(Object.keys(forms).sort());
@@ -160,7 +160,7 @@ describe.each(names)("%s", (name) => {
     }
   });
 
-  test("reaches each Service at a port that its pods name", async () => {
+  test("points each Service at a named port of its pods", async () => {
     const made = await objects(name);
     const { spec } = await object(name, "Deployment spillway-system/spillway-operator");
     const labels = spec.template.metadata.labels;
@@ -176,18 +176,18 @@ describe.each(names)("%s", (name) => {
 describe("monitoring", () => {
   const read = (file: string): string => readFileSync(join(chartFolder, "files", file), "utf8");
 
-  test("has every alert, with its runbook where the values say", async () => {
+  test("has every alert, with the runbook URL from the values", async () => {
     const { spec } = await object("monitored", "PrometheusRule spillway-system/spillway");
     const moved = read("alerts.yaml").replaceAll("docs/runbooks/", "https://example.com/runbooks/");
     expect(spec).toEqual(parse(moved));
   });
 
-  test("names no runbook where the values say of none", async () => {
+  test("omits runbook URLs if the values disable them", async () => {
     const { spec } = await object("as-large-shops-do", "PrometheusRule spillway-system/spillway");
     expect(spec).toEqual(parse(read("alerts.yaml").replaceAll(/ *runbook_url: .*\n/g, "")));
   });
 
-  test("raises no alert for metrics that nobody may read", async () => {
+  test("omits SpillwayOperatorDown if the network policy blocks the operator's metrics", async () => {
     const { spec } = await object("rules-only", "PrometheusRule spillway-system/spillway");
     const alertsOf = ({ groups }: Json): string[] =>
       groups.flatMap(({ rules }: Json) => rules.map(({ alert }: Json) => alert));
@@ -200,12 +200,12 @@ describe("monitoring", () => {
     expect(alertsOf(rule.spec)).toContain(down);
   });
 
-  test("has the dashboard as it stands", async () => {
+  test("includes the dashboard unchanged", async () => {
     const { data } = await object("monitored", "ConfigMap spillway-system/spillway-dashboard");
     expect(JSON.parse(data["spillway.json"])).toEqual(JSON.parse(read("dashboard.json")));
   });
 
-  test("looks at ports that are there", async () => {
+  test("scrapes ports that exist", async () => {
     const made = await objects("monitored");
     const of = (kind: string): Json => made.find((each) => each.kind === kind);
     const services = made.filter(({ kind }) => kind === "Service");
@@ -224,14 +224,14 @@ describe("monitoring", () => {
     expect(sidecar.ports.map((it: Json) => it.name)).toContain(port);
   });
 
-  test("is in the watched namespaces only, where there are some", async () => {
+  test("is limited to the watched namespaces, if any are set", async () => {
     const few = { ...installations["few-namespaces"], apis: monitoringApis };
     const monitor = objectsOf(await rendered(few)).find(({ kind }) => kind === "PodMonitor");
     expect(monitor.spec.namespaceSelector).toEqual({ matchNames: [...watchedNamespaces] });
   });
 });
 
-test("the contract of helm test resolves, and its messages are what the test sends", async () => {
+test("the contract of helm test resolves and accepts the message that the test sends", async () => {
   const { spec } = await object("plain", "Demand spillway-helm-test/spillway-helm-test");
   const { schema, ...names } = spec.contract;
   const result = resolveContract(names, Buffer.from(schema.descriptorSet, "base64"));
@@ -243,7 +243,7 @@ test("the contract of helm test resolves, and its messages are what the test sen
   expect(capability.spec.contract).toEqual(spec.contract);
 });
 
-test("labels of a user give way to the chart's, and the nearer ones win", async () => {
+test("the chart's labels override a user's, and specific labels override common ones", async () => {
   const made = await objects("as-large-shops-do");
   for (const each of made) {
     const { labels } = each.metadata;
@@ -264,7 +264,7 @@ test("labels of a user give way to the chart's, and the nearer ones win", async 
   expect(Object.values(labels)).not.toContain("not-ours-to-give");
 });
 
-test("a namespace of digits stays a text everywhere", async () => {
+test("an all-digit namespace is rendered as a string everywhere", async () => {
   const made = objectsOf(await rendered({ ...installations.webhook, namespace: "90909090" }));
   for (const each of made) {
     const { namespace = "" } = each.metadata;

@@ -150,7 +150,7 @@ for (const { name, start, suite } of clients) {
       expect(started).toEqual([first, second, second, second, third]);
     });
 
-    test("a unique key replaces the request and the delay of an item that waits", async () => {
+    test("a unique key replaces the request and the delay of a waiting item", async () => {
       const ticket = await add({ result: "old" }, { uniqueKey: "report", delayMs: hourMs });
       expect(await add({ result: "new" }, { uniqueKey: "report" })).toBe(ticket);
       expect(await driver.outcome(ticket)).toEqual({ result: "new" });
@@ -181,7 +181,7 @@ for (const { name, start, suite } of clients) {
       expect(eventsOf("started", ticket)).toEqual([]);
     });
 
-    test("cancel ends a running item, and its worker hears of it", async () => {
+    test("cancel ends a running item, and its worker is notified", async () => {
       const ticket = await add({ hang: true });
       await seen("started", ticket);
       expect(eventsOf("cancelled", ticket)).toEqual([]);
@@ -190,7 +190,7 @@ for (const { name, start, suite } of clients) {
       await seen("cancelled", ticket);
     });
 
-    test("a full queue refuses an item, and accepts one when it has room again", async () => {
+    test("a full queue refuses an item, and accepts one when it has capacity again", async () => {
       const demand = `${name}-unserved`;
       const ticket = await add({}, {}, demand);
       expect(await driver.add(demand, {}, {})).toEqual({ refused: "QUEUE_FULL" });

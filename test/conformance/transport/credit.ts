@@ -7,10 +7,12 @@ import { clusterTest } from "./cluster-test.ts";
 const { windowBytes, frameCostBytes } = wireLimits;
 
 export function describeCredit(create: HarnessFactory): void {
-  describe("credit", () => {
+  describe("credit-based flow control", () => {
     const test = clusterTest(create);
 
-    test("a reader that stands still costs its sender, never memory", async ({ c }) => {
+    test("a paused reader buffers at most one window, and the rest waits at the sender", async ({
+      c,
+    }) => {
       const { near, far, accepted } = await c.pair();
       let received = 0;
       far.onMessage((_channel, message) => {
@@ -33,7 +35,7 @@ export function describeCredit(create: HarnessFactory): void {
       expect(near.queuedBytes).toBe(0);
     });
 
-    test("a held channel holds up no other", async ({ c }) => {
+    test("a paused channel does not block other channels", async ({ c }) => {
       const { near, far } = await c.pair();
       const atFar = record(far);
       const held = near.openChannel();
@@ -47,7 +49,7 @@ export function describeCredit(create: HarnessFactory): void {
       expect(atFar.slice(2).every(({ channel }) => channel === free)).toBe(true);
     });
 
-    test("empty messages cost credit too", async ({ c }) => {
+    test("empty messages use credit too", async ({ c }) => {
       const { near, far } = await c.pair();
       const atFar = record(far);
       await c.harness.until(() => atFar.length === 1, 2_000, "the lane is there");
@@ -60,7 +62,7 @@ export function describeCredit(create: HarnessFactory): void {
       await c.harness.until(() => atFar.length === count + 1, 5_000, "all arrive");
     });
 
-    test("hold and resume in the listener itself keep the order", async ({ c }) => {
+    test("pausing and resuming inside the listener keeps the message order", async ({ c }) => {
       const { near, far } = await c.pair();
       const seen: number[] = [];
       far.onMessage((channel, message) => {
@@ -74,7 +76,7 @@ export function describeCredit(create: HarnessFactory): void {
       expect(seen).toEqual(Array.from({ length: 50 }, (_, i) => i));
     });
 
-    test("the end of a held channel waits for its messages", async ({ c }) => {
+    test("a paused channel reports its close only after its messages", async ({ c }) => {
       const { near, far } = await c.pair();
       const events: string[] = [];
       far.onMessage((channel, message) => events.push(`${channel}:${message.length}`));

@@ -4,7 +4,7 @@ import { record } from "./cluster.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeDuplicates(create: HarnessFactory): void {
-  describe("one connection with each node", () => {
+  describe("duplicate connections", () => {
     const test = clusterTest(create);
 
     test("when both dial at once, both keep the one dialled by the lower node id", async ({
@@ -42,7 +42,7 @@ export function describeDuplicates(create: HarnessFactory): void {
       expect(b.transport.connections()).not.toContain(fromB);
     });
 
-    test("a second connection of the same dialler replaces the first: SUPERSEDED", async ({
+    test("a second connection from the same dialler replaces the first: SUPERSEDED", async ({
       c,
     }) => {
       const { b, near } = await c.pair();
@@ -55,7 +55,7 @@ export function describeDuplicates(create: HarnessFactory): void {
       expect(connection.peer.nodeId).toBe("b");
     });
 
-    test("a newer incarnation replaces the older one, whoever dialled", async ({ c }) => {
+    test("a newer incarnation replaces the older one, whichever side dialled", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b", { incarnation: 1 });
       await c.dial(a, b);
@@ -67,7 +67,7 @@ export function describeDuplicates(create: HarnessFactory): void {
       expect(a.transport.connections()[0]?.peer.incarnation).toBe(2);
     });
 
-    test("after a loss the node is dialled again and everything starts anew", async ({ c }) => {
+    test("a lost connection is redialled and starts with fresh state", async ({ c }) => {
       const { a, b, near } = await c.pair();
       near.openChannel();
       c.harness.cut("a", "b");

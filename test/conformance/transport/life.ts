@@ -4,7 +4,7 @@ import type { HarnessFactory } from "./suite.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeLife(create: HarnessFactory): void {
-  describe("liveness and end", () => {
+  describe("liveness and closing", () => {
     const test = clusterTest(create);
 
     test("pings measure the round trip", async ({ c }) => {
@@ -16,7 +16,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(dialled.rttMs).toBeLessThanOrEqual(c.harness.clock.nowMs() - beforeMs);
     });
 
-    test("a killed peer is noticed within 100 ms, as a loss", async ({ c }) => {
+    test("a killed peer is detected within 100 ms as an unclean close", async ({ c }) => {
       const { a, b } = await c.pair();
       c.harness.cut("a", "b");
       await c.harness.until(() => a.ends.length + b.ends.length === 2, 100, "both notice");
@@ -24,7 +24,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(b.ends).toMatchObject([{ code: "TRANSPORT_LOST", clean: false }]);
     });
 
-    test("GOODBYE carries code and reason, after everything that was sent before", async ({
+    test("GOODBYE carries a code and a reason, and arrives after all earlier messages", async ({
       c,
     }) => {
       const { a, b, near, far, dialled, accepted } = await c.pair();
@@ -44,7 +44,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(() => near.openChannel()).toThrow(expect.objectContaining({ code: "CLOSED" }));
     });
 
-    test("the acceptor can say GOODBYE too, and both at once", async ({ c }) => {
+    test("the acceptor can send GOODBYE too, and so can both sides at once", async ({ c }) => {
       const { a, b, accepted, dialled } = await c.pair();
       accepted.close("IDLE", "nothing to do");
       dialled.close("SHUTDOWN", "me too");
@@ -53,14 +53,14 @@ export function describeLife(create: HarnessFactory): void {
       expect(b.ends).toMatchObject([{ code: "IDLE", clean: true }]);
     });
 
-    test("closing a transport says SHUTDOWN to every peer, within 2 s", async ({ c }) => {
+    test("closing a transport sends SHUTDOWN to every peer within 2 s", async ({ c }) => {
       const { a, b } = await c.pair();
       await c.settle(a.transport.close("stopping"), 2_100);
       await c.harness.until(() => b.ends.length === 1, 1_000, "b hears of it");
       expect(b.ends).toEqual([{ code: "SHUTDOWN", reason: "stopping", clean: true }]);
     });
 
-    test("a listener that throws ends its connection, and nothing else", async ({ c }) => {
+    test("a message listener that throws closes only its own connection", async ({ c }) => {
       const { a, b, near, far } = await c.pair();
       far.onMessage((_channel, message) => {
         if (message.length > 0) throw new Error("a bug");
@@ -74,7 +74,7 @@ export function describeLife(create: HarnessFactory): void {
     });
 
     test.for(["of sessions", "of lanes", "of the end"])(
-      "a throw in a listener %s costs at most its session, and is told as INTERNAL",
+      "a listener %s that throws closes at most its connection, with INTERNAL",
       async (which, { c }) => {
         const a = await c.node("a");
         const b = await c.node("b");

@@ -123,11 +123,11 @@ const badFrames: readonly [string, string, Uint8Array][] = [
 ];
 
 export function describeMalformed(create: HarnessFactory): void {
-  describe.concurrent("what no peer sends", () => {
+  describe.concurrent("malformed input from a peer", () => {
     const test = clusterTest(create);
 
     for (const [what, bytes] of badOpenings) {
-      test(`${what} ends the connection, and the node goes on`, async ({ c }) => {
+      test(`${what} closes the connection, and the node keeps running`, async ({ c }) => {
         const b = await c.node("b");
         const [signalling, closes] = watch(await c.stranger(b));
         write(signalling, bytes);
@@ -137,7 +137,7 @@ export function describeMalformed(create: HarnessFactory): void {
       });
     }
 
-    test("a HELLO with another result: NEGOTIATION_MISMATCH", async ({ c }) => {
+    test("a HELLO with different negotiated features: NEGOTIATION_MISMATCH", async ({ c }) => {
       const b = await c.node("b");
       const [signalling, closes] = watch(await c.stranger(b));
       const name = { clusterId: "test", namespace: "default", nodeId: "z", incarnation: 1 };
@@ -164,7 +164,7 @@ export function describeMalformed(create: HarnessFactory): void {
       });
     }
 
-    test("more than credit was given for: LIMIT_EXCEEDED", async ({ c }) => {
+    test("data beyond the granted credit: LIMIT_EXCEEDED", async ({ c }) => {
       const b = await c.node("b");
       const [raw] = await openStranger(c, b);
       const stream = raw.openStream();
@@ -200,7 +200,7 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(b.accepted).toEqual([]);
     });
 
-    test("right frames with changed bytes end the connection with a code or leave it be", async ({
+    test("corrupted frames either close the connection with a code or leave it open", async ({
       c,
     }) => {
       const b = await c.node("b");
@@ -232,7 +232,7 @@ export function describeMalformed(create: HarnessFactory): void {
       expect(await c.dial(await c.node("a"), b)).toBeDefined();
     });
 
-    test("a flood of pings gets answers, and the connection goes on", async ({ c }) => {
+    test("a flood of pings gets responses, and the connection stays open", async ({ c }) => {
       const b = await c.node("b");
       const [raw, signalling] = await openStranger(c, b);
       for (let i = 0; i < 5_000; i++)
@@ -242,7 +242,7 @@ export function describeMalformed(create: HarnessFactory): void {
       raw.close("over");
     });
 
-    test("any bytes on either stream end the connection with a code or leave it be", async ({
+    test("random bytes on either stream close the connection with a code or leave it open", async ({
       c,
     }) => {
       const b = await c.node("b");

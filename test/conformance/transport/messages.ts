@@ -8,7 +8,7 @@ export function describeMessages(create: HarnessFactory): void {
   describe("streams and channels", () => {
     const test = clusterTest(create);
 
-    test("messages of both directions arrive whole and in order", async ({ c }) => {
+    test("messages arrive complete and in order in both directions", async ({ c }) => {
       const { near, far } = await c.pair();
       const atNear = record(near);
       const atFar = record(far);
@@ -32,7 +32,7 @@ export function describeMessages(create: HarnessFactory): void {
       );
     });
 
-    test("messages that came before anybody listened are delivered", async ({ c }) => {
+    test("messages that arrive before a listener is registered are delivered", async ({ c }) => {
       const { near, far } = await c.pair();
       near.send(0, patterned(10, 1));
       near.send(0, patterned(100_000, 2));
@@ -45,7 +45,7 @@ export function describeMessages(create: HarnessFactory): void {
       ]);
     });
 
-    test("large messages are cut up, put together again and interleaved", async ({ c }) => {
+    test("large messages are fragmented, interleaved and reassembled", async ({ c }) => {
       const { near, far } = await c.pair();
       const order: string[] = [];
       const sizes: Record<string, number> = {};
@@ -63,7 +63,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect(sizes).toEqual({ 0: 0, [first]: 3_000_000, [second]: 70_000 });
     });
 
-    test("the greatest message arrives as it was", async ({ c }) => {
+    test("a message of the maximum size arrives unchanged", async ({ c }) => {
       const { near, far } = await c.pair();
       const atFar = record(far);
       const message = patterned(wireLimits.maxMessageBytes, 5);
@@ -72,7 +72,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect(Buffer.compare(atFar[1]?.message ?? Buffer.alloc(0), message)).toBe(0);
     });
 
-    test("a message above 16 MiB is refused and ends the connection", async ({ c }) => {
+    test("a message above 16 MiB is refused and closes the connection", async ({ c }) => {
       const { a, b, near } = await c.pair();
       expect(near.send(0, new Uint8Array(wireLimits.maxMessageBytes + 1))).toBe(false);
       await c.harness.until(() => b.ends.length === 1, 2_000, "b hears of it");
@@ -81,7 +81,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect(near.send(0, new Uint8Array(1))).toBe(false);
     });
 
-    test("channel numbers differ between the sides and are never used again", async ({ c }) => {
+    test("channel numbers differ between the sides and are never reused", async ({ c }) => {
       const { near, far } = await c.pair();
       const numbers = [near.openChannel(), near.openChannel(), far.openChannel()];
       expect(numbers).toEqual([1, 3, 2]);
@@ -89,7 +89,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect(near.openChannel()).toBe(5);
     });
 
-    test("the end of a channel comes after its messages, and only once", async ({ c }) => {
+    test("a channel's close is reported once, after its messages", async ({ c }) => {
       const { near, far } = await c.pair();
       const events: string[] = [];
       far.onMessage((channel, message) => events.push(`${channel}:${message.length}`));
@@ -104,7 +104,9 @@ export function describeMessages(create: HarnessFactory): void {
       expect(near.queuedBytes).toBe(0);
     });
 
-    test("what crosses the end of a channel is dropped, and nothing else", async ({ c }) => {
+    test("a message sent on a closed channel is dropped, and other channels still work", async ({
+      c,
+    }) => {
       const { near, far, a, b } = await c.pair();
       const atNear = record(near);
       record(far);
@@ -120,7 +122,7 @@ export function describeMessages(create: HarnessFactory): void {
       expect([...a.ends, ...b.ends]).toEqual([]);
     });
 
-    test("more than 1,024 channels of a side: TOO_MANY_CHANNELS", async ({ c }) => {
+    test("more than 1,024 channels from one side: TOO_MANY_CHANNELS", async ({ c }) => {
       const { near, dialled } = await c.pair();
       for (let i = 0; i < 1_024; i++) near.openChannel();
       expect(() => near.openChannel()).toThrow(
@@ -141,7 +143,7 @@ export function describeMessages(create: HarnessFactory): void {
       );
     });
 
-    test("the connection counts what it carries", async ({ c }) => {
+    test("the connection counts its traffic", async ({ c }) => {
       const { near, far, dialled, accepted } = await c.pair();
       const atFar = record(far);
       const before = { ...accepted.stats };

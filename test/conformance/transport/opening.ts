@@ -3,10 +3,10 @@ import type { HarnessFactory } from "./suite.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeOpening(create: HarnessFactory): void {
-  describe("opening", () => {
+  describe("opening a connection", () => {
     const test = clusterTest(create);
 
-    test("both sides know who the other is", async ({ c }) => {
+    test("both sides learn the peer's identity", async ({ c }) => {
       const a = await c.node("a", { incarnation: 7 });
       const b = await c.node("b", { incarnation: 9 });
       const connection = await c.dial(a, b);
@@ -25,7 +25,7 @@ export function describeOpening(create: HarnessFactory): void {
       expect(b.transport.connections()).toEqual([b.accepted[0]]);
     });
 
-    test("a dial that is repeated gives the connection that there is", async ({ c }) => {
+    test("a repeated dial returns the existing connection", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const target = await c.target(a, b);
@@ -35,14 +35,14 @@ export function describeOpening(create: HarnessFactory): void {
       expect(await c.settle(a.transport.dial(target))).toBe(await c.settle(first));
     });
 
-    test("nobody there: DIAL_FAILED", async ({ c }) => {
+    test("a dial to an address with no listener: DIAL_FAILED", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       await c.settle(b.transport.close("gone"));
       expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("DIAL_FAILED");
     });
 
-    test("another node answers than was dialled: IDENTITY_MISMATCH", async ({ c }) => {
+    test("a different node responds than the one dialled: IDENTITY_MISMATCH", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       expect(await c.refusal(a.transport.dial(await c.target(a, b, "other")))).toBe(
@@ -52,7 +52,7 @@ export function describeOpening(create: HarnessFactory): void {
 
     for (const claims of [{ nodeId: "x" }, { namespace: "x" }, { clusterId: "x" }]) {
       const field = Object.keys(claims).join("");
-      test(`a dialler whose HELLO names another ${field} than its certificate`, async ({ c }) => {
+      test(`a dialler whose HELLO and certificate differ in ${field} is refused`, async ({ c }) => {
         const a = await c.node("a", { claims });
         const b = await c.node("b");
         expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("IDENTITY_MISMATCH");
@@ -60,7 +60,9 @@ export function describeOpening(create: HarnessFactory): void {
         expect(b.transport.connections()).toEqual([]);
       });
 
-      test(`an acceptor whose HELLO names another ${field} than its certificate`, async ({ c }) => {
+      test(`an acceptor whose HELLO and certificate differ in ${field} is refused`, async ({
+        c,
+      }) => {
         const a = await c.node("a");
         const b = await c.node("b", { claims });
         expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("IDENTITY_MISMATCH");
@@ -75,21 +77,21 @@ export function describeOpening(create: HarnessFactory): void {
       );
     });
 
-    test("no framing in common: NO_COMMON_VALUE at both sides", async ({ c }) => {
+    test("no common framing version: NO_COMMON_VALUE on both sides", async ({ c }) => {
       const a = await c.node("a", { offer: { framing: [1] } });
       const b = await c.node("b", { offer: { framing: [2] } });
       expect(await c.refusal(a.transport.dial(await c.target(a, b)))).toBe("NO_COMMON_VALUE");
       expect(b.transport.connections()).toEqual([]);
     });
 
-    test("nodes of different versions meet at what both have", async ({ c }) => {
+    test("nodes of different versions negotiate what both support", async ({ c }) => {
       const a = await c.node("a", { offer: { framing: [1, 2], maxFrame: [262_144, 524_288] } });
       const b = await c.node("b", { offer: { framing: [1] } });
       const connection = await c.dial(a, b);
       expect(connection.peer.nodeId).toBe("b");
     });
 
-    test("more connections than the bound are refused", async ({ c }) => {
+    test("connections beyond the limit are refused", async ({ c }) => {
       const b = await c.node("b", { maxConnections: 1 });
       const a = await c.node("a");
       await c.dial(a, b);
@@ -98,7 +100,7 @@ export function describeOpening(create: HarnessFactory): void {
       expect(await c.refusal(b.transport.dial(await c.target(b, d)))).toBe("LIMIT_EXCEEDED");
     });
 
-    test("after close nothing is dialled, and nothing is accepted", async ({ c }) => {
+    test("a closed transport neither dials nor accepts", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const target = await c.target(a, b);
@@ -109,7 +111,7 @@ export function describeOpening(create: HarnessFactory): void {
       expect(await c.refusal(d.transport.dial(target))).toBe("DIAL_FAILED");
     });
 
-    test("close gives up a dial that is under way", async ({ c }) => {
+    test("close aborts a dial in flight", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const target = await c.target(a, b);

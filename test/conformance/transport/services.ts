@@ -50,10 +50,10 @@ async function connected(c: Cluster) {
 }
 
 export function describeServices(create: HarnessFactory): void {
-  describe("services of one connection", () => {
+  describe("services that share a connection", () => {
     const test = clusterTest(create);
 
-    test("get the messages of their own channels; one that is unknown is closed alone", async ({
+    test("get only their own messages, and an unknown service closes only its channel", async ({
       c,
     }) => {
       const { near, far, ends } = await connected(c);

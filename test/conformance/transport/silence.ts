@@ -5,17 +5,17 @@ import type { HarnessFactory } from "./suite.ts";
 
 /** What shows only when seconds have passed, all at once: over a real network they are real. */
 export function describeSilence(create: HarnessFactory): void {
-  describe.concurrent("silence", () => {
+  describe.concurrent("unresponsive peers", () => {
     const test = clusterTest(create);
 
-    test("a peer that says nothing is cut off after 5 s: OPEN_TIMEOUT", async ({ c }) => {
+    test("a peer that sends nothing is disconnected after 5 s: OPEN_TIMEOUT", async ({ c }) => {
       const b = await c.node("b");
       const [, closes] = watch(await c.stranger(b));
       await c.harness.until(() => closes.length === 1, 6_500, "the connection ends");
       expect(b.accepted).toEqual([]);
     });
 
-    test("nobody answers: DIAL_FAILED within 5 s", async ({ c }) => {
+    test("a dial with no response: DIAL_FAILED within 5 s", async ({ c }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const target = await c.target(a, b);
@@ -23,7 +23,9 @@ export function describeSilence(create: HarnessFactory): void {
       expect(await c.refusal(c.settle(a.transport.dial(target), 5_500))).toBe("DIAL_FAILED");
     });
 
-    test("the higher node id's dial is refused while the lower one's is there", async ({ c }) => {
+    test("a dial from the higher node id is refused while the lower one's connection exists", async ({
+      c,
+    }) => {
       const a = await c.node("a");
       const b = await c.node("b");
       const first = await c.dial(a, b);
@@ -45,7 +47,7 @@ export function describeSilence(create: HarnessFactory): void {
       expect(a.accepted).toEqual([]);
     });
 
-    test("a half-open connection is replaced as soon as the dialler is back", async ({ c }) => {
+    test("a half-open connection is replaced as soon as the dialler reconnects", async ({ c }) => {
       const { a, b } = await c.pair();
       c.harness.freeze("a", "b");
       await c.harness.until(() => a.ends.length === 1, 4_500, "a notices");
@@ -62,7 +64,7 @@ export function describeSilence(create: HarnessFactory): void {
       expect([...a.ends, ...b.ends]).toEqual([]);
     });
 
-    test("a frozen peer is noticed within 4 s, as a loss", async ({ c }) => {
+    test("a frozen peer is detected within 4 s as an unclean close", async ({ c }) => {
       const { a, b } = await c.pair();
       c.harness.freeze("a", "b");
       await c.harness.until(() => a.ends.length + b.ends.length === 2, 4_000, "both notice");

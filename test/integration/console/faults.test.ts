@@ -8,7 +8,7 @@ import { socketCall } from "../../support/socket-client.ts";
 
 const demand = "thumbnails";
 
-test("a silent pod is named, its numbers are unknown, and an action admits its doubt", async () => {
+test("a frozen pod is named, its numbers are unknown, and actions report it as a problem", async () => {
   const up = await startConsoleFolder();
   onTestFinished(() => up.remove());
   const add = async (pod: string): Promise<string> =>
@@ -45,7 +45,7 @@ test("a silent pod is named, its numbers are unknown, and an action admits its d
   expect([listed.code, listed.stdout]).toEqual([1, expect.stringMatching(/\nweb-1: /)]);
 });
 
-test("a console outlives its folder, and recovers when that runs again", async () => {
+test("the console survives a stop of its folder, and recovers when it restarts", async () => {
   const up = await startConsoleFolder();
   onTestFinished(() => up.remove());
   const { client, stop } = await startConsole([up.folder]);

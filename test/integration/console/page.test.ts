@@ -116,7 +116,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     },
   );
 
-  test("three clicks say why an item waits", async () => {
+  test("three clicks show why an item waits", async () => {
     await shop.add("invoices", { order: 1 });
     const page = await shop.open();
     await link(page, /waiting in invoices/).click();
@@ -156,7 +156,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await eventually(async () => expect(await rows(page, "Items").count()).toBe(before.length + 3));
   });
 
-  test("an action on a selection names its count before, and what it did afterwards", async () => {
+  test("a bulk action shows the item count before it runs, and the result afterwards", async () => {
     const kept = await shop.add("invoices", { order: 6 });
     const tickets = [await shop.add("invoices", {}), await shop.add("invoices", {})];
     const page = await openAt("/items?demand=invoices&state=ready");
@@ -180,7 +180,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     expect((await shop.item(dead)).code).toBe("OUTCOME_DROPPED");
   });
 
-  test("sessions are found by tag and by query and ended, and no id or value is sent", async () => {
+  test("sessions can be found by tag or query and revoked, and no id or value is sent", async () => {
     const redis = await shop.redis();
     const users = ["bob", "bob", "bob", "eve", "eve", "kim"];
     for (const [index, user] of users.entries()) {
@@ -212,7 +212,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     expect((await Promise.all(bodies)).join()).not.toMatch(/secret|"de"/);
   });
 
-  test("a pod that does not answer is named, and its numbers are unknown", async () => {
+  test("a pod that does not respond is named, and its numbers are unknown", async () => {
     const pid = shop.running.status().programs.find(({ name }) => name === "web")?.sidecar.pid;
     if (pid === undefined || pid === null) throw new Error("web-0 has no sidecar");
     for (const order of [7, 8]) await shop.add("invoices", { order });
@@ -244,7 +244,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await page.getByRole("alert").waitFor({ state: "detached" });
   });
 
-  test("a hidden tab asks nothing", async () => {
+  test("a hidden tab sends no requests", async () => {
     const page = await shop.blankPage();
     await page.clock.install();
     await page.goto(shop.address);
@@ -265,8 +265,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     expect(await page.evaluate("requests")).toBe(1);
   });
 
-  describe("against attacks", () => {
-    test("the token leaves the address and the history, and is in no cookie", async () => {
+  describe("browser security", () => {
+    test("the token is removed from the URL and the history, and is in no cookie", async () => {
       const page = await shop.open();
       await rows(page, "Demands").first().waitFor();
       expect(page.url()).toBe(`${shop.origin}/`);
@@ -356,7 +356,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await page.getByRole("status").waitFor();
     });
 
-    test("a read-only console says so, and disables its actions", async () => {
+    test("a read-only console shows that it is read-only, and disables its actions", async () => {
       const ticket = await shop.add("invoices", {});
       const cli = join(repository, "dist/cli/main.js");
       const flags = ["console", shop.running.folder, "--read-only", "--no-open"];
@@ -409,7 +409,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
   }
 
-  test("axe-core finds nothing, in light and dark, at 360 and 1280 px", async () => {
+  test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
     const pages = await fillPages("order-4710");
     const page = await shop.open();
     const check = async (what: string): Promise<void> => {

@@ -60,7 +60,7 @@ async function listAll(filter: ItemFilter, from?: string): Promise<ItemRow[]> {
 
 const ticketsOf = (items: readonly ItemRow[]) => items.map(({ ticket }) => ticket).sort();
 
-test("overview, Demand and workers add up all pods, and name them", async () => {
+test("the overview, Demand and workers routes aggregate all pods, and name them", async () => {
   const row = { name: demand, dead: 1_030, waiting: 0, isPartial: false, workers: 1 };
   await eventually(async () => {
     expect(await client.read("overview", {})).toMatchObject({ demands: [row], silent: [] });
@@ -87,7 +87,7 @@ test("overview, Demand and workers add up all pods, and name them", async () => 
   await expect(client.read("demand", { name: "other" })).rejects.toThrow(/^404 /);
 });
 
-test("the pages of a list have each item of each pod once, the newest first", async () => {
+test("a paginated list has each item of each pod once, newest first", async () => {
   const items = await listAll({ state: "dead", worker: "worker-0", search: error.code });
   expect(ticketsOf(items)).toEqual(dead.toSorted());
   expect([items[0], items.at(-1)]).toMatchObject([
@@ -97,7 +97,7 @@ test("the pages of a list have each item of each pod once, the newest first", as
   expect(await listAll({ worker: "web-0" })).toEqual([]);
 });
 
-test("an item has its pod, attempts and payloads, and its ticket is told from a key", async () => {
+test("an item has its pod, attempts and payloads, and search recognizes tickets", async () => {
   const ticket = dead.at(-1) ?? "";
   expect(await client.read("item", { ticket })).toMatchObject({
     state: "dead",
@@ -109,7 +109,7 @@ test("an item has its pod, attempts and payloads, and its ticket is told from a 
   expect((await Promise.all(found)).map(({ isTicket }) => isTicket)).toEqual([true, false, false]);
 });
 
-test("spillway items and explain print the same, with a stranger's text escaped", () => {
+test("spillway items and explain print the same data, with untrusted text escaped", () => {
   const all = runCli(["items", up.folder, "--code", error.code, "--limit", "2000", "--json"]);
   expect(JSON.parse(all.stdout)).toMatchObject({ hasMore: false, problems: [] });
   expect(ticketsOf(JSON.parse(all.stdout).items)).toEqual(dead.toSorted());
@@ -133,7 +133,7 @@ test("spillway items and explain print the same, with a stranger's text escaped"
   expect(explained).toContain(escaped);
 });
 
-test("an action says how many items it has changed, and why not the others", async () => {
+test("an action reports how many items it changed, and why it skipped the others", async () => {
   const [delayed = ""] = await add("web-1", 1, { delay: "1h" });
   const tickets = [...dead.splice(0, 1), ...dead.splice(-1), delayed];
   expect(await client.change("change-items", { action: "discard", tickets })).toEqual({
@@ -147,7 +147,7 @@ test("an action says how many items it has changed, and why not the others", asy
   await expect(client.read("item", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
 });
 
-test("more than 1,000 items with one code are redriven, but no more than agreed", async () => {
+test("a redrive by code handles over 1,000 items, but no more than the confirmed count", async () => {
   const change = { demand, code: error.code, limit: dead.length - 3 };
   expect(await client.change("redrive-code", change)).toEqual({
     changed: change.limit,
@@ -156,7 +156,7 @@ test("more than 1,000 items with one code are redriven, but no more than agreed"
   expect(await listAll({ state: "dead" })).toHaveLength(3);
 });
 
-test("sessions are listed and ended by tag and by query, without an id or a value", async () => {
+test("sessions are listed and revoked by tag or query, without exposing ids or values", async () => {
   const redis = await RespClient.open(redisPort);
   for (const id of ["secret1", "secret2", "secret3"]) {
     await redis.send("SET", `sess:${id}`, '{"user":"ann","cart":"secret"}');
@@ -181,7 +181,7 @@ test("sessions are listed and ended by tag and by query, without an id or a valu
   expect((await client.read("sessions", byQuery)).total).toBe(0);
 });
 
-test("a queue that moves between two pages is neither skipped nor doubled", async () => {
+test("pagination neither skips nor repeats items when a queue moves to another pod", async () => {
   const before = ticketsOf(await listAll({ demand, state: "ready" }));
   const newer = await add("web-0", 150, { delay: "1h" });
   await add("web-1", 1, { delay: "1h" });

@@ -53,13 +53,13 @@ async function expectRefused(calls: readonly ConsoleCall[], status: number, by =
 const withHeaders = (calls: readonly ConsoleCall[], ...variants: ConsoleCall["headers"][]) =>
   variants.flatMap((headers) => calls.map((call) => ({ ...call, headers })));
 
-test("the calls that the attacks vary work as the page sends them", async () => {
+test("the unmodified requests succeed (control for the attack tests)", async () => {
   for (const call of [...reads(), ...changes().slice(1)]) {
     expect((await client.call(call)).status, call.path).toBe(200);
   }
 });
 
-test("no route works without the token, with a wrong one, or with it in another place", async () => {
+test("every route refuses a missing, wrong or misplaced token", async () => {
   const { token } = client;
   const wrong = `${token.startsWith("A") ? "B" : "A"}${token.slice(1)}`;
   const values = [undefined, "Bearer", `Bearer ${wrong}`, `Bearer ${token}A`, token, "Bearer é"];
@@ -93,7 +93,7 @@ test("a change needs POST, Origin and JSON", async () => {
   await expectRefused([...other("GET"), ...other("PUT")], 404);
 });
 
-test("bad input is refused, and the console goes on", async () => {
+test("bad input is refused, and the console keeps running", async () => {
   const tooMany = JSON.stringify({ action: "cancel", tickets: Array(101).fill(ticket) });
   const bodies = ["{", "null", '{"__proto__":{}}', tooMany];
   const paths = ["items?state=x", "items?cursor=x", "item?ticket=../x", "sessions?tier=carts"];
@@ -106,7 +106,7 @@ test("bad input is refused, and the console goes on", async () => {
   );
 });
 
-test("every response has the policy, and none has CORS headers or a cookie", async () => {
+test("every response has the content security policy, and no CORS headers or cookies", async () => {
   const preflight = { origin: "http://127.0.0.1:8080", "access-control-request-method": "POST" };
   for (const call of [
     ...["/", "/page.js", "/nowhere", "/items/%", "/api/overview"].map((path) => ({ path })),
@@ -141,7 +141,7 @@ test("the page's own paths need no token, and no other path is served or forward
   );
 });
 
-test("it listens only on 127.0.0.1", async () => {
+test("the console listens only on 127.0.0.1", async () => {
   // A listener on all addresses would accept this one too.
   const other = connect(Number(client.url.port), "127.0.0.2");
   await expect(once(other, "connect")).rejects.toMatchObject({ code: "ECONNREFUSED" });
@@ -205,7 +205,7 @@ function connectAsStranger() {
   return socket.on("error", () => undefined);
 }
 
-test("a stranger who pipelines requests is disconnected after a few responses", async () => {
+test("an unauthenticated client that pipelines requests is disconnected after a few", async () => {
   const socket = connectAsStranger();
   let responses = "";
   socket.setEncoding("latin1").on("data", (text: string) => (responses += text));
@@ -215,7 +215,7 @@ test("a stranger who pipelines requests is disconnected after a few responses", 
   expect(responses.split("HTTP/1.1 200").length).toBeLessThan(10);
 });
 
-test("a stranger cannot hold hundreds of connections, or lock the person out", async () => {
+test("an unauthenticated client cannot hold hundreds of connections or lock the user out", async () => {
   const sockets = Array.from({ length: 400 }, () => connectAsStranger().resume());
   const isMostlyClosed = () => sockets.filter(({ closed }) => closed).length > 200;
   await eventually(isMostlyClosed);

@@ -54,8 +54,8 @@ async function rowsOf(source: ConsoleSource): Promise<string[]> {
   );
 }
 
-describe("a namespace", () => {
-  test("is listed at most every 5 s, and its pods are asked over one connection each", async () => {
+describe("a namespace as the console's source", () => {
+  test("is listed at most every 5 s, and each pod is queried over one connection", async () => {
     const { source, clock, api, kubelet, live, mail, web } = await shop();
     const lists = () => api.requests.filter(({ url }) => url.includes("/demands")).length;
     await Promise.all([live(), source.status("mail"), source.endpoints()]);
@@ -70,7 +70,7 @@ describe("a namespace", () => {
     expect([lists(), kubelet.asked.length]).toEqual([2, 2]);
   });
 
-  test("a frozen pod is named, has unknown numbers, and holds up no request", async () => {
+  test("a frozen pod is named, has unknown numbers, and blocks no request", async () => {
     const { source, clock, soon, live, web } = await shop();
     await live();
     web.isFrozen = true;
@@ -97,7 +97,7 @@ describe("a namespace", () => {
     expect(await rowsOf(source)).toContain("thumbs stored 7");
   });
 
-  test("the connection to a pod that has gone is closed", async () => {
+  test("the connection to a deleted pod is closed", async () => {
     const { source, clock, live, web } = await shop();
     await live();
     expect(web.connections).toBe(1);
@@ -107,7 +107,7 @@ describe("a namespace", () => {
     await eventually(() => web.connections === 0);
   });
 
-  test("at most 100 pods are asked, those of the open Demand first", async () => {
+  test("at most 100 pods are queried, those of the open Demand first", async () => {
     const { source, kubelet, addPod } = await shop();
     for (let index = 0; index < 100; index++) await addPod(`other-${index}`, "other");
     const { endpoints, silent } = await source.endpoints();
@@ -118,7 +118,7 @@ describe("a namespace", () => {
     expect((await source.endpoints("thumbs")).endpoints).toMatchObject([{ name: "web-0" }]);
   });
 
-  test("without port forwards it gives stored numbers, names the right, and retries one pod", async () => {
+  test("without port forwards, it shows stored numbers, names the permission and retries one pod", async () => {
     const { source, clock, soon, kubelet } = await shop();
     for (const pod of ["mail-0", "web-0"])
       kubelet.refused.set(`shop/${pod}`, { status: 403, body: "" });

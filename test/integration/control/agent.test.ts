@@ -77,8 +77,8 @@ async function peersOf(pod: ControlledPod): Promise<readonly object[]> {
   return ((await answer.json()) as { peers: object[] }).peers;
 }
 
-describe("sidecars that know each other by the discovery agent alone", () => {
-  it("work together, and say that the source is `agent`", async () => {
+describe("sidecars that discover each other only through the agent", () => {
+  it("exchange work, and report `agent` as the discovery source", async () => {
     const [producer, provider] = await pair(await rig());
     const ticket = await producer.add(4);
     await provider.work();
@@ -87,7 +87,7 @@ describe("sidecars that know each other by the discovery agent alone", () => {
     expect(peer).toMatchObject({ id: "producer", sources: ["session", "agent"], connected: true });
   });
 
-  it("know nobody by an agent that the operator gave no role", async () => {
+  it("discover no peers through an agent that has no role from the operator", async () => {
     const made = await rig([]);
     const [, provider] = await pair(made);
     const refused = 'spillway_agent_connections_total{result="lost"}';
@@ -101,7 +101,7 @@ describe("sidecars that know each other by the discovery agent alone", () => {
 });
 
 describe("a discovery agent", () => {
-  it("is ready with its certificate, and tells its sidecars by /metrics", async () => {
+  it("becomes ready with its certificate, and counts its sidecars in /metrics", async () => {
     const made = await rig();
     await pair(made);
     const ready = await fetch(`${made.adminUrl}/readyz`);
@@ -112,7 +112,7 @@ describe("a discovery agent", () => {
     });
   });
 
-  it("reports to the operator that it lives, and acknowledges nothing", async () => {
+  it("sends empty reports to the operator, and acknowledges no resources", async () => {
     const { operator } = await rig();
     const stream = await eventually(() => operator.stream("agent"));
     const report = await eventually(() => stream.report, { what: "a report" });
@@ -120,7 +120,7 @@ describe("a discovery agent", () => {
     expect(stream.all("acknowledgement").flatMap(({ resources }) => resources)).toEqual([]);
   });
 
-  it("ends in order", async () => {
+  it("shuts down cleanly", async () => {
     const { agent, adminUrl } = await rig();
     await expect(agent.stop("now")).resolves.toBe(true);
     await expect(fetch(`${adminUrl}/healthz`)).rejects.toThrow();

@@ -64,8 +64,8 @@ async function sentBytes(pod: ControlledPod): Promise<number> {
   return peers[0]?.sentBytes ?? 0;
 }
 
-describe("sidecars that know each other by the operator alone", () => {
-  it("work together, and say that the source is `control`", async () => {
+describe("sidecars that discover each other only through the operator", () => {
+  it("exchange work, and report `control` as the discovery source", async () => {
     const { operator, provider } = await pair();
     const { host, port } = provider.sidecar.addresses.ops ?? { host: "", port: 0 };
     const answer = await fetch(`http://${host}:${String(port)}/v1/peers`);
@@ -76,7 +76,7 @@ describe("sidecars that know each other by the operator alone", () => {
     await eventually(() => stream.report?.demands[0]?.connectedProviders[0] === "provider");
   });
 
-  it("renew their certificates, and the session between them stays", async () => {
+  it("renew their certificates without losing their connection", async () => {
     const pods = await pair({ renewAfterMs: 200 });
     const before = await carried(pods);
     const { issued } = pods.operator;
@@ -85,7 +85,7 @@ describe("sidecars that know each other by the operator alone", () => {
     expect(await sentBytes(pods.provider)).toBeGreaterThan(before);
   });
 
-  it("take another authority while both hold, then it alone, and the session stays", async () => {
+  it("keep their connection through a CA rotation", async () => {
     const pods = await pair();
     const { operator, producer, provider } = pods;
     const before = await carried(pods);
@@ -103,7 +103,7 @@ describe("sidecars that know each other by the operator alone", () => {
     await works(pods);
   });
 
-  it("find each other again after a restart while the operator is away", async () => {
+  it("find each other again after a restart while the operator is down", async () => {
     const pods = await pair();
     await pods.operator.stop();
     await pods.provider.stop();
@@ -112,7 +112,7 @@ describe("sidecars that know each other by the operator alone", () => {
     await works(pods);
   });
 
-  it("take nothing new when asked to, confirm it, and go on when it is over", async () => {
+  it("stop taking items on a quiesce request, confirm it, and resume afterwards", async () => {
     const pods = await pair();
     const stream = await eventually(() => pods.operator.stream("provider"));
     const quiesce = (sequence: bigint, capabilityUids: string[]) => {

@@ -139,7 +139,7 @@ async function works(producer: ControlledPod, provider: ControlledPod): Promise<
 }
 
 describe("sidecars of a real operator", () => {
-  it("are told what they are and who the others are; items flow, all of it is reported", async () => {
+  it("receive their resources and peers, exchange items and report them", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
     const provider = await startPod(operator, { capability: true });
@@ -155,7 +155,7 @@ describe("sidecars of a real operator", () => {
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
   });
 
-  it("call an item lost only after the operator has confirmed that its pod has terminated", async () => {
+  it("report an item as lost only after the operator confirms that its pod has terminated", async () => {
     const operator = await startOperator({ reportIntervalMs: 1_000 });
     const gone = await startPod(operator, { demand: true });
     const path = `/v1/items/${await gone.add(4)}`;
@@ -170,13 +170,13 @@ describe("sidecars of a real operator", () => {
     await eventually(async () => (await other.call({ path })).text.includes("QUEUE_LOST"));
   });
 
-  it("reach it and each other at IPv6 addresses", async () => {
+  it("reach the operator and each other over IPv6", async () => {
     const operator = await startOperator({ listen: { host: "::1", port: 0 } });
     const producer = await startPod(operator, { demand: true });
     await works(producer, await startPod(operator, { capability: true }));
   });
 
-  it("have the table of a SessionTier, say what is in it, and which has no room", async () => {
+  it("serve a SessionTier, report its sessions, and report a tier that does not fit", async () => {
     const operator = await startOperator();
     const [carts, large] = [
       testTier(),
@@ -215,7 +215,7 @@ describe("sidecars of a real operator", () => {
     await works(producer, provider);
   });
 
-  it("tell when their certificate ends, and the operator when its authority does", async () => {
+  it("export their certificate's expiry time, and the operator exports the CA's", async () => {
     const operator = await startOperator();
     const pod = await startPod(operator, { demand: true });
     const { host, port } = pod.sidecar.addresses.admin ?? { host: "", port: 0 };
@@ -230,7 +230,7 @@ describe("sidecars of a real operator", () => {
     expect(hoursUntil(authorityEnd)).toBe(365 * 24);
   });
 
-  it("take a new authority without losing the session between them", async () => {
+  it("keep their connection through a CA rotation", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
     const provider = await startPod(operator, { capability: true });
@@ -254,7 +254,7 @@ describe("sidecars of a real operator", () => {
     await works(producer, provider);
   });
 
-  it("take over an authority that somebody wrote into the Secret, also who comes later", async () => {
+  it("adopt a CA that a user wrote into the Secret, even if they start later", async () => {
     const secrets = new MemorySecret();
     const operator = await startOperator({}, secrets);
     const producer = await startPod(operator, { demand: true });
@@ -271,7 +271,7 @@ describe("sidecars of a real operator", () => {
     await works(producer, later);
   });
 
-  it("go on and restart while it is away, and resume with the next one", async () => {
+  it("keep working and can restart while the operator is down, then connect to the next", async () => {
     const secrets = new MemorySecret();
     const listen = { host: "127.0.0.1", port: await reservePort() };
     const first = await startOperator({ listen }, secrets);

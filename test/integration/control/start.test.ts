@@ -33,8 +33,8 @@ async function works(pod: ControlledPod): Promise<void> {
   await expect(pod.result(ticket)).resolves.toMatchObject({ size: 42 });
 }
 
-describe("a sidecar that an operator tells what to be", () => {
-  it("answers NOT_CONFIGURED, then is configured, then items flow and are reported", async () => {
+describe("a sidecar configured by an operator", () => {
+  it("returns NOT_CONFIGURED until it is configured, then processes and reports items", async () => {
     const operator = await startOperator();
     const pod = new ControlledPod("pod-a", operator);
     await pod.start();
@@ -52,7 +52,7 @@ describe("a sidecar that an operator tells what to be", () => {
     expect(stream.report?.peerAddress).toMatchObject({ addresses: ["127.0.0.1"] });
   });
 
-  it("passes its start after 5 s when nobody tells it anything", async () => {
+  it("completes its startup after 5 s if no configuration arrives", async () => {
     const operator = await startOperator();
     const pod = new ControlledPod("pod-a", operator);
     const beganMs = performance.now();
@@ -64,7 +64,7 @@ describe("a sidecar that an operator tells what to be", () => {
     expect((await pod.call({ path: "/v1/demands" })).status).toBe(503);
   });
 
-  it("acknowledges each resource: a bad one is refused, what it was before stays", async () => {
+  it("acknowledges each resource, refuses an invalid one and keeps its previous version", async () => {
     const operator = await startOperator();
     const pod = await configured(operator);
     operator.tell("pod-a", echoConfig({ ...both, maxProviders: 5_000 }, 2));
@@ -96,7 +96,7 @@ describe("a sidecar that an operator tells what to be", () => {
     expect(refused.message).toContain(String(port));
   });
 
-  it("has queues, and says why it has no tier, where its shared memory cannot be made", async () => {
+  it("serves queues but refuses tiers, with a reason, if shared memory is unavailable", async () => {
     const operator = await startOperator();
     const tier = toldResource({ name: "web", uid: "tier-uid", kind: "SessionTier" });
     const { resources, ...others } = echoConfig(both);
@@ -125,7 +125,7 @@ describe("a sidecar that an operator tells what to be", () => {
     expect(leader.stream("pod-a")).toBeDefined();
   });
 
-  it("shows a fresh token before the one of its stream ends", async () => {
+  it("sends a fresh token before the token of its stream expires", async () => {
     const operator = await startOperator({ tokenExpiresInMs: 1_000 });
     const pod = await configured(operator);
     pod.writeToken(2);
@@ -143,8 +143,8 @@ describe("a sidecar that an operator tells what to be", () => {
   });
 });
 
-describe("a sidecar that is restarted while the operator is away", () => {
-  it("works by what it kept, readable by nobody else", async () => {
+describe("a sidecar that restarts while the operator is down", () => {
+  it("runs from its cached state, which other users cannot read", async () => {
     const operator = await startOperator();
     const pod = await configured(operator);
     const folder = join(pod.stateFolder, "control");
@@ -160,7 +160,7 @@ describe("a sidecar that is restarted while the operator is away", () => {
     await works(pod);
   });
 
-  it("is configured anew when what it kept is damaged", async () => {
+  it("is configured again if its cached state is corrupt", async () => {
     const operator = await startOperator();
     const pod = await configured(operator);
     await pod.stop();
@@ -173,7 +173,7 @@ describe("a sidecar that is restarted while the operator is away", () => {
     expect(operator.issued).toBe(2);
   });
 
-  it("resumes when the operator is back: nothing is sent again that it holds", async () => {
+  it("resumes with the operator from its cached configuration and certificate", async () => {
     const operator = await startOperator({ port: await reservePort() });
     const pod = await configured(operator);
     const { port, authority } = operator;

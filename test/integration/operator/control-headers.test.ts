@@ -12,7 +12,7 @@ import {
 } from "../../../runtime/index.ts";
 import { MemorySecret, TrustingReviews } from "../../support/control-rig.ts";
 
-test("a huge timeout makes Node write no warning into the log", async () => {
+test("a huge timeout header causes no Node warning in the log", async () => {
   const wallClock = realWallClock;
   const ca = await CertificateAuthority.open(
     { secrets: new MemorySecret(), wallClock },

@@ -115,8 +115,8 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-describe("a stream", () => {
-  test("welcomes the pod of the token, then tells what selects it", async () => {
+describe("a control stream", () => {
+  test("welcomes the token's pod, then sends the resources that select it", async () => {
     const pod = testPod();
     const demand = testDemand();
     assigned(pod, { demands: [demand] });
@@ -142,7 +142,7 @@ describe("a stream", () => {
     expect(plane.sidecar(pod.uid)).toMatchObject({ attached: true, sidecarVersion: "1" });
   });
 
-  test("issues a certificate over a key that stays with the sidecar", async () => {
+  test("issues a certificate for a key that never leaves the sidecar", async () => {
     const pod = testPod();
     assigned(pod, { pod: { ...pod, ips: [], roles: ["relay"] } });
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -157,7 +157,7 @@ describe("a stream", () => {
     expect(certificate?.renewAfter?.seconds).toBe(28_800n);
   });
 
-  test("goes on after a certificate request that is none, with a typed refusal", async () => {
+  test("stays open after an invalid certificate request, which gets a typed refusal", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -168,7 +168,7 @@ describe("a stream", () => {
     expect(attached.ended).toBe(false);
   });
 
-  test("tells providers where the queues of their route are", async () => {
+  test("sends providers the addresses of their route's queues", async () => {
     const [producer, provider] = [testPod("web-0"), testPod("worker-0")];
     assigned(producer, { demands: [testDemand()] });
     assigned(provider, { capabilities: [testCapability()] });
@@ -183,7 +183,7 @@ describe("a stream", () => {
     ]);
   });
 
-  test("is forgotten when the sidecar goes, in peace or not", async () => {
+  test("is removed when the sidecar disconnects, cleanly or not", async () => {
     const pods = [testPod("a"), testPod("b")];
     const [first, second] = pods.map((pod) => {
       assigned(pod);
@@ -197,7 +197,7 @@ describe("a stream", () => {
     for (const { uid } of pods) expect(plane.sidecar(uid)?.attached).toBe(false);
   });
 
-  test("a rotation brings both authorities down, and the new one signs after the overlap", async () => {
+  test("sends both CAs during a rotation, and the new one signs after the overlap", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -213,7 +213,7 @@ describe("a stream", () => {
   });
 });
 
-describe("a stream is refused", () => {
+describe("a control stream is refused", () => {
   test("without a token", async () => {
     const refused = sidecar().attach(undefined);
     await eventually(() => expect(refused.refusal?.code).toBe(RefusalCode.TOKEN_MISSING));
@@ -225,7 +225,7 @@ describe("a stream is refused", () => {
     expect(refused.refusal?.message).toMatch(/projected ServiceAccount token/);
   });
 
-  test("by an operator that does not lead, before its token is looked at", async () => {
+  test("by a non-leader, before its token is reviewed", async () => {
     plane.follow("10.0.0.7:17079");
     const refused = sidecar().attach(tokenOf(testPod(), inAnHourMs));
     await eventually(() => expect(refused.refusal?.code).toBe(RefusalCode.NOT_LEADER));
@@ -233,7 +233,7 @@ describe("a stream is refused", () => {
     expect(reviews.asked).toBe(0);
   });
 
-  test("when its pod is deleted, and a remembered token does not bring it back", async () => {
+  test("when its pod is deleted, and the cached token review is dropped", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -244,14 +244,14 @@ describe("a stream is refused", () => {
     await eventually(() => expect(reviews.asked).toBe(2));
   });
 
-  test("when its token ends", async () => {
+  test("when its token expires", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, Date.now() + 1_500));
     await eventually(() => expect(attached.refusal?.code).toBe(RefusalCode.TOKEN_EXPIRED));
   });
 
-  test("when a newer stream of the same pod comes", async () => {
+  test("when the same pod opens a newer stream", async () => {
     const pod = testPod();
     assigned(pod);
     const [older, newer] = [sidecar(), sidecar()];
@@ -263,7 +263,7 @@ describe("a stream is refused", () => {
     expect(plane.streamCount).toBe(1);
   });
 
-  test("when the first message is no Hello", async () => {
+  test("when the first message is not a Hello", async () => {
     const pod = testPod();
     const other = sidecar();
     other.sendKind({ case: "report", value: {} });
@@ -281,7 +281,7 @@ describe("a stream is refused", () => {
     await eventually(() => expect(attached.refusal?.code).toBe(RefusalCode.MESSAGE_INVALID));
   });
 
-  test("when a message has so many parts that they would fill the operator", async () => {
+  test("when a message has enough elements to exhaust the operator's memory", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -292,7 +292,7 @@ describe("a stream is refused", () => {
     await eventually(() => expect(attached.refusal?.message).toContain(excess));
   });
 
-  test("when the operator fails at a message, which its log tells as an error", async () => {
+  test("when a message handler throws, which is logged as an error", async () => {
     const logged: unknown[] = [];
     const log: Logger = { ...silentLogger, error: (fields) => logged.push(fields) };
     let fails = false;
@@ -314,7 +314,7 @@ describe("a stream is refused", () => {
     expect(logged).toMatchObject([{ err: fault }]);
   });
 
-  test("when the operator ends", async () => {
+  test("when the operator shuts down", async () => {
     const pod = testPod();
     assigned(pod);
     const attached = sidecar().attach(tokenOf(pod, inAnHourMs));
@@ -324,8 +324,8 @@ describe("a stream is refused", () => {
   });
 });
 
-describe("the listener", () => {
-  test("is not believed by a client that trusts another authority", async () => {
+describe("the control listener", () => {
+  test("is rejected by a client that trusts another CA", async () => {
     const other = await CertificateAuthority.open(
       { secrets: new MemorySecret(), wallClock: realWallClock },
       { clusterId: "c1" },
@@ -336,7 +336,7 @@ describe("the listener", () => {
     expect(reviews.asked).toBe(0);
   });
 
-  test("connections without a token have few places, and keep no sidecar out", async () => {
+  test("limits unauthenticated connections, so that they cannot lock sidecars out", async () => {
     const [before, after] = [testPod(), testPod()];
     for (const pod of [before, after]) assigned(pod);
     const attached = sidecar().attach(tokenOf(before, inAnHourMs));
@@ -352,7 +352,7 @@ describe("the listener", () => {
   });
 
   test.each(["leads", "follows"])(
-    "renews its certificate while the authority's Secret can't be reached and it %s",
+    "renews its certificate while the CA's Secret is unreachable and it %s",
     async (role) => {
       if (role === "follows") plane.follow(undefined);
       const away = async () => Promise.reject(new Error("the API server is away"));
@@ -370,7 +370,7 @@ describe("the listener", () => {
     ["its fifth request", "operator", maxRequests],
     ["a request for an impossible port, and the process does not", "a:99999", 0],
     ["a request for an impossible host, and the process does not", "[", 0],
-  ])("a connection ends with %s", async (_what, host, answers) => {
+  ])("closes a connection on %s", async (_what, host, answers) => {
     const url = `https://127.0.0.1:${plane.port.toString()}`;
     const options = { ca: authority.bundlePem, servername: "control.spillway.dev" };
     const headers = {
@@ -382,7 +382,7 @@ describe("the listener", () => {
     expect(await answeredRequests(connectHttp2(url, options), headers)).toBe(answers);
   });
 
-  test("a pod has two connections at most: each can hold messages that never end", async () => {
+  test("allows each pod at most two connections", async () => {
     const authorization = `Bearer ${tokenOf(testPod(), inAnHourMs)}`;
     const connections = Array.from({ length: 4 }, () => {
       const ca = authority.bundlePem;
@@ -406,7 +406,7 @@ describe("the listener", () => {
     for (const connection of connections) connection.destroy();
   });
 
-  test("the leader writes a Secret again that stays deleted, a follower does not", async () => {
+  test("restores a deleted Secret if it is the leader, but not as a follower", async () => {
     const before = secrets.stored?.data;
     const looksTwice = async (): Promise<void> => {
       secrets.stored = undefined;
@@ -419,14 +419,14 @@ describe("the listener", () => {
     expect(secrets.stored).toBeUndefined();
   });
 
-  test("a port that is taken is told with the remedy", async () => {
+  test("fails with LISTEN_FAILED if its port is in use", async () => {
     await expect(
       startPlane({ listen: { host: "127.0.0.1", port: plane.port } }),
     ).rejects.toMatchObject({ code: "LISTEN_FAILED" });
   });
 });
 
-describe("its metrics", () => {
+describe("the control stream's metrics", () => {
   const prefix = "spillway_operator_control_";
 
   async function shown(): Promise<string[]> {
@@ -434,7 +434,7 @@ describe("its metrics", () => {
     return text.split("\n").filter((line) => line.startsWith(prefix));
   }
 
-  test("count streams, reviews, certificates, what is told and what is not acknowledged", async () => {
+  test("count streams, reviews, certificates, messages and unacknowledged resources", async () => {
     const pod = testPod();
     const demand = testDemand({ generation: 3 });
     assigned(pod, { demands: [demand] });
@@ -470,7 +470,7 @@ describe("its metrics", () => {
     expect(await shown()).toContain(`${prefix}messages_total{kind="configDelta"} 1`);
   });
 
-  test("count refusals by code: before a stream, on one, and those that end one", async () => {
+  test("count refusals by code, whether they prevent, occur on or close a stream", async () => {
     const pod = testPod();
     assigned(pod);
     sidecar().attach(undefined);

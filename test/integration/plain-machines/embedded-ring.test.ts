@@ -15,7 +15,7 @@ import { top } from "../../tidy/tree.ts";
 
 const cwd = usersFolder();
 
-test("the program of docs/ring.md prints what the page says, and ends by itself", async () => {
+test("the program in docs/ring.md prints the documented output and exits", async () => {
   const [program, commands, printed] = blocksOf(readFileSync(join(top, "docs/ring.md"), "utf8"));
   let text = program?.text ?? "";
   for (const port of ["7711", "7712", "7713"])
@@ -44,7 +44,7 @@ function optionsOf(nodes: PlainNodes, name: string): RingOptions {
   };
 }
 
-test("a first call waits for a majority that starts later than one call may take", async () => {
+test("the first call waits for a majority, even beyond the usual call timeout", async () => {
   const nodes = await PlainNodes.create(members);
   const start = async (name: string): Promise<Ring> => {
     const ring = await startRing(optionsOf(nodes, name));
@@ -63,7 +63,7 @@ test("a first call waits for a majority that starts later than one call may take
   expect(String(await read)).toBe("1");
 });
 
-test("values expire, give events, and move with the members", async () => {
+test("values expire, emit events and survive membership changes", async () => {
   const nodes = await PlainNodes.create([...members, "r4"]);
   const rings = await Promise.all([...members, "r4"].map((it) => startRing(optionsOf(nodes, it))));
   onTestFinished(async () => void (await Promise.all(rings.map((it) => it.close()))));
@@ -93,7 +93,7 @@ test.each([
   [{ peers: ["nowhere"] }, "INVALID_OPTION", "peers[0]"],
   [{ bootstrap: ["r1", "r2"] }, "INVALID_OPTION", "bootstrap"],
   [{ name: "r2" }, "NODE_FAILED", "r1.pem"],
-])("%j is refused", async (wrong, code, text) => {
+])("startRing refuses %j", async (wrong, code, text) => {
   const options = { ...optionsOf(await PlainNodes.create(), "r1"), ...wrong };
   await expect(startRing(options)).rejects.toMatchObject({
     code,

@@ -140,7 +140,7 @@ const verify = `
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
   "Without Kubernetes",
   () => {
-    test("the page works, and replacing a member under load loses no acknowledged write", async () => {
+    test("the documented steps work, and replacing a member under load loses no acknowledged write", async () => {
       const hosts = new Hosts();
       for (const step of [1, 2, 3]) await hosts.follow(step);
       expect(await hosts.follow(4)).toContain('"cents": 1000');

@@ -41,7 +41,7 @@ function open(relay: RelayOptions, { table = shmTable(), create = true, waitMs =
 const read = (sessions: SessionCacheManager, id: string) =>
   eventually(async () => String(await sessions.get(id)));
 
-describe("a node that cannot start says why, and exits with 2", () => {
+describe("a node that cannot start prints the reason and exits with 2", () => {
   const webFiles = { certificateFile: "web.pem", privateKeyFile: "web.key" };
   test.each([
     ["a wrong field", { listen: "everywhere" }, /r1\.yaml:7:\d+: listen /],
@@ -75,7 +75,7 @@ describe("a node that cannot start says why, and exits with 2", () => {
     });
   });
 
-  test("with a folder that others can change, or that is another node's", async () => {
+  test("with a folder that other users can write, or that belongs to another node", async () => {
     const nodes = await PlainNodes.create();
     mkdirSync(nodes.path("r1"));
     chmodSync(nodes.path("r1"), 0o777);
@@ -100,7 +100,7 @@ describe("a node that cannot start says why, and exits with 2", () => {
   });
 });
 
-test("a lone node names its peers, keeps its folder, and takes a renewed certificate", async () => {
+test("a lone node names its peers, locks its folder, and loads a renewed certificate", async () => {
   const nodes = await PlainNodes.create();
   await nodes.start(["r1"]);
   await prints(nodes.node("r1"), `127.0.0.1:${nodes.ports.get("r2")}`);
@@ -154,7 +154,7 @@ test("sessions survive an empty disk, a stop of all members, and two empty disks
   expect(await nodes.stop(members, "SIGTERM")).toEqual([0, 0, 0]);
 });
 
-test("a change is refused if it is unsafe, and a dead member can be removed", async () => {
+test("an unsafe membership change is refused, and a dead member can be removed", async () => {
   const nodes = await PlainNodes.create([...members, "r4", "r5"]);
   nodes.writeNode("r4", { zone: "rack-2" });
   await Promise.all([nodes.startRing(), nodes.start(["r4", "r5"])]);
@@ -237,7 +237,7 @@ test("processes of one machine share a cache, and one takes over from the manage
   await eventually(() => attached.set("bob", "signed in"));
 });
 
-test("a program that cannot use its relay says why", async () => {
+test("a program that cannot use its relay reports the reason", async () => {
   const [nodes, others] = [await PlainNodes.create(), await PlainNodes.create()];
   await nodes.start(["r1"]);
   for (const end of ["pem", "key"])
@@ -256,7 +256,7 @@ test("a program that cannot use its relay says why", async () => {
   );
 });
 
-test("the audit log of docs/custom-relief.md has each arrival and each end once", async () => {
+test("the audit log in docs/custom-relief.md records each arrival and removal once", async () => {
   const nodes = await PlainNodes.create();
   const blocks = blocksOf(readFileSync(`${top}/docs/custom-relief.md`, "utf8"));
   writeFileSync(
@@ -279,7 +279,7 @@ test("the audit log of docs/custom-relief.md has each arrival and each end once"
   ).toEqual([`arrive ${ann}`, `arrive ${bob}`, `delete ${ann}`, `revoke ${bob}`].toSorted());
 });
 
-test("programs may name a relief node or a relay, and go on without the relay", async () => {
+test("programs can connect through a relief node or a relay, and survive the relay's loss", async () => {
   const nodes = await PlainNodes.create([...members, "relay"]);
   nodes.writeNode("relay", { roles: ["relay"] });
   await nodes.start(["relay"]);
@@ -312,7 +312,7 @@ test("a member that the tier no longer allows has no vote, and a power cut is re
   );
 });
 
-test("a store that cannot be opened at first is tried again", async () => {
+test("a store that fails to open is retried", async () => {
   const nodes = await PlainNodes.create();
   const program = `
     let calls = 0;

@@ -63,44 +63,52 @@ function isSameReply(ours: string, real: string, requests: readonly Request[]): 
   );
 }
 
-skipUnless(hasValkey(), "needs redis-server and redis-cli")("beside a real Redis", () => {
-  test.for([2, 3])("random commands get the same replies in RESP%i", async (protocol) => {
-    const { port } = await startValkey();
-    const pairs = [
-      [await at(0), await open(port)],
-      [await open(tier.front(1).port), await open(port)],
-    ] as const;
-    for (const client of pairs.flat()) await client.send("HELLO", protocol);
-    const random = new SeededRandom(protocol);
-    const commands = new RandomCommands(random, `resp${protocol}:`);
-    const forRedis = ([name = "", digest = "", ...rest]: Request): Request | undefined =>
-      name === "EVALSHA" ? ["EVAL", scriptSources[digest] ?? "", ...rest] : undefined;
-    for (let round = 0; round < 200 * scale; round += 1) {
-      const groups = times(random.integer(1, 12), () => commands.next());
-      const requests = groups.flat();
-      const [ourClient, realClient] = random.pick(pairs);
-      const [ours, real] = await Promise.all([
-        ourClient.pipeline(requests),
-        realClient.pipeline(requests.map((it) => forRedis(it) ?? it)),
-      ]);
-      const differences = groups
-        .flatMap((group) => group.map(() => group))
-        .map((group, index) => ({ round, group, ours: ours[index] ?? "", real: real[index] ?? "" }))
-        .filter((it) => !isSameReply(it.ours, it.real, it.group));
-      expect(differences).toEqual([]);
-    }
-  });
+skipUnless(hasValkey(), "needs redis-server and redis-cli")(
+  "the Redis listener, next to a real Redis",
+  () => {
+    test.for([2, 3])("random commands get the same replies in RESP%i", async (protocol) => {
+      const { port } = await startValkey();
+      const pairs = [
+        [await at(0), await open(port)],
+        [await open(tier.front(1).port), await open(port)],
+      ] as const;
+      for (const client of pairs.flat()) await client.send("HELLO", protocol);
+      const random = new SeededRandom(protocol);
+      const commands = new RandomCommands(random, `resp${protocol}:`);
+      const forRedis = ([name = "", digest = "", ...rest]: Request): Request | undefined =>
+        name === "EVALSHA" ? ["EVAL", scriptSources[digest] ?? "", ...rest] : undefined;
+      for (let round = 0; round < 200 * scale; round += 1) {
+        const groups = times(random.integer(1, 12), () => commands.next());
+        const requests = groups.flat();
+        const [ourClient, realClient] = random.pick(pairs);
+        const [ours, real] = await Promise.all([
+          ourClient.pipeline(requests),
+          realClient.pipeline(requests.map((it) => forRedis(it) ?? it)),
+        ]);
+        const differences = groups
+          .flatMap((group) => group.map(() => group))
+          .map((group, index) => ({
+            round,
+            group,
+            ours: ours[index] ?? "",
+            real: real[index] ?? "",
+          }))
+          .filter((it) => !isSameReply(it.ours, it.real, it.group));
+        expect(differences).toEqual([]);
+      }
+    });
 
-  test("redis-cli and redis-benchmark work", async () => {
-    const run = async (program: string, ...args: string[]) =>
-      (await promisify(execFile)(program, ["-s", tier.front(0).socketPath, ...args])).stdout;
-    expect(await run("redis-cli", "-3", "-a", "any", "-n", "2", "SET", "cli", "1")).toBe("OK\n");
-    expect(await run("redis-cli", "-n", "2", "GET", "cli")).toBe("1\n");
-    expect(await run("redis-benchmark", "-t", "set,get", "-n", "100", "--csv")).toMatch(
-      /"GET","\d/,
-    );
-  });
-});
+    test("redis-cli and redis-benchmark work", async () => {
+      const run = async (program: string, ...args: string[]) =>
+        (await promisify(execFile)(program, ["-s", tier.front(0).socketPath, ...args])).stdout;
+      expect(await run("redis-cli", "-3", "-a", "any", "-n", "2", "SET", "cli", "1")).toBe("OK\n");
+      expect(await run("redis-cli", "-n", "2", "GET", "cli")).toBe("1\n");
+      expect(await run("redis-benchmark", "-t", "set,get", "-n", "100", "--csv")).toMatch(
+        /"GET","\d/,
+      );
+    });
+  },
+);
 
 test("no increment is lost between two fronts, and each gets its own number", async () => {
   const clients = await Promise.all(times(8, (index) => at(index % 2)));
@@ -147,7 +155,7 @@ test("strings of database 0 are the sessions of the SDK, which refuses hashes", 
   expect(await sessions.get("sdk:3")).toBeUndefined();
 });
 
-test("what is not supported is refused by name, and changes nothing", async () => {
+test("unsupported commands are refused by name, and change nothing", async () => {
   const client = await at(0);
   const names = "SCAN KEYS FLUSHDB WATCH PERSIST CONFIG SADD LPUSH PSUBSCRIBE SUBSCRIBE JSON.SET";
   for (const name of names.split(" ")) {
@@ -188,7 +196,7 @@ test("the sessions of a tag are listed by handle, and revoked at every front", a
   expect(await client.send("EXISTS", ...keys)).toBe(":0\r\n");
 });
 
-test("a reply cannot be multiplied by naming one field many times", async () => {
+test("HMGET cannot amplify a reply by repeating a field", async () => {
   const client = await at(0);
   await client.send("HSET", "repeated", "f", "v".repeat(500));
   expect(await client.send("HMGET", "repeated", ...times(200, () => "f"))).toMatch(/^-ERR/);
@@ -202,7 +210,7 @@ test("a .NET client may subscribe to its channel", async () => {
   ]);
 });
 
-test("a malformed, endless or oversized request closes its connection, and nothing else", async () => {
+test("a malformed, endless or oversized request closes only its own connection", async () => {
   const other = await at(0);
   const smuggled = encodeRequest(["SET", "smuggled", 1]);
   for (const bytes of [
@@ -220,7 +228,7 @@ test("a malformed, endless or oversized request closes its connection, and nothi
   expect(await other.send("EXISTS", "smuggled")).toBe(":0\r\n");
 });
 
-test("damaged requests never hang a connection, or meet a bug", async () => {
+test("corrupted requests never hang a connection or cause an internal error", async () => {
   const random = new SeededRandom(1);
   const commands = new RandomCommands(random, "fuzz:");
   for (let round = 0; round < 300 * scale; round += 1) {
@@ -241,7 +249,7 @@ test("damaged requests never hang a connection, or meet a bug", async () => {
   expect(tier.processes.crashes).toEqual([]);
 });
 
-test("a client that does not read is not read either, and later gets all its replies", async () => {
+test("a client that does not read gets backpressure, and later all its replies", async () => {
   const [client, other] = [await at(0), await at(0)];
   const value = "v".repeat(16_000);
   await client.send("SET", "wide", value);
@@ -253,7 +261,7 @@ test("a client that does not read is not read either, and later gets all its rep
   expect((await replies).filter((it) => it !== bulk(value))).toEqual([ok]);
 });
 
-test("unfinished requests cannot fill the memory: the largest are closed", async () => {
+test("unfinished requests cannot exhaust memory: the largest ones are disconnected", async () => {
   const other = await at(0);
   const clients = await Promise.all(times(24, () => at(0)));
   const unfinished = Buffer.from(`*1\r\n$4000000\r\n${"v".repeat(3_900_000)}`);
@@ -262,16 +270,19 @@ test("unfinished requests cannot fill the memory: the largest are closed", async
   expect(await other.send("PING")).toBe("+PONG\r\n");
 });
 
-skipUnless(isRoot(), "needs root: it connects as another user")("outside a pod", () => {
-  test("only the same user gets in", async () => {
-    const { socketPath, port } = tier.front(0);
-    expect(statSync(socketPath).mode & 0o777).toBe(0o600);
-    const ping = (uid: number) =>
-      promisify(execFile)("redis-cli", ["-p", String(port), "PING"], { uid, cwd: "/" });
-    expect((await ping(0)).stdout).toBe("PONG\n");
-    await expect(ping(65_534)).rejects.toThrow(/closed|reset/);
-  });
-});
+skipUnless(isRoot(), "needs root: it connects as another user")(
+  "the Redis listener outside a pod",
+  () => {
+    test("accepts connections only from the same user", async () => {
+      const { socketPath, port } = tier.front(0);
+      expect(statSync(socketPath).mode & 0o777).toBe(0o600);
+      const ping = (uid: number) =>
+        promisify(execFile)("redis-cli", ["-p", String(port), "PING"], { uid, cwd: "/" });
+      expect((await ping(0)).stdout).toBe("PONG\n");
+      await expect(ping(65_534)).rejects.toThrow(/closed|reset/);
+    });
+  },
+);
 
 test("a value that is too large is refused, logged and counted, without its key", async () => {
   const client = await at(1);
@@ -328,7 +339,7 @@ test("while a relief pod is killed, no increment is applied twice and no read fa
   await Promise.all(keys.map((key, index) => count(key, index % 2)));
 });
 
-test("without a majority a change gets an error, and a read a closed connection after 10 s", async () => {
+test("without a majority, a write gets an error and a read is disconnected after 10 s", async () => {
   const [reader, refresher, writer] = [await at(0), await at(0), await at(0)];
   await Promise.all(
     ["relief-0", "relief-1", "relief-2"].map((it) => tier.processes.end(it, "SIGKILL")),

@@ -106,7 +106,7 @@ function fieldsOf(reply: string): Set<string> {
   return new Set(reply.match(/^%\d+\r\n|(?:[^]*?\r\n){1,4}/g));
 }
 
-test("there is a transcript of each of the 16 set-ups that work", () => {
+test("each of the 16 supported setups has a transcript", () => {
   expect(working).toHaveLength(16);
 });
 
@@ -116,7 +116,7 @@ test.for(working)("%s gets the replies of Redis, except that it cannot list keys
   expect(exchanges.filter((it) => !isAsExpected(it))).toEqual([]);
 });
 
-test("Spring's indexed repository has each missing command refused by name", async () => {
+test("each unsupported command of Spring's indexed repository is refused by name", async () => {
   const missing = /^(CONFIG|P?SUBSCRIBE|PUBLISH|APPEND|SADD|SREM|SMEMBERS)$/;
   const exchanges = await replay(indexed);
   const refused = exchanges.filter(isRefusal).map(({ name }) => name);

@@ -80,7 +80,7 @@ function producer<W>({ messages }: ReturnType<typeof version<W>>) {
   return { host, demand };
 }
 
-test("a worker that does not fit takes no items, and says which field differs", async () => {
+test("a worker with mismatched code takes no items, and names the field that differs", async () => {
   const { host, seen } = worker(texts);
   await eventually(() => expect(host.warnings).toMatchObject([differs]));
   const { demand } = producer(numbers);
@@ -94,7 +94,7 @@ test("a worker that does not fit takes no items, and says which field differs", 
   expect(seen).toHaveLength(1);
 });
 
-test("a worker gives back, without an attempt, what its code no longer fits", async () => {
+test("a worker releases an item whose contract no longer matches its code", async () => {
   const { host, seen } = worker(numbers);
   await eventually(() => expect(node.waitingPulls).toBe(1));
   node.changeContract(texts.descriptorSet);
@@ -106,14 +106,14 @@ test("a worker gives back, without an attempt, what its code no longer fits", as
   expect(host.warnings).toMatchObject([{ code: "CONTRACT_MISMATCH" }]);
 });
 
-test("a producer that does not fit is refused, with the field that differs", async () => {
+test("a producer with mismatched code is refused with the field that differs", async () => {
   const { host, demand } = producer(texts);
   const { outcome } = demand.addWorkItem({ url: "a", width: "7" });
   expect(await outcome).toMatchObject({ kind: "system", system: differs });
   expect(host.warnings).toMatchObject([differs]);
 });
 
-test("a producer hears the same when the contract changes under it", async () => {
+test("a producer's add is refused when the contract changes and no longer matches", async () => {
   node.changeContract(texts.descriptorSet);
   const { demand } = producer(texts);
   await demand.announced;
@@ -122,7 +122,7 @@ test("a producer hears the same when the contract changes under it", async () =>
   expect(await outcome).toMatchObject({ kind: "system", system: differs });
 });
 
-test("programs without a sidecar are told whose code does not fit, and the field", async () => {
+test("without a sidecar, a mismatch error names the program and the field", async () => {
   const port = await reservePort();
   const told: SdkWarning[] = [];
   const program = (): Program => {

@@ -32,7 +32,7 @@ ${add}`;
   expect(run(repository, "--input-type=commonjs", "--eval", program)).toEqual(["DEMAND_CLOSED"]);
 });
 
-test("a bundled program makes spans, although no package is installed beside it", async () => {
+test("a bundled program creates spans with no package installed next to it", async () => {
   const [source, bundle] = [temporaryFolder(), temporaryFolder()];
   mkdirSync(join(source, "node_modules"));
   symlinkSync(repository, join(source, "node_modules/spillway"));

@@ -42,7 +42,7 @@ function capability(work: CapabilityFunction<StringValue, StringValue>) {
 }
 
 describe("a Demand", () => {
-  test("waits for its sidecar, then hands over what was added before", async () => {
+  test("waits for its sidecar, then sends the items that were added meanwhile", async () => {
     const node = textNode();
     const queue = demand();
     const ticket = queue.addWorkItem({ value: "early" });
@@ -53,7 +53,7 @@ describe("a Demand", () => {
 
   const refusals = ["QUEUE_LOST", "OUTCOME_DROPPED", "UNKNOWN_DEMAND", "UNKNOWN_TICKET"] as const;
 
-  test.each(refusals)("reports %s when the new sidecar says so, and goes on", async (code) => {
+  test.each(refusals)("reports %s from a restarted sidecar, and keeps working", async (code) => {
     await sidecar.start(textNode());
     const queue = demand();
     const lost = queue.addWorkItem({ value: "a" });
@@ -82,7 +82,7 @@ describe("a Demand", () => {
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
-  test("cancels an item also if its queue cannot be reached at first", async () => {
+  test("retries a cancel while the item's queue is unavailable", async () => {
     const node = textNode();
     await sidecar.start(node);
     const ticket = demand().addWorkItem({ value: "a" });
@@ -93,7 +93,7 @@ describe("a Demand", () => {
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
-  test("that cannot reach its sidecar says so, with the path, within seconds", async () => {
+  test("warns within seconds that its sidecar is unreachable, with the socket path", async () => {
     const lost = sidecarHost("/nowhere/app.sock");
     demand(lost);
     await eventually(() => lost.warnings.length > 0);
@@ -103,7 +103,7 @@ describe("a Demand", () => {
     await lost.close();
   });
 
-  test("gets the outcome that came while it was cut off", async () => {
+  test("gets an outcome that occurred while it was disconnected", async () => {
     const node = textNode();
     await sidecar.start(node);
     const ticket = demand().addWorkItem({ value: "a" });
@@ -114,7 +114,7 @@ describe("a Demand", () => {
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
-  test("is refused by a sidecar that does not know it, until it does", async () => {
+  test("is refused with UNKNOWN_DEMAND by a sidecar that does not know it", async () => {
     await sidecar.start(textNode());
     const stranger = new Demand({ ...contract, name: "others" }, host);
     closing.push(() => stranger.close({ graceMs: 0 }));
@@ -124,7 +124,7 @@ describe("a Demand", () => {
     expect(host.warnings).toMatchObject([{ code: "REFUSED" }]);
   });
 
-  test("is refused when the sidecar's demand carries other messages", async () => {
+  test("is refused if the sidecar's Demand has other message types", async () => {
     await sidecar.start(textNode());
     const other = new Demand({ name: "texts", request: Count, response: Text }, host);
     closing.push(() => other.close({ graceMs: 0 }));
@@ -173,7 +173,7 @@ describe("an add whose connection is cut", () => {
     return { server, cuts: () => cuts };
   }
 
-  test("after the item was taken is repeated and adds nothing twice", async () => {
+  test("after the item was accepted is retried without creating a duplicate", async () => {
     const node = textNode();
     await sidecar.start(node);
     const path = `${sidecar.socketPath}-proxy`;
@@ -191,7 +191,7 @@ describe("an add whose connection is cut", () => {
 });
 
 describe("a Capability", () => {
-  test("aborts its work when the sidecar is gone, and works for the next one", async () => {
+  test("aborts its work when the sidecar stops, and resumes with the next one", async () => {
     const first = textNode();
     await sidecar.start(first);
     const aborted = Promise.withResolvers<void>();
@@ -214,14 +214,14 @@ describe("a Capability", () => {
     expect(host.warnings.map(({ code }) => code)).toEqual(["SIDECAR_UNREACHABLE"]);
   });
 
-  test("asks again when its name is unknown, and says so once", async () => {
+  test("warns once if the sidecar does not know its name", async () => {
     await sidecar.start(textNode());
     const stranger = new Capability({ ...contract, name: "others" }, (item) => item, host);
     closing.push(() => stranger.close({ graceMs: 0 }));
     await eventually(() => expect(host.warnings).toMatchObject([{ code: "REFUSED" }]));
   });
 
-  test("closes at once while the sidecar is away", async () => {
+  test("closes at once while the sidecar is down", async () => {
     const made = capability((item) => item);
     await made.close();
   });

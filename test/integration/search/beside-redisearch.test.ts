@@ -66,50 +66,55 @@ function withTolerance(expected: unknown): unknown {
   );
 }
 
-skipUnless(hasRediSearch(), "needs micromamba, to install RediSearch")("beside RediSearch", () => {
-  test("2,000 random queries over random records give the same sets and aggregates", async () => {
-    const tier = await startRedisTier({ tags: ["$.user"], spec: { table: { hashSeed } } });
-    onTestFinished(tier.close);
-    const oracle = await startRediSearch();
-    const pairs = [
-      { real: await connect(oracle, 2), ours: await connect(tier.front(0).socketPath, 2) },
-      { real: await connect(oracle, 3), ours: await connect(tier.front(1).socketPath, 3) },
-    ];
-    const random = new SeededRandom(seed);
-    const make = new RandomSearches(random);
-    const both = async (command: Word[], forOracle = command): Promise<void> => {
-      const { real, ours } = random.pick(pairs);
-      expect(await ours(command), command.join(" ")).toEqual(await real(forOracle));
-    };
-    for (const index of indexes) await both(definitionOf(index));
-    let [rank, withResults] = [0, 0];
-    for (let round = 0; round < rounds; round += 1) {
-      for (let change = 0; change < changesInRound; change += 1) {
-        const index = random.pick(indexes);
-        // Some keys are outside of the index, or under the prefix of the other one.
-        const prefix = random.chance(0.9)
-          ? index.prefix
-          : random.pick(["app:", "app:h:", "app:j:"]);
-        const key = `${prefix}${random.integer(0, 120)}`;
-        const record = make.record(index, (rank += 1) / 16);
-        await both(["DEL", key]);
-        if (random.chance(0.1)) continue;
-        const json = JSON.stringify(record);
-        const fields = Object.entries(record).flat();
-        const hash = fields.map((it) => (Buffer.isBuffer(it) ? it : String(it)));
-        if (index.name === "hashes") await both(["HSET", key, ...hash]);
-        else await both(["SET", key, json], ["JSON.SET", key, "$", json]);
-      }
-      for (let count = 0; count < searchesInRound; count += 1) {
-        const search = make.search(random.pick(indexes));
+skipUnless(hasRediSearch(), "needs micromamba, to install RediSearch")(
+  "search, compared with RediSearch",
+  () => {
+    test("2,000 random queries over random records give the same sets and aggregates", async () => {
+      const tier = await startRedisTier({ tags: ["$.user"], spec: { table: { hashSeed } } });
+      onTestFinished(tier.close);
+      const oracle = await startRediSearch();
+      const pairs = [
+        { real: await connect(oracle, 2), ours: await connect(tier.front(0).socketPath, 2) },
+        { real: await connect(oracle, 3), ours: await connect(tier.front(1).socketPath, 3) },
+      ];
+      const random = new SeededRandom(seed);
+      const make = new RandomSearches(random);
+      const both = async (command: Word[], forOracle = command): Promise<void> => {
         const { real, ours } = random.pick(pairs);
-        const replies = await Promise.all([ours(search.command), real(search.command)]);
-        const [found, expected] = replies.map((reply) => rowsOf(reply, search));
-        expect(found, `seed ${seed}: ${search.command.join(" ")}`).toEqual(withTolerance(expected));
-        if ((expected as { rows: unknown[] }).rows.length > 0) withResults += 1;
+        expect(await ours(command), command.join(" ")).toEqual(await real(forOracle));
+      };
+      for (const index of indexes) await both(definitionOf(index));
+      let [rank, withResults] = [0, 0];
+      for (let round = 0; round < rounds; round += 1) {
+        for (let change = 0; change < changesInRound; change += 1) {
+          const index = random.pick(indexes);
+          // Some keys are outside of the index, or under the prefix of the other one.
+          const prefix = random.chance(0.9)
+            ? index.prefix
+            : random.pick(["app:", "app:h:", "app:j:"]);
+          const key = `${prefix}${random.integer(0, 120)}`;
+          const record = make.record(index, (rank += 1) / 16);
+          await both(["DEL", key]);
+          if (random.chance(0.1)) continue;
+          const json = JSON.stringify(record);
+          const fields = Object.entries(record).flat();
+          const hash = fields.map((it) => (Buffer.isBuffer(it) ? it : String(it)));
+          if (index.name === "hashes") await both(["HSET", key, ...hash]);
+          else await both(["SET", key, json], ["JSON.SET", key, "$", json]);
+        }
+        for (let count = 0; count < searchesInRound; count += 1) {
+          const search = make.search(random.pick(indexes));
+          const { real, ours } = random.pick(pairs);
+          const replies = await Promise.all([ours(search.command), real(search.command)]);
+          const [found, expected] = replies.map((reply) => rowsOf(reply, search));
+          expect(found, `seed ${seed}: ${search.command.join(" ")}`).toEqual(
+            withTolerance(expected),
+          );
+          if ((expected as { rows: unknown[] }).rows.length > 0) withResults += 1;
+        }
       }
-    }
-    // Empty results would agree too easily.
-    expect(withResults).toBeGreaterThan(0.7 * rounds * searchesInRound);
-  }, 600_000);
-});
+      // Empty results would agree too easily.
+      expect(withResults).toBeGreaterThan(0.7 * rounds * searchesInRound);
+    }, 600_000);
+  },
+);

@@ -120,7 +120,7 @@ skipUnless(hasPython(), needsPython)("redis-py", () => {
   });
 });
 
-test("DEL revokes the session of a handle, and no other command takes one", async () => {
+test("DEL revokes a session by its handle, and no other command accepts a handle", async () => {
   onTestFinished(clear);
   const [one, other] = [await clientOf(0, 3, 1), await clientOf(1, 3, 1)];
   const session = '{"account":"ann"}';
@@ -147,7 +147,7 @@ test("DEL revokes the session of a handle, and no other command takes one", asyn
   expect(await other.ft.search("all", "*")).toMatchObject({ total: 0 });
 });
 
-test("the costliest query over hostile records ends, and leaves the connection open", async () => {
+test("the most expensive query over hostile records finishes, and the connection stays open", async () => {
   onTestFinished(clear);
   const client = await clientOf(0, 2, 2);
   const fields = Array.from({ length: 32 }, (_, at) => ["$.t", "AS", `t${at}`, "TEXT"]).flat();

@@ -23,7 +23,7 @@ const printed = [...page.matchAll(/^It prints `(.+?)`/gm)].map(([, text]) => tex
 const cwd = usersFolder([]);
 
 skipUnless(hasPython(), needsPython)("docs/search.md", () => {
-  test("each snippet prints what the page says, and a changed index is used at once", async () => {
+  test("each snippet prints the documented output, and a changed index is used at once", async () => {
     const [folder, port] = [temporaryFolder(), await reservePort()];
     const web = { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port };
     const tier = manifest.replace("redis: {", `redis: { port: ${await reservePort()},`);

@@ -51,7 +51,7 @@ function scribble(file: string, random: SeededRandom, into: "header" | "locks"):
 }
 
 test.each(["header", "locks"] as const)(
-  "random bytes in the %s end nobody, and soon all work again",
+  "random bytes in the %s crash no process, and all recover",
   async (into) => {
     const file = shmTable();
     const random = new SeededRandom(into.length);

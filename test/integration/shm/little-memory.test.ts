@@ -32,7 +32,7 @@ function make(file: string, tableMib: number, before = "true"): string {
 }
 
 skipUnless(isRoot(), "needs root: it mounts a volume")("a volume that is nearly full", () => {
-  test("refuses the table with both numbers, and one that fits is made", () => {
+  test("refuses a table that is too large, with both sizes, and accepts one that fits", () => {
     const folder = smallVolume(24);
     expect(make(join(folder, "large"), 40)).toMatch(/^VOLUME_TOO_SMALL: .*40\.\d MiB.* 24\.0 MiB/);
     expect(readdirSync(folder)).toEqual(["large.lock"]);
@@ -46,7 +46,7 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("a volume that is nearly 
 skipUnless(canBoundMemory(), "needs root and control groups: it bounds a process's memory")(
   "a container's memory limit",
   () => {
-    test("refuses the table with both numbers before it is met", () => {
+    test("refuses a table that would exceed it, and reports both sizes", () => {
       const before = boundMemory(160 * mib);
       const file = shmTable();
       expect(make(file, 200, before)).toMatch(

@@ -15,7 +15,7 @@ function mapped(file: string): string[] {
 }
 
 test.each(["", "process.exit()", "throw new Error('a bug')"])(
-  "a worker thread that ends by itself keeps none of it: %s",
+  "a worker thread that exits leaves no mapping behind: %s",
   async (end) => {
     const file = shmTable();
     const table = await SharedTable.open({ file, request, isCreator: true });
@@ -35,7 +35,7 @@ test.each(["", "process.exit()", "throw new Error('a bug')"])(
   },
 );
 
-test("who only reads has a mapping that cannot be written", async () => {
+test("a read-only table is mapped without write permission", async () => {
   const file = shmTable();
   await (await SharedTable.open({ file, request, isCreator: true })).close();
   const reader = await SharedTable.open({ file, isReadOnly: true });
@@ -44,7 +44,7 @@ test("who only reads has a mapping that cannot be written", async () => {
   expect(mapped(file)).toEqual([]);
 });
 
-test("a table of some size begins where the system has large pages for it", async () => {
+test("a large table is mapped at a huge-page boundary", async () => {
   const file = shmTable();
   const large = { entryCount: 20_000, entrySizeBytes: 320 };
   const table = await SharedTable.open({ file, request: large, isCreator: true });

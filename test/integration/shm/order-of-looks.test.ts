@@ -18,13 +18,16 @@ function looks(flag: string, ...arguments_: string[]): Seen {
   ) as Seen;
 }
 
-test.each(["--no-turbofan", "--no-maglev"])("with %s nothing torn is taken for whole", (flag) => {
-  const seen = looks(flag);
-  expect(seen.torn).toBe(0);
-  expect(seen.changing).toBeGreaterThan(0);
-  expect(seen.whole).toBeGreaterThan(0);
-});
+test.each(["--no-turbofan", "--no-maglev"])(
+  "with %s, no torn read is accepted as consistent",
+  (flag) => {
+    const seen = looks(flag);
+    expect(seen.torn).toBe(0);
+    expect(seen.changing).toBeGreaterThan(0);
+    expect(seen.whole).toBeGreaterThan(0);
+  },
+);
 
-test("a plain load passes torn reads: the check sees them", () => {
+test("a plain load lets torn reads through (negative control)", () => {
   expect(looks("--no-turbofan", "plain").torn).toBeGreaterThan(0);
 });

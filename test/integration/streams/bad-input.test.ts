@@ -56,7 +56,7 @@ function bystander(rig: StreamRig): () => Promise<void> {
   };
 }
 
-test("a bad message ends its stream with the reason, and no other of the connection", async () => {
+test("a bad message closes only its own stream, with the reason", async () => {
   const rig = await streamRig();
   const checkBystander = bystander(rig);
   const call = (client = rig.web.client) => new GrpcCall(client, produce).read();
@@ -88,7 +88,7 @@ test("a bad message ends its stream with the reason, and no other of the connect
   await checkBystander();
 });
 
-test("damaged bytes, divided in any way, end with a status that is not INTERNAL", async () => {
+test("corrupt bytes in any chunking close the stream with a status other than INTERNAL", async () => {
   const rig = await streamRig();
   const checkBystander = bystander(rig);
   rig.completeAll();
@@ -127,7 +127,7 @@ function kind<const Case, Value>(name: Case, value: fc.Arbitrary<Value>) {
   return fc.record({ case: fc.constant(name), value });
 }
 
-test("under any commands, each add and watch gets one response and one outcome", async () => {
+test("each add and watch gets one response and one outcome, for any command sequence", async () => {
   const rig = await streamRig({ demand: { queue: { durability: "disk" } } });
   const checkBystander = bystander(rig);
   const { ticket } = await rig.producer().read().send(add(1)).nth("added");
@@ -163,7 +163,7 @@ test("under any commands, each add and watch gets one response and one outcome",
   await checkBystander();
 });
 
-test("under any commands of a worker, no item stays leased after its stream", async () => {
+test("no item stays leased after a worker's stream closes, for any command sequence", async () => {
   const retry = { maxAttempts: 100, backoff: { initialMs: 1, maxMs: 1 } };
   const rig = await streamRig({ concurrency: 6, demand: { retry } });
   const checkBystander = bystander(rig);
@@ -213,7 +213,7 @@ test("the port serves a stream only with the token", async () => {
   await call("secret").nth("added");
 });
 
-test("a stranger on the port cannot make the sidecar open thousands of streams", async () => {
+test("an unauthenticated client on the port cannot open thousands of streams", async () => {
   const rig = await streamRig();
   let calls = 0;
   const server = await appServerOf(rig.web.node.service, {}, { token: "secret" });
@@ -235,7 +235,7 @@ test("a stranger on the port cannot make the sidecar open thousands of streams",
   expect(calls).toBeLessThan(100);
 });
 
-test("HTTP/1.1 and gRPC share the socket, also if their first bytes come one by one", async () => {
+test("HTTP/1.1 and gRPC share the socket, even if the first bytes arrive one by one", async () => {
   const { web } = await streamRig();
   const slowSocket = (): Duplex => {
     const socket = createConnection(web.socketPath);
@@ -265,7 +265,7 @@ test("HTTP/1.1 and gRPC share the socket, also if their first bytes come one by 
   expect(await text(http1)).toMatch(/^HTTP\/1.1 20.*"ticket"/s);
 });
 
-test("a sidecar that shuts down ends its streams with UNAVAILABLE", async () => {
+test("a sidecar that shuts down closes its streams with UNAVAILABLE", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read();
   await producer.nth("opened");

@@ -7,7 +7,7 @@ import { add, adds, jsonOf, streamRig } from "../../support/stream-rig.ts";
 const fullAfterOne = { demand: { queue: { maxItems: 1, overflow: "wait" } } };
 const mib = 1_048_576;
 
-test("after a half-close the stream ends with OK, behind the last outcome", async () => {
+test("a half-closed stream closes with OK after the last outcome", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read();
   const ended = producer.send(add(1), add(2, { request: Buffer.from("{") })).halfClose();
@@ -20,7 +20,7 @@ test("after a half-close the stream ends with OK, behind the last outcome", asyn
   expect(producer.all("outcome")).toMatchObject([{ number: 1n, ticket, kind: { case: "result" } }]);
 });
 
-test("a new stream gets the first tickets and one outcome for watches and repeats", async () => {
+test("a new stream gets the original ticket and one outcome for each watch or repeated add", async () => {
   const rig = await streamRig();
   const first = rig.producer({ producerId: "p" }).read();
   const tickets = (await first.send(add(1), add(2)).take("added", 2)).map((it) => it.ticket);
@@ -34,7 +34,7 @@ test("a new stream gets the first tickets and one outcome for watches and repeat
   expect(rig.counts()).toMatchObject({ ready: 0, leased: 0, done: 2 });
 });
 
-test("a full queue with overflow Wait holds up its adds, but no cancel behind them", async () => {
+test("a full queue with overflow Wait blocks adds, but not a cancel sent after them", async () => {
   const rig = await streamRig(fullAfterOne);
   const producer = rig.producer().read();
   const { windowCommands } = await producer.nth("opened");
@@ -101,7 +101,7 @@ test("a program that restarts under its name gets its unacknowledged outcomes", 
   ]);
 });
 
-test("small results that nobody reads stay within the stream's share, and come later", async () => {
+test("unread small results stay within the stream's byte budget, and arrive later", async () => {
   const pushes = vi.spyOn(BatchQueue.prototype, "push");
   onTestFinished(() => pushes.mockRestore());
   const rig = await streamRig({ budgetBytes: mib });
@@ -133,7 +133,7 @@ test("a program that adds and never reads loses its stream at the window", async
   expect(await producer.read().halfClose()).toMatchObject({ code: "TOO_MANY_WAITERS" });
 });
 
-test("large results that nobody reads stop the workers, and none is dropped", async () => {
+test("unread large results pause the workers, and none is dropped", async () => {
   // The queue itself retains next to nothing, so only the stream holds the results.
   const rig = await streamRig({ concurrency: 4, demand: { retention: { maxItems: 1 } } });
   const producer = rig.producer().send(...adds(1, 40));

@@ -31,7 +31,7 @@ test("a worker that reads and sends nothing keeps its leases", async () => {
   expect((await rig.item(ticket)).attempts).toEqual({ acquired: 1, failed: 0 });
 });
 
-test("at a stream's end, a sent item counts an attempt, and a queued one does not", async () => {
+test("when a stream closes, a sent item uses an attempt and a queued one does not", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read();
   const worker = rig.worker(2);
@@ -49,7 +49,7 @@ test("at a stream's end, a sent item counts an attempt, and a queued one does no
   expect(rig.pod.budget.usedBytes).toBe(0);
 });
 
-test("a worker that does not read gets only its share, and the rest when it reads", async () => {
+test("a worker that does not read gets only its stream's budget, and the rest once it reads", async () => {
   const rig = await streamRig({ budgetBytes: mib });
   const producer = rig.producer().read();
   const worker = rig.worker(1);
@@ -67,7 +67,7 @@ test("a worker that does not read gets only its share, and the rest when it read
   expect(await worker.read().take("item", 4)).toHaveLength(4);
 });
 
-test("no item follows drained, and a half-close ends with OK once results are stored", async () => {
+test("no item is sent after `drained`, and a half-close gets OK once results are stored", async () => {
   const rig = await streamRig({ demand: { queue: { durability: "disk" } } });
   const producer = rig.producer().read();
   const worker = rig.worker(10).read();
@@ -94,7 +94,7 @@ test("a cancelled item is reported, and its release frees the slot", async () =>
   expect(worker.all("refused")).toEqual([]);
 });
 
-test("a second settle ends the stream, and the first one still takes effect", async () => {
+test("a second settle closes the stream, and the first one still takes effect", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read().send(add(1));
   const worker = rig.worker(1).read();

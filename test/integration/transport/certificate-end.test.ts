@@ -43,7 +43,7 @@ async function connection(options: ConnectionOptions) {
   return { socket, ticket: () => ticket };
 }
 
-it("a certificate that has ended keeps no session, and is not taken by TLS resumption", async () => {
+it("an expired certificate closes its connection, and cannot resume a TLS session", async () => {
   const cluster = await createTestCluster();
   const name = { clusterId: "test", namespace: "test", nodeId: "thief" };
   const far = await node(cluster, "far", await cluster.leaf("far"));

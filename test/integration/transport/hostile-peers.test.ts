@@ -51,8 +51,8 @@ afterAll(() => {
   pair.close();
 });
 
-describe("what comes instead of TLS", () => {
-  it("nothing, from many: peers come in all the same", async () => {
+describe("a client that does not speak TLS", () => {
+  it("cannot lock peers out with many idle connections", async () => {
     const before = pair.acceptor.refusals()["LIMIT_EXCEEDED"] ?? 0;
     const crowd = await SilentCrowd.open(pair.listener.address.port);
     (await pair.dialAgain()).close("it came in");
@@ -60,7 +60,7 @@ describe("what comes instead of TLS", () => {
     expect(refused).toBeGreaterThanOrEqual(crowd.size - maxOpening);
   });
 
-  it("is refused, whatever it is", async () => {
+  it("is disconnected, whatever bytes it sends", async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
         const socket = connectTcp(pair.listener.address.port, "127.0.0.1");
@@ -74,8 +74,8 @@ describe("what comes instead of TLS", () => {
   });
 });
 
-describe("what comes instead of HTTP/2", () => {
-  it("ends the connection, whatever it is", async () => {
+describe("a client that does not speak HTTP/2", () => {
+  it("is disconnected, whatever bytes it sends", async () => {
     const { leaf, port } = await pair.rawOptions();
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
@@ -98,7 +98,7 @@ describe("what comes instead of HTTP/2", () => {
   });
 });
 
-describe("what comes instead of capsules", () => {
+describe("raw capsule input", () => {
   const data = (id: number, text: string, type = 0x3b) =>
     Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, type, 1 + text.length, id]), Buffer.from(text)]);
 
@@ -110,7 +110,7 @@ describe("what comes instead of capsules", () => {
     ["a close that is too long", Buffer.from([0x68, 0x43, 0x80, 0x10, 0, 0])],
     ["more than the window", beyondWindow()],
     ["more lanes than the bound", manyLanes(65)],
-  ])("%s: MALFORMED, and the connection ends", async (_case, bytes) => {
+  ])("%s: MALFORMED, and the connection closes", async (_case, bytes) => {
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
     // A reader that stands still, so that the window can be used up.
@@ -144,7 +144,7 @@ describe("what comes instead of capsules", () => {
     raw.destroy();
   });
 
-  it("any bytes end the session or leave it be", async () => {
+  it("random bytes either close the WebTransport session or are tolerated", async () => {
     const options = await pair.rawOptions();
     await fc.assert(
       fc.asyncProperty(
@@ -191,8 +191,8 @@ describe("what comes instead of capsules", () => {
   });
 });
 
-describe("an answer that ends early", () => {
-  it("fails the dial within 5 s, after any number of bytes", async () => {
+describe("an interrupted or invalid handshake", () => {
+  it("settles the dial within 5 s, wherever the response is cut off", async () => {
     const cluster = await createTestCluster();
     const far = await factoryIn(cluster, "far");
     const near = await factoryIn(cluster, "near");
@@ -213,7 +213,7 @@ describe("an answer that ends early", () => {
     await listener.close();
   });
 
-  it("ends a connection that asks for more than one session needs", async () => {
+  it("closes a connection that sends more requests than one WebTransport session needs", async () => {
     const raw = await openRawPeer(await pair.rawOptions());
     const headers = { ":method": "CONNECT", ":protocol": "webtransport", ":path": "/another" };
     const target = { ":scheme": "https", ":authority": "127.0.0.1" };
@@ -221,7 +221,7 @@ describe("an answer that ends early", () => {
     expect(await answeredRequests(raw.session, { ...headers, ...target })).toBe(maxRequests - 1);
   });
 
-  it("fails the dial when what answers is garbage", async () => {
+  it("fails the dial if the response is garbage", async () => {
     const near = await factoryIn(await createTestCluster(), "near");
     for (const garbage of [Buffer.alloc(200, 0x16), Buffer.from("HTTP/1.1 400 no\r\n\r\n")]) {
       const server = createServer((socket) => {
@@ -308,7 +308,7 @@ async function cutAfter(bytes: number, port: number): Promise<{ port: number; cl
 }
 
 describe("a peer with a valid certificate", () => {
-  it("keeps only its newest connections: each can take a second of every turn", async () => {
+  it("keeps only a limited number of connections open", async () => {
     const { port, leaf } = await pair.rawOptions();
     const shown = { key: leaf?.privateKeyPem, cert: leaf?.certificatePem, ALPNProtocols: ["h2"] };
     const refused = (): number => pair.acceptor.refusals()["LIMIT_EXCEEDED"] ?? 0;

@@ -76,7 +76,7 @@ async function dial(
 }
 
 describe("mutual TLS", () => {
-  it("tells each side who the other is", async () => {
+  it("gives each side the peer's identity", async () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const near = await dial(credentials(await cluster.leaf("near"), cluster), server.port);
@@ -105,7 +105,7 @@ describe("mutual TLS", () => {
       "IDENTITY_MISMATCH",
     ],
   ])(
-    "refuses a dialler %s, at both ends, and says so in log and counters",
+    "refuses a dialler %s at both ends, and logs and counts the refusal",
     async (_case, make, code) => {
       const cluster = await createTestCluster();
       const server = await serve(credentials(await cluster.leaf("far"), cluster));
@@ -132,7 +132,7 @@ describe("mutual TLS", () => {
     expect(server.refused[0]?.code).toBe("CERTIFICATE_MISSING");
   });
 
-  it("refuses TLS 1.2 and another protocol than HTTP/2", async () => {
+  it("refuses TLS 1.2 and protocols other than HTTP/2", async () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const leaf = await cluster.leaf("near");
@@ -159,7 +159,7 @@ describe("mutual TLS", () => {
     ["another node", { nodeId: "imposter" }, /far was dialled.* imposter answered/],
     ["another namespace", { namespace: "other" }, /namespace other/],
     ["another cluster", { clusterId: "other" }, /cluster other/],
-  ])("refuses to be answered by %s", async (_case, over, message) => {
+  ])("refuses a server whose certificate names %s", async (_case, over, message) => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far", over), cluster));
     const options = credentials(await cluster.leaf("near"), cluster);
@@ -170,7 +170,7 @@ describe("mutual TLS", () => {
     expect(server.accepted).toEqual([]);
   });
 
-  it("refuses to be answered by a node of another authority", async () => {
+  it("refuses a server whose certificate is from another CA", async () => {
     const [cluster, other] = [await createTestCluster(), await createTestCluster()];
     const server = await serve(credentials(await other.leaf("far"), cluster));
     const options = credentials(await cluster.leaf("near"), cluster);
@@ -180,7 +180,7 @@ describe("mutual TLS", () => {
     });
   });
 
-  it("takes an authority out of a text that joins two", async () => {
+  it("reads both CAs from a concatenated PEM string", async () => {
     const [cluster, other] = [await createTestCluster(), await createTestCluster()];
     const joined = {
       ...credentials(await cluster.leaf("far"), cluster),
@@ -195,7 +195,7 @@ describe("mutual TLS", () => {
 });
 
 describe("updateCredentials", () => {
-  it("proves by the new leaf and trusts the new authority from then on; sessions stay", async () => {
+  it("switches to the new certificate and CA, and keeps existing connections", async () => {
     const [cluster, other] = [await createTestCluster(), await createTestCluster()];
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const before = await dial(credentials(await cluster.leaf("near"), cluster), server.port);
@@ -216,7 +216,7 @@ describe("updateCredentials", () => {
     expect(closed).toBe(false);
   });
 
-  it("changes what later dials prove", async () => {
+  it("changes the certificate that later dials present", async () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const factory = await createWebTransportFactory({
@@ -230,7 +230,7 @@ describe("updateCredentials", () => {
     carrier.close("the test is over");
   });
 
-  it("keeps the old ones when the new ones cannot be used", async () => {
+  it("keeps the old credentials if the new ones are invalid", async () => {
     const cluster = await createTestCluster();
     const leaf = await cluster.leaf("far");
     const server = await serve(credentials(leaf, cluster));
@@ -254,7 +254,7 @@ describe("noCa", () => {
     await eventually(() => server.accepted[0]?.peer.nodeId === "near");
   });
 
-  it("still compares names, at both sides", async () => {
+  it("still checks names on both sides", async () => {
     const server = await serve(await named("far"));
     await expect(dial(await named("near"), server.port, "else")).rejects.toMatchObject({
       code: "IDENTITY_MISMATCH",
@@ -264,7 +264,7 @@ describe("noCa", () => {
     await eventually(() => server.refused.some(({ code }) => code === "IDENTITY_MISMATCH"));
   });
 
-  it("is refused by a node that has an authority", async () => {
+  it("is refused by a node that has a CA", async () => {
     const cluster = await createTestCluster("c");
     const leaf = await cluster.leaf("far", { namespace: "n" });
     const server = await serve(credentials(leaf, cluster));
@@ -276,7 +276,7 @@ describe("noCa", () => {
 });
 
 describe("listen", () => {
-  it("says LISTEN_FAILED with address and cause when the port is taken", async () => {
+  it("fails with LISTEN_FAILED, the address and the cause if the port is in use", async () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     await expect(
@@ -287,7 +287,7 @@ describe("listen", () => {
     });
   });
 
-  it("cuts a connection that says nothing, after 5 s", async () => {
+  it("closes a connection that sends nothing for 5 s", async () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const socket = connectTcp(server.port, "127.0.0.1");

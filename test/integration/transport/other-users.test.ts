@@ -8,7 +8,7 @@ import { createLogger, createMetrics, Health } from "../../../runtime/index.ts";
 import { startNode } from "../../../sidecar/node/index.ts";
 import { createTestCluster } from "../../support/certificates.ts";
 
-test("no handshake with a sidecar of this user", async () => {
+test("ownProgramsOnly allows a TLS handshake only with sidecars of the same user", async () => {
   const cluster = await createTestCluster();
   const { certificatePem: cert, privateKeyPem: key } = await cluster.leaf("a");
   const node = await startNode(

@@ -129,29 +129,29 @@ async function drained(reader: ReadableStreamDefaultReader<Uint8Array>): Promise
   while (!(await reader.read()).done);
 }
 
-describe("the allowance of streams", () => {
-  it("is not given back by the bare package after a normal end", async () => {
+describe("stream credit", () => {
+  it("is not returned by the bare package after a normal close", async () => {
     const pair = await barePair(largeWindows, accept);
     await finishStreams(pair, 100);
     const error: unknown = await pair.near.createBidirectionalStream().catch((e: unknown) => e);
     expect(error).toMatchObject({ name: "QuotaExceededError" });
   });
 
-  it("never binds ours: a session has 64 lanes at most, of 65,536", async () => {
+  it("never runs out in our transport, which opens at most 64 of 65,536 streams", async () => {
     const { near } = await ours();
     for (let index = 0; index < 64; index += 1) near.openStream();
     expect(() => near.openStream()).toThrow(expect.objectContaining({ code: "TOO_MANY_STREAMS" }));
   });
 });
 
-describe("an ended stream", () => {
-  it("stays in the maps of the bare package", async () => {
+describe("a closed stream", () => {
+  it("leaks in the maps of the bare package", async () => {
     const pair = await barePair(largeWindows, accept);
     await finishStreams(pair, 5);
     expect(inside(pair.near).objint.capsParser.wtstreams.size).toBe(5);
   });
 
-  it("leaves ours: its lane ends, and 200 of them one after the other fit", async () => {
+  it("is released by our transport, so that 200 can be opened in sequence", async () => {
     const pair = await ours();
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
@@ -171,8 +171,8 @@ describe("an ended stream", () => {
   });
 });
 
-describe("default windows without a request callback", () => {
-  it("stall the bare package for ever", async () => {
+describe("default flow-control windows without a request callback", () => {
+  it("stall the bare package forever", async () => {
     const pair = await barePair({});
     const { near, far } = await bareStream(pair);
     const count = await countBytes(far);
@@ -184,7 +184,7 @@ describe("default windows without a request callback", () => {
     expect(count.bytes).toBeLessThan(64 * 16 * 1024);
   });
 
-  it("do not exist in ours: 32 MiB pass, more than both windows", async () => {
+  it("do not stall our transport: 32 MiB pass, more than both windows", async () => {
     const { near, lanes } = await ours();
     const lane = near.openStream();
     let bytes = 0;
@@ -198,8 +198,8 @@ describe("default windows without a request callback", () => {
   });
 });
 
-describe("bytes that nobody reads", () => {
-  it("pass the window in the bare package", async () => {
+describe("unread bytes", () => {
+  it("exceed the window in the bare package", async () => {
     const pair = await barePair(
       {
         ...largeWindows,
@@ -222,7 +222,7 @@ describe("bytes that nobody reads", () => {
     expect(written).toBeGreaterThan(2 * 65_536);
   });
 
-  it("stop at exactly the window in ours", async () => {
+  it("stop at exactly the window in our transport", async () => {
     const { near, lanes } = await ours();
     const lane = near.openStream();
     for (let index = 0; index < 96; index += 1) lane.write(withRoom(64 * 1024));
@@ -251,7 +251,7 @@ describe("the first stream that the server opens", () => {
     expect(count.bytes).toBeLessThan(1024 * 1024);
   });
 
-  it("does not exist in ours: only the dialler opens lanes", async () => {
+  it("is refused by our transport: only the dialler opens streams", async () => {
     const { far } = await ours();
     expect(() => far.openStream()).toThrow(
       expect.objectContaining({ code: "ACCEPTOR_OPENS_STREAM" }),
@@ -260,14 +260,14 @@ describe("the first stream that the server opens", () => {
 });
 
 describe("a write", () => {
-  it("is two writes of HTTP/2 in the bare package", async () => {
+  it("takes two HTTP/2 writes in the bare package", async () => {
     const { near } = await bareStream(await barePair(largeWindows, accept));
     const count = countStreamWrites();
     await near.writable.getWriter().write(new Uint8Array(100));
     expect(count.calls).toBe(2);
   });
 
-  it("is one in ours, header and payload together", async () => {
+  it("takes one HTTP/2 write in our transport, for header and payload together", async () => {
     const { near, lanes } = await ours();
     const lane = near.openStream();
     await lanes();
@@ -303,7 +303,7 @@ describe("a buffer that is reused after its write", () => {
     expect(right).toBe(false);
   });
 
-  it("cannot be: a lane owns what it is given, and its header goes where nothing else stands", async () => {
+  it("is not overwritten by our transport, which puts headers only in the headroom", async () => {
     const { near, lanes } = await ours();
     const lane = near.openStream();
     const [far] = await lanes();
@@ -333,7 +333,7 @@ describe("setNoDelay", () => {
     }).toThrow(expect.objectContaining({ code: "ERR_HTTP2_NO_SOCKET_MANIPULATION" }));
   });
 
-  it("is set by ours on the socket beneath, at both sides", async () => {
+  it("is called by our transport on the underlying socket, on both sides", async () => {
     const set = vi.spyOn(Socket.prototype, "setNoDelay");
     await ours();
     const sockets = set.mock.calls.filter(([on]) => on === true);
@@ -341,8 +341,8 @@ describe("setNoDelay", () => {
   });
 });
 
-describe("a read into a buffer of the reader's own (BYOB)", () => {
-  it("lands beside the buffer that was given, in the bare package", async () => {
+describe("a read into the reader's own buffer (BYOB)", () => {
+  it("writes at the wrong offset in the bare package", async () => {
     const { near, far } = await bareStream(await barePair(largeWindows, accept));
     // So the next test's spy would see a reader of the package.
     expect(far.readable).toBeInstanceOf(ReadableStream);
@@ -357,7 +357,7 @@ describe("a read into a buffer of the reader's own (BYOB)", () => {
     );
   });
 
-  it("is never asked for by ours: bytes come without a reader of the package", async () => {
+  it("is never used by our transport, which bypasses the package's readers", async () => {
     const reader = vi.spyOn(ReadableStream.prototype, "getReader");
     const { near, lanes } = await ours();
     const lane = near.openStream();
@@ -385,7 +385,7 @@ describe("an aborted stream", () => {
     expect(outcome).toBe("hangs");
   });
 
-  it("ends the lane in ours", async () => {
+  it("is closed by our transport", async () => {
     const pair = await ours();
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
@@ -402,8 +402,8 @@ describe("an aborted stream", () => {
   });
 });
 
-describe("closed", () => {
-  it("resolves for a lost peer in the bare package, as for a clean end with code 8", async () => {
+describe("the `closed` promise", () => {
+  it("resolves alike for a lost peer and a clean close with code 8 in the bare package", async () => {
     const clean = await barePair(largeWindows, accept);
     clean.near.close({ closeCode: 8, reason: "" });
     const lost = await barePair(largeWindows, accept);
@@ -411,7 +411,7 @@ describe("closed", () => {
     expect(await lost.far.closed).toEqual(await clean.far.closed);
   });
 
-  it("carries the closer's reason in ours, and none when the peer was lost", async () => {
+  it("carries the close reason in our transport, but not if the peer was lost", async () => {
     const clean = await ours();
     const cleanEnd = endOf(clean.far);
     clean.near.close("the run is over");
@@ -423,8 +423,8 @@ describe("closed", () => {
   });
 });
 
-describe("a request callback that gives no status", () => {
-  it("lets a client of the bare package hang", async () => {
+describe("a request callback that returns no status", () => {
+  it("makes a client of the bare package hang", async () => {
     const server = await listenBare({}, async () => ({}));
     const near = await dialBare(server.port, server.certificate);
     near.closed.catch(() => undefined);
@@ -440,7 +440,7 @@ describe("a request callback that gives no status", () => {
     server.stop();
   });
 
-  it("is not ours: whatever is asked for is answered at once", async () => {
+  it("does not occur in our transport: an unknown path gets 404 at once", async () => {
     const pair = await ours();
     const raw = await openRawPeer({ ...(await pair.rawOptions()), headers: { ":path": "/else" } });
     expect(raw.status).toBe(404);
@@ -459,7 +459,7 @@ describe("stopServer", () => {
     expect(outcome).toBe("open");
   });
 
-  it("leaves carriers open in ours, as the port says, and takes no new one", async () => {
+  it("leaves connections open in our transport, and accepts no new ones", async () => {
     const pair = await ours();
     await pair.listener.close();
     const lane = pair.near.openStream();

@@ -24,27 +24,27 @@ describe.each([
   ["nobody listens", /Opening handshake failed/],
   ["a request callback that throws", /a bug of the application/],
 ])("%s", (probe, message) => {
-  it("ends a process that uses the bare package", async () => {
+  it("crashes a process that uses the bare package", async () => {
     const { alive, stderr } = await run(probe, "bare");
     expect(stderr).toMatch(message);
     expect(alive).toBe(false);
   });
 
-  it("does not end ours", async () => {
+  it("does not crash a process that uses our transport", async () => {
     const { alive, stderr } = await run(probe, "ours");
     expect(stderr).toBe("");
     expect(alive).toBe(true);
   });
 });
 
-describe("text at start", () => {
+describe("a startup warning", () => {
   it("is printed by the bare package without its HTTP/3 part", async () => {
     const { stdout, stderr } = await run("text at start", "bare");
     expect((stdout + stderr).split("\n").length).toBeGreaterThan(20);
     expect(stderr + stdout).toContain("webtransport-transport-http3-quiche");
   });
 
-  it("is not printed by ours", async () => {
+  it("is not printed by our transport", async () => {
     const { stdout, stderr } = await run("text at start", "ours");
     expect({ stdout, stderr }).toEqual({ stdout: "alive\n", stderr: "" });
   });

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { CarrierPair } from "./carrier-pair.ts";
 
-test("memory that is reused once a lane says that it is written arrives as it was", async () => {
+test("a buffer reused after the stream's write callback arrives uncorrupted", async () => {
   const pair = await CarrierPair.open();
   onTestFinished(() => {
     pair.close();

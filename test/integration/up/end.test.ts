@@ -8,8 +8,8 @@ import { reservePort } from "../../support/ports.ts";
 import { factsOf, isAlive, memoryOf, prepareUp, startUp } from "../../support/up-folder.ts";
 import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 
-describe("the end", () => {
-  test("by Ctrl-C: drain, then programs, then sidecars; nothing is left", async () => {
+describe("stopping spillway up", () => {
+  test("with Ctrl-C drains, stops programs, then sidecars, and leaves nothing behind", async () => {
     const up = await startUp();
     const { child } = await eventually(() => factsOf(up.folder, "web-0"));
     const [state = ""] = readdirSync(up.runtimeFolder);
@@ -35,7 +35,7 @@ describe("the end", () => {
     });
   });
 
-  test("by Ctrl-C, of a program that does not listen to SIGTERM", async () => {
+  test("with Ctrl-C kills a program that ignores SIGTERM", async () => {
     const stubborn = "process.on('SIGTERM', () => {}); setInterval(() => {}, 1000)";
     const up = await startUp({ apps: [{ ...twoApps[0], command: ["node", "-e", stubborn] }] });
     const pid = up.pidOf("web-0");
@@ -44,7 +44,7 @@ describe("the end", () => {
     expect(isAlive(pid)).toBe(false);
   });
 
-  test("by kill -9 of up: sidecars and programs end too, and up works again", async () => {
+  test("with kill -9 stops sidecars and programs too, and up can start again", async () => {
     const up = await startUp({ apps: [{ ...twoApps[0], replicas: 2 }] });
     const pids = ["web-0", "web-1"].flatMap((it) => [up.pidOf(it), up.sidecarPidOf(it)]);
     const memory = memoryOf(up);
@@ -60,7 +60,7 @@ describe("the end", () => {
     expect(existsSync(dirname(memory))).toBe(false);
   });
 
-  test("while things still start", async () => {
+  test("during startup leaves nothing behind", async () => {
     const places = prepareUp({
       apps: [{ ...twoApps[0], port: await reservePort(), command: ["sleep", "60"] }],
     });
@@ -73,7 +73,7 @@ describe("the end", () => {
   });
 });
 
-describe("leftovers of an earlier run", () => {
+describe("processes left over from an earlier run", () => {
   /** Kills `up` and its sidecars in one go, so that nobody ends the programs. */
   function abandonPrograms(up: UpProcess, names: readonly string[]): void {
     process.kill(up.child.pid ?? 0, "SIGSTOP");
@@ -81,7 +81,7 @@ describe("leftovers of an earlier run", () => {
     up.child.kill("SIGKILL");
   }
 
-  test("are ended at the next start, but not what has the pid of one by now", async () => {
+  test("are stopped at the next start, unless their pid has been reused", async () => {
     const up = await startUp({ apps: [{ ...twoApps[0], replicas: 2 }] });
     const [state = ""] = readdirSync(up.runtimeFolder);
     const file = join(up.runtimeFolder, state, "run.json");

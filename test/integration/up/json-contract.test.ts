@@ -97,7 +97,7 @@ const read = (path: string) => socketCall(sidecarOf("web").socketPath, { path: `
 const wait = { prefer: "wait=30" };
 
 test.each([exact, "null", "false", "0", '""', "[]"])(
-  "%j arrives as it was written",
+  "the JSON value %j arrives unchanged",
   async (json) => {
     const { text } = await post("web", "demands/echo/items", json, wait);
     expect(text).toContain(`"result":${json}}`);
@@ -131,7 +131,7 @@ test("a result with line breaks is one line of an event stream", async () => {
   expect(JSON.parse(line).outcome.result).toEqual([1, 2]);
 });
 
-test("an idempotency key takes an equal value as the same request", async () => {
+test("an idempotency key treats an equal JSON value as the same request", async () => {
   const add = async (json: string) =>
     JSON.parse((await post("web", "demands/echo/items", json, { "idempotency-key": "k" })).text);
   const { ticket } = await add('{"a":1,"b":2}');
@@ -139,7 +139,7 @@ test("an idempotency key takes an equal value as the same request", async () => 
   expect(await add('{"a":1,"b":3}')).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
 });
 
-test("what is not JSON is refused", async () => {
+test("a body that is not JSON is refused", async () => {
   const { text } = await post("web", "demands/echo/items", "{'a':1}");
   expect(JSON.parse(text)).toMatchObject({ code: "INVALID_PAYLOAD" });
 });
@@ -153,7 +153,7 @@ test("nothing is sent or received as protobuf", async () => {
   expect(JSON.parse(done.text).outcome.result).toBe(1);
 });
 
-test("workers are matched by the name, and never by a protobuf contract", async () => {
+test("workers are matched by contract name, and never to a protobuf contract", async () => {
   await post("web", "demands/unserved/items", "{}");
   const providersOf = async (demand: string): Promise<number> =>
     JSON.parse((await read(`demands/${demand}`)).text).providers.length;

@@ -49,7 +49,7 @@ async function sessionCall(
   });
 }
 
-test("with `aging` who is signed in stays so after up was ended, and who signed out does too", async () => {
+test("with `aging`, sign-ins and sign-outs survive a restart of up", async () => {
   const start = await folderOf({ aging: {} });
   const first = await start();
   for (const path of ["ann", "bea"]) {
@@ -71,7 +71,7 @@ test("with `aging` who is signed in stays so after up was ended, and who signed 
   expect(await sessionCall(second, 1, { path: "bea" })).toMatchObject({ status: 410 });
 });
 
-test("with --relief 3 a session is read by another pod after one that keeps it was killed", async () => {
+test("with --relief 3, another pod can read a session after one of its owners is killed", async () => {
   const start = await folderOf({});
   const running = await start("--relief", "3");
   const put = await sessionCall(running, 0, { method: "PUT", path: "ann", body: "cart" });

@@ -22,7 +22,7 @@ const demand = demandManifest(({ spec }) => {
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
 });
 
-test("a limit holds for the adds of all pods, and every pod, status and metrics show it", async () => {
+test("a limit applies to the adds of all pods, and shows in every pod, status and metrics", async () => {
   const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(temporaryFolder(), {

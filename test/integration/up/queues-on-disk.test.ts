@@ -47,7 +47,7 @@ async function statesOf(socketPath: string, tickets: readonly string[]): Promise
   return states;
 }
 
-test("items are there again after a sidecar was killed, and after up was ended and started", async () => {
+test("Disk items survive a killed sidecar and a restart of up", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const [webPort, workerPort] = [await reservePort(), await reservePort()];
@@ -88,7 +88,7 @@ test("items are there again after a sidecar was killed, and after up was ended a
   );
 });
 
-test("an item on the disk of a removed replica is away, and status names its queue", async () => {
+test("Disk items of a removed replica are unavailable, and status names their queue", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const port = await reservePort();
@@ -127,7 +127,7 @@ test("an item on the disk of a removed replica is away, and status names its que
   expect(await statesOf(back.socketPath, tickets)).toEqual({ ready: 10 });
 });
 
-test("items from before a project got its name are away, and up says how to get them back", async () => {
+test("items from before a project was named are unavailable, and up explains the recovery", async () => {
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -162,7 +162,7 @@ test("items from before a project got its name are away, and up says how to get 
   expect(moved.output()).not.toContain(earlier);
 });
 
-test("without Disk, Ctrl-C says how many items are lost and how to keep them", async () => {
+test("without Disk, Ctrl-C reports how many items are lost and how to keep them", async () => {
   const port = await reservePort();
   const files = { "program.mjs": program };
   const folder = writeFolder(temporaryFolder(), { apps: [app("web", port)], files });

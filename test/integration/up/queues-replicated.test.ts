@@ -114,7 +114,7 @@ test("an idempotency key gives one ticket at every replica, and after the primar
   expect(await waiting).toMatchObject({ state: "done" });
 });
 
-test("an ordering key holds while the primary stops, and its running item goes on", async () => {
+test("an ordering key keeps its order, and its running item, when the primary stops", async () => {
   const key = { "spillway-ordering-key": "account-7" };
   const tickets = [await add(primary, key), await add(primary, key)];
   const [first] = await pull();
@@ -124,7 +124,7 @@ test("an ordering key holds while the primary stops, and its running item goes o
   expect([await work(first), await work(), await work()]).toEqual(tickets);
 });
 
-test("a stream's repeats get their first tickets after its sidecar, the backup, was killed", async () => {
+test("repeated adds get their original tickets after their sidecar, the backup, is killed", async () => {
   const open = (repeat: boolean) => {
     const value = { demand: "thumbnails", producerId: "program", name: "billing" };
     const stream = new GrpcCall(grpcClient(`unix:${backup.socketPath}`), produce);

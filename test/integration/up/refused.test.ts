@@ -46,7 +46,7 @@ async function refusalAt(places: UpPlaces): Promise<string> {
 
 const refusal = (content: FolderContent): Promise<string> => refusalAt(prepareUp(content));
 
-test("a sidecar that does not start: the program ends with exit 2", async () => {
+test("up exits with 2 if a sidecar does not start", async () => {
   const places = prepareUp();
   const up = new UpProcess({ ...places, sidecar: [...fakeSidecar, "--end-at-once"] });
   expect(await up.ended).toBe(2);
@@ -57,21 +57,21 @@ test("a sidecar that does not start: the program ends with exit 2", async () => 
   );
 });
 
-test("a bad manifest", async () => {
+test("up refuses an invalid manifest", async () => {
   const demand = demandManifest((it) => (it.spec.maxProviders = 2000));
   expect(await refusal({ demand })).toBe(
     "FOLDER/demand.yaml:16:17: spec.maxProviders is out of range (it is 2000). Write a whole number from 1 to 1000.",
   );
 });
 
-test("a bad proto", async () => {
+test("up refuses a .proto file that does not compile", async () => {
   const proto = imagesProto.replace("uint32 width", "uint32 width of it");
   const told = await refusal({ proto });
   expect(told).toMatch(/^FOLDER\/images\.proto:5:\d+: does not compile: /);
   expect(told).toMatch(/, in "uint32 width of it = 2;"\. Correct the file\.$/);
 });
 
-test("a port in use", async () => {
+test("up refuses a port that is in use", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => void server.close());
@@ -82,13 +82,13 @@ test("a port in use", async () => {
   );
 });
 
-test("a command that is not found", async () => {
+test("up refuses a command that is not on PATH", async () => {
   expect(await refusal({ apps: [{ ...twoApps[0], command: ["nodejs-of-old", "x"] }] })).toBe(
     'FOLDER/apps.yaml:6:9: apps[0].command[0] "nodejs-of-old" was not found on PATH (app web). Install it, or write the path of the program.',
   );
 });
 
-test("a socket path that is too long", async () => {
+test("up refuses a socket path that is too long", async () => {
   const { folder, runtimeFolder: short } = prepareUp();
   const runtimeFolder = join(short, "x".repeat(90));
   mkdirSync(runtimeFolder);
@@ -97,7 +97,7 @@ test("a socket path that is too long", async () => {
   );
 });
 
-test("a state folder that others may enter", async () => {
+test("up refuses a state folder that other users can open", async () => {
   const places = prepareUp();
   const [state = ""] = stateFolderCandidates(nameFolder(places.folder), rootsOf(places));
   mkdirSync(state, { mode: 0o755 });

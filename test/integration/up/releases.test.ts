@@ -15,7 +15,7 @@ const program = `import { createServer } from "node:http";
 createServer((request, response) => response.end("fine")).listen(process.env.PORT, "127.0.0.1");
 `;
 
-test("with a name, the next release has the queues and sessions of the one before", async () => {
+test("a named project keeps its queues and sessions from one release to the next", async () => {
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());

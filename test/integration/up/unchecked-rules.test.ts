@@ -25,7 +25,7 @@ message Size { uint32 width = 1 [(buf.validate.field).required = true]; }
 
 const warning = /Demand thumbnails .*buf\.validate.*images\.v1\.Size/;
 
-test("`contract` warns of rules, and still prints only the ConfigMap", () => {
+test("`contract` warns of unchecked rules, and still prints only the ConfigMap", () => {
   const run = spillway(["contract", folderWithRule({ isUsed: true })], temporaryFolder());
   expect(run.stderr).toMatch(warning);
   expect([run.code, parse(run.stdout).kind]).toEqual([0, "ConfigMap"]);
@@ -36,7 +36,7 @@ test("rules of messages that no contract uses get no warning", () => {
   expect([run.code, run.stderr]).toEqual([0, ""]);
 });
 
-test("`up` warns of rules, and starts", async () => {
+test("`up` warns of unchecked rules, and starts", async () => {
   const folder = folderWithRule({ isUsed: true });
   const up = new UpProcess({ folder, runtimeFolder: temporaryFolder() });
   await up.ready();

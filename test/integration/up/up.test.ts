@@ -19,7 +19,7 @@ import {
 } from "../../support/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
-describe("a folder that runs", () => {
+describe("spillway up", () => {
   let up: UpProcess & UpPlaces;
   let port = 0;
   /** What the shared one needs at its end, the last first. */
@@ -35,7 +35,7 @@ describe("a folder that runs", () => {
     for (const end of ends) await end();
   });
 
-  test("gives each program its own env and our four variables, nothing else", async () => {
+  test("gives each program only its own env and Spillway's four variables", async () => {
     const { env } = factsOf(up.folder, "web-0");
     expect(Object.keys(env).sort()).toEqual(["COLOUR", "HOME", "PATH", "PORT", "SPILLWAY_SOCKET"]);
     expect(env["PATH"]?.split(":")[0]).toBe(dirname(process.execPath));
@@ -46,7 +46,7 @@ describe("a folder that runs", () => {
     expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe("web-0");
   });
 
-  test("keeps its state where nobody else may look", async () => {
+  test("stores its state where other users cannot read it", async () => {
     const [state = ""] = readdirSync(up.runtimeFolder);
     const path = join(up.runtimeFolder, state);
     expect(statSync(path).mode & 0o777).toBe(0o700);
@@ -54,13 +54,13 @@ describe("a folder that runs", () => {
     expect(statSync(join(path, "cluster-key")).mode & 0o777).toBe(0o600);
   });
 
-  test("has a folder in memory for each sidecar's tables, where nobody else may look", async () => {
+  test("gives each sidecar a private in-memory folder for its tables", async () => {
     const memory = memoryOf(up);
     expect(memory).toMatch(/^\/dev\/shm\/spillway-\d+-[0-9a-f]{8}\/web-0$/);
     for (const path of [memory, dirname(memory)]) expect(statSync(path).mode & 0o777).toBe(0o700);
   });
 
-  test("is told by `status`, in the shape that scripts rely on", async () => {
+  test("is reported by `status` in the JSON format that scripts rely on", async () => {
     const { code, stdout } = spillway(["status", up.folder, "--json"], up.runtimeFolder);
     const status = JSON.parse(stdout);
     expect(Object.keys(status)).toEqual([
@@ -103,7 +103,7 @@ describe("a folder that runs", () => {
     expect([status.problemCodes, code]).toEqual([["NOT_SHARED"], 1]);
   });
 
-  test("takes an item by `send`", async () => {
+  test("accepts an item from `send`", async () => {
     const sent = spillway(["send", up.folder, "thumbnails", "{}", "--wait", "5"], up.runtimeFolder);
     expect([sent.code, JSON.parse(sent.stdout)]).toEqual([
       0,
@@ -121,14 +121,14 @@ describe("a folder that runs", () => {
     ]);
   });
 
-  test("tries dead items again by `redrive`", () => {
+  test("retries dead items on `redrive`", () => {
     const args = ["redrive", up.folder, "thumbnails", "--code", "BAD", "--limit", "1000"];
     const redriven = spillway(args, up.runtimeFolder);
     expect(redriven).toMatchObject({ code: 0, stderr: "" });
     expect(redriven.stdout).toMatch(/^redriven \d+ dead items of thumbnails; 0 left\n$/);
   });
 
-  test("is not started twice", async () => {
+  test("refuses to start twice for one folder", async () => {
     // Its end is that of all in its runtime folder.
     const { folder, runtimeFolder } = up;
     const second = new UpProcess({ folder, runtimeFolder, atEnd });
@@ -137,7 +137,7 @@ describe("a folder that runs", () => {
     expect(isAlive(up.pidOf("web-0"))).toBe(true);
   });
 
-  test("starts though another user took its name in memory; tables lie with its state", async () => {
+  test("puts tables in its state folder if another user has taken its /dev/shm name", async () => {
     const places = prepareUp({ apps: [twoApps[0]] });
     const roots = { temporaryFolder: "", memoryFolder: "/dev/shm" };
     const taken = memoryFolderOf(nameFolder(places.folder), "", roots);
@@ -156,7 +156,7 @@ describe("a folder that runs", () => {
     expect(readdirSync(places.runtimeFolder)).toEqual([]);
   });
 
-  test("tells each line as one JSON object with --json", async () => {
+  test("prints each line as one JSON object with --json", async () => {
     const up = new UpProcess({ ...prepareUp({ apps: [twoApps[0]] }), json: true });
     await up.ready();
     await eventually(() => up.stdout.includes("hello from web-0"));
@@ -175,7 +175,7 @@ describe("a folder that runs", () => {
     );
   });
 
-  test("starts a program again that ended, after its children were ended too", async () => {
+  test("restarts a program that died, after stopping its children", async () => {
     const before = up.pidOf("worker-1");
     const { child } = await eventually(() => factsOf(up.folder, "worker-1"));
     process.kill(before, "SIGKILL");
@@ -185,7 +185,7 @@ describe("a folder that runs", () => {
     expect(up.stdout).toContain("worker-1 ended (SIGKILL). It starts again in 100 ms");
   });
 
-  test("takes a changed manifest over without a restart", async () => {
+  test("applies a changed manifest without a restart", async () => {
     const pids = [up.pidOf("web-0"), up.sidecarPidOf("web-0")];
     const demand = demandManifest((it) => (it.spec.desiredProviders = 4));
     writeFileSync(join(up.folder, "demand.yaml"), stringify(demand));
@@ -214,24 +214,24 @@ describe("a folder that runs", () => {
     await eventually(() => problems().length === 0);
   }
 
-  test("tells a bad manifest until it is mended, and goes on", async () => {
+  test("reports an invalid manifest until it is fixed, and keeps running", async () => {
     const pid = up.pidOf("web-0");
     const bad = "kind: Demandd\napiVersion: spillway.dev/v1alpha1";
     await told("demand.yaml", bad, "Write Demand. The old version still runs.");
     expect(isAlive(pid)).toBe(true);
   });
 
-  test("tells that a changed apps.yaml waits for the next start", async () => {
+  test("reports that a changed apps.yaml needs a restart", async () => {
     const changed = stringify({ apps: [twoApps[1]] });
     await told("apps.yaml", changed, "apps.yaml has changed. Restart spillway up to use it.");
   });
 
-  test("tells what is wrong with a changed apps.yaml", async () => {
+  test("reports errors in a changed apps.yaml", async () => {
     await told("apps.yaml", "apps: 3\n", "The old version still runs.");
   });
 });
 
-test("whether programs share a tier's sessions stays as it was, also of one that comes back", async () => {
+test("adding or removing a tier's `relief` needs a restart, even if the tier is recreated", async () => {
   const tier = (name: string, relief?: object): string =>
     stringify(
       tierManifest((it) => {
@@ -254,8 +254,8 @@ test("whether programs share a tier's sessions stays as it was, also of one that
   await told("shared.yaml", tier("shared"), `a SessionTier now has no \`relief\`. ${restart}`);
 });
 
-describe("started again", () => {
-  test("is a sidecar alone, on the same socket, and it learns its program anew", async () => {
+describe("the supervisor of spillway up", () => {
+  test("restarts only the killed sidecar, on the same socket and with the same program", async () => {
     const up = await startUp({ apps: [twoApps[0]] });
     const { socketPath } = up.program("web-0").sidecar;
     const [program, before] = [up.pidOf("web-0"), up.sidecarPidOf("web-0")];
@@ -269,7 +269,7 @@ describe("started again", () => {
     await eventually(() => !isAlive(program));
   });
 
-  test("is a program that always ends, and `status` tells so meanwhile", async () => {
+  test("restarts a program that always exits at once, and `status` reports it", async () => {
     const up = await startUp({
       apps: [
         {
@@ -288,7 +288,7 @@ describe("started again", () => {
     });
   });
 
-  test("is a program that ends some time after each start, and `status` tells so while it runs", async () => {
+  test("restarts a program that keeps crashing, and `status` reports it while it runs", async () => {
     const command = "setTimeout(() => { console.error('no such tier'); process.exit(1); }, 2_000)";
     const up = await startUp({ apps: [{ ...twoApps[0], command: ["node", "-e", command] }] });
     await eventually(() => {
@@ -300,7 +300,7 @@ describe("started again", () => {
     });
   });
 
-  test("is not a program that ended with exit code 0: its work is done", async () => {
+  test("does not restart a program that exited with code 0", async () => {
     const batch = { ...twoApps[0], command: ["node", "-e", "0"] };
     const up = await startUp({ apps: [batch] });
     await eventually(() =>

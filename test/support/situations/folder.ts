@@ -41,7 +41,7 @@ export const folderSituations: readonly Situation[] = [
     next: "Wait some seconds after a start. If it does not end, `spillway status` shows which processes do not run.",
     made: {
       file: "test/unit/cli/up/status.test.ts",
-      test: "a process that keeps sessions, and still copies them from others, is told of",
+      test: "a relief process that is still catching up is reported as not ready",
     },
   },
   {

@@ -3,7 +3,7 @@ import type { Situation } from "./situation.ts";
 
 const checkTest = {
   file: "test/cluster/command-line.test.ts",
-  test: "check finds what is wrong, a line each",
+  test: "check reports each problem on its own line",
 } as const;
 
 /** The rows. */
@@ -26,7 +26,7 @@ export const injectionSituations: readonly Situation[] = [
     next: "`kubectl rollout restart deployment -n NAMESPACE`",
     made: {
       file: "test/pods/refusals.test.ts",
-      test: "a pod that is older than its namespace's wish is told of: event, metric, check",
+      test: "a pod created before its namespace opted in is reported by event, metric and check",
     },
   },
   {

@@ -33,7 +33,7 @@ const absence: readonly Situation[] = [
     next: "Read its log. It cannot list a kind of resource, or it waits for its certificate authority.",
     made: {
       file: "test/cluster/command-line.test.ts",
-      test: "check is not content with an operator that leads and is not ready",
+      test: "check fails if the leading operator is not ready",
     },
   },
   {
@@ -50,7 +50,7 @@ const absence: readonly Situation[] = [
     next: "If a leader runs, it writes the Secret again. Otherwise the next leader creates a new authority.",
     made: {
       file: "test/cluster/authority.test.ts",
-      test: "by the page's commands another authority signs, and nothing trusts the old one",
+      test: "the documented commands replace the CA, and the old one is no longer trusted",
     },
   },
   {
@@ -115,7 +115,7 @@ const trouble: readonly Situation[] = [
     next: "The line has the command that updates them.",
     made: {
       file: "test/cluster/command-line.test.ts",
-      test: "check finds what is wrong, a line each",
+      test: "check reports each problem on its own line",
     },
   },
 ];
@@ -166,7 +166,7 @@ const looking: readonly Situation[] = [
     next: "Ask for the permission that the sentence names.",
     made: {
       file: "test/cluster/command-line.test.ts",
-      test: "RBAC is the boundary: without pods/portforward there are the operator's numbers alone",
+      test: "without pods/portforward, status shows only the operator's numbers and send fails",
     },
   },
   {

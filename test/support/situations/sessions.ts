@@ -52,7 +52,7 @@ export const sessionSituations: readonly Situation[] = [
     next: "Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`. Users who are signed in stay signed in.",
     made: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
-      test: "is degraded once there is no room for a new session",
+      test: "is Degraded with StorageFull once it reaches its capacity",
     },
   },
   {
@@ -76,7 +76,7 @@ export const sessionSituations: readonly Situation[] = [
     next: "Look at the pods that the message names, and at the events of their StatefulSet. During a rollout this is normal.",
     made: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
-      test: "is degraded without one of those that keep them, and not ready without two",
+      test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
   },
   {
@@ -86,7 +86,7 @@ export const sessionSituations: readonly Situation[] = [
     next: "Bring back the pods that the message names. Do not delete the ones that still run.",
     made: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
-      test: "is degraded without one of those that keep them, and not ready without two",
+      test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
   },
   {

@@ -213,7 +213,7 @@ const resources: readonly Situation[] = [
     next: "Look at the message, and at the events of the Deployment or StatefulSet `DEMAND-queue` and its pods.",
     made: {
       file: "test/unit/operator/controller/demand-loop.test.ts",
-      test: "the conditions say why the dedicated pods cannot be made",
+      test: "the conditions report why the dedicated pods cannot be created",
     },
   },
   {
@@ -298,7 +298,7 @@ const resources: readonly Situation[] = [
     next: "Look at the pods that the message names, and at the network between them and the operator.",
     made: {
       file: "test/cluster/story.test.ts",
-      test: "Ready is False when the last sidecar is killed, of providers and then of queues",
+      test: "Ready becomes False when the last provider or the last queue sidecar is killed",
     },
   },
 ];
@@ -341,7 +341,7 @@ const scaling: readonly Situation[] = [
     next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that, or leave it.",
     made: {
       file: "test/unit/operator/reconcile/capability.test.ts",
-      test: "grows no further than the queues admit providers, and says so",
+      test: "grows only to the queues' maxProviders, and reports ScalingLimited",
     },
   },
   {
@@ -351,7 +351,7 @@ const scaling: readonly Situation[] = [
     next: "Look at the pods that the message names. They cannot reach the operator.",
     made: {
       file: "test/cluster/controllers.test.ts",
-      test: "is not lowered while a queue of its route has not reported",
+      test: "is not scaled down while a queue of its route has not reported",
     },
   },
 ];

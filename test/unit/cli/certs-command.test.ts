@@ -9,7 +9,7 @@ const nowMs = Date.now();
 const read = (folder: string, name: string) =>
   new X509Certificate(readFileSync(join(folder, `${name}.pem`)));
 
-test("renews all certificates with their kinds and their CA, and keeps keys private", async () => {
+test("renewal keeps each certificate's kind and CA, and leaves the keys private", async () => {
   const folder = join(temporaryFolder(), "certs");
   await makeCertificates(folder, ["relief-1"], { days: 1 }, nowMs);
   await makeCertificates(folder, ["web"], { days: 1, service: true }, nowMs);
@@ -24,15 +24,20 @@ test("renews all certificates with their kinds and their CA, and keeps keys priv
   }
 });
 
-test.each(["ca", "../web", "web~", ""])("refuses the name %j, and writes nothing", async (name) => {
-  const folder = temporaryFolder();
-  await expect(makeCertificates(folder, ["web", name], { days: 1 }, nowMs)).rejects.toMatchObject({
-    code: "INPUT_INVALID",
-  });
-  expect(readdirSync(folder)).toEqual([]);
-});
+test.each(["ca", "../web", "web~", ""])(
+  "the name %j is refused, and nothing is written",
+  async (name) => {
+    const folder = temporaryFolder();
+    await expect(makeCertificates(folder, ["web", name], { days: 1 }, nowMs)).rejects.toMatchObject(
+      {
+        code: "INPUT_INVALID",
+      },
+    );
+    expect(readdirSync(folder)).toEqual([]);
+  },
+);
 
-test("never makes a second CA for certificates that were copied without the first", async () => {
+test("no second CA is created for certificates that were copied without their CA", async () => {
   const folder = temporaryFolder();
   await makeCertificates(folder, ["web"], { days: 1 }, nowMs);
   for (const file of ["ca.pem", "ca.key"]) rmSync(join(folder, file));

@@ -46,13 +46,13 @@ test("the program's --help lists the commands and the exit codes", () => {
   }
 });
 
-test("the program ends with the code of its command", () => {
+test("the program exits with the exit code of its command", () => {
   const { code, stdout, stderr } = spillway(["explain", ".", "t"], temporaryFolder());
   expect([code, stdout]).toEqual([2, ""]);
   expect(stderr).toContain('nothing runs in "."');
 });
 
-test("--version is the package's", async () => {
+test("--version prints the package's version", async () => {
   const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
   expect(await run("--version")).toMatchObject({ code: 0, stdout: `${version}\n` });
 });
@@ -88,7 +88,7 @@ test.each([
 });
 
 describe("init", () => {
-  test("writes a folder that up can run, and says how", async () => {
+  test("writes a folder that `spillway up` can run, and prints the command", async () => {
     const folder = join(temporaryFolder(), "shop");
     const { code, stdout } = await run("init", folder);
     expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up ${folder}\n`)]);
@@ -100,7 +100,7 @@ describe("init", () => {
     expect((await run("contract", folder)).code).toBe(0);
   });
 
-  test("takes an empty repository, and nothing that holds files", async () => {
+  test("accepts an empty repository, and refuses a folder that has files", async () => {
     const folder = temporaryFolder();
     mkdirSync(join(folder, ".git"));
     expect((await run("init", folder)).code).toBe(0);
@@ -111,7 +111,7 @@ describe("init", () => {
     expect((await run("init", file)).stderr).toContain(`${file} cannot be written: `);
   });
 
-  test("inside this package leaves its own package.json in force", async () => {
+  test("writes no package.json inside this package", async () => {
     mkdirSync("tmp", { recursive: true });
     const folder = mkdtempSync("tmp/init-");
     onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -121,7 +121,7 @@ describe("init", () => {
   });
 });
 
-test("table tells numbers for a person or a program, and --remove what it removed", async () => {
+test("table prints numbers as text or JSON, and --remove prints what it removed", async () => {
   const file = shmTable();
   const request = { entryCount: 10_000, entrySizeBytes: 128 };
   const table = await SharedTable.open({ file, request, isCreator: true });
@@ -134,7 +134,7 @@ test("table tells numbers for a person or a program, and --remove what it remove
   expect([code, stdout]).toEqual([0, withFacts("removed", file, "1.7 MiB", "No process")]);
 });
 
-test("contract prints what kubectl takes", async () => {
+test("contract prints a ConfigMap manifest", async () => {
   const folder = writeFolder(temporaryFolder());
   const { code, stdout } = await run("contract", folder);
   expect(code).toBe(0);

@@ -8,13 +8,13 @@ const view = {
   isTerminal: true,
 };
 
-test("colours are for terminals whose user did not refuse them", () => {
+test("colours are used only on a terminal, and not with NO_COLOR", () => {
   expect(readHostEnvironment(view).colour).toBe(true);
   expect(readHostEnvironment({ ...view, isTerminal: false }).colour).toBe(false);
   expect(readHostEnvironment({ ...view, env: { NO_COLOR: "1" } }).colour).toBe(false);
 });
 
-test("printed commands are those that work here", () => {
+test("suggested commands match the way in which the program was started", () => {
   expect(readHostEnvironment(view).ownCommand).toBe("npx spillway");
   expect(readHostEnvironment({ ...view, cwd: "/other" }).ownCommand).toBe(
     "node /w/dist/cli/main.js",
@@ -26,7 +26,7 @@ test("printed commands are those that work here", () => {
   expect(readHostEnvironment({ ...view, argv: installed }).ownCommand).toBe("spillway");
 });
 
-test("an empty XDG_RUNTIME_DIR is none", () => {
+test("an empty XDG_RUNTIME_DIR counts as unset", () => {
   expect(
     readHostEnvironment({ ...view, env: { XDG_RUNTIME_DIR: "" } }).stateRoots,
   ).not.toHaveProperty("runtimeFolder");

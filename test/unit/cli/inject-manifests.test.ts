@@ -41,7 +41,7 @@ data:
 const sidecars = (text: string): number => text.split("name: spillway-sidecar\n").length - 1;
 
 describe("manifests", () => {
-  test("keep what they were, comments and the way of writing too", () => {
+  test("keep their content, comments and formatting", () => {
     const printed = inject(`${deployment}---\n${other}`);
     const changed = `labels: { app: web, on: "yes" }`;
     for (const line of deployment.split("\n")) {
@@ -51,24 +51,24 @@ describe("manifests", () => {
     expect(printed.endsWith(`---\n${other}`)).toBe(true);
   });
 
-  test("that hold no pod are printed as they came", () => {
+  test("without a pod are printed unchanged", () => {
     const text = `a: [1,2 ]\n---\n${other}---\n`;
     expect(inject(text)).toBe(text);
     expect(inject("")).toBe("");
   });
 
-  test("that were injected are printed as they came", () => {
+  test("that are already injected are printed unchanged", () => {
     const once = inject(deployment);
     expect(sidecars(once)).toBe(1);
     expect(inject(once)).toBe(once);
   });
 
-  test.each(podShapes)("with $name get what the pod gets", ({ pod }) => {
+  test.each(podShapes)("with $name get the same injection as the pod itself", ({ pod }) => {
     expect(parse(inject(stringify(pod)))).toEqual(injectedPod(pod, settings));
     expect(JSON.parse(inject(JSON.stringify(pod)))).toEqual(injectedPod(pod, settings));
   });
 
-  test("of every kind get a sidecar at their pods", () => {
+  test("of every workload kind get a sidecar in their pod template", () => {
     const template = { spec: { containers: [{ name: "app", image: "localhost/app:1" }] } };
     const manifests = [
       ...["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"].map((kind) => ({
@@ -91,7 +91,7 @@ describe("manifests", () => {
     expect(inject(text)).toBe(text);
   });
 
-  test("with anchors get a sidecar at each place", () => {
+  test("with YAML anchors get a sidecar at each alias", () => {
     const text = `apiVersion: v1
 kind: List
 items:
@@ -122,7 +122,7 @@ spec:
   });
 });
 
-test("pods and documents are counted, so that nothing found is told", () => {
+test("have their pods and documents counted, also if there is no pod", () => {
   const of = (text: string) => {
     const { podCount, documentCount } = injectManifests("app.yaml", text, settings);
     return [podCount, documentCount];
@@ -131,7 +131,7 @@ test("pods and documents are counted, so that nothing found is told", () => {
   expect(of(other)).toEqual([0, 1]);
 });
 
-describe("refused are", () => {
+describe("injection refuses", () => {
   const refusal = (text: string): string => {
     try {
       inject(text);
@@ -141,7 +141,7 @@ describe("refused are", () => {
     return "";
   };
 
-  test("pods that cannot have a sidecar, with where they are", () => {
+  test("pods that cannot have a sidecar, and names their manifests", () => {
     const told = [
       "Deployment web: annotation spillway.dev/shm-siez .* Write spillway.dev/shm-size.",
       "Pod app: the pod uses the network",
@@ -155,7 +155,7 @@ describe("refused are", () => {
     );
   });
 
-  test("marks that stand on a workload and not on its template", () => {
+  test("annotations that are on a workload instead of its pod template", () => {
     const bad = deployment.replace(
       "name: web # its name",
       "name: web\n  annotations: {spillway.dev/shm-size: 1Gi}",
@@ -165,11 +165,11 @@ describe("refused are", () => {
     );
   });
 
-  test("what is no YAML", () => {
+  test("invalid YAML", () => {
     expect(refusal("a: [")).toMatch(/app.yaml is not valid YAML: /);
   });
 
-  test("what unfolds without end", () => {
+  test("YAML aliases that expand exponentially", () => {
     const rows = ["a0: &a0 [x, x, x, x, x, x, x, x, x, x]"];
     for (let row = 1; row < 9; row++) {
       const alias = `*a${String(row - 1)}`;
@@ -178,7 +178,7 @@ describe("refused are", () => {
     expect(refusal(rows.join("\n"))).toMatch(/app.yaml cannot be read, document 1: .*alias/);
   });
 
-  test("what nothing can be added to", () => {
+  test("YAML that it cannot edit, such as a merge key", () => {
     const pod = plainPod() as { readonly spec: Json };
     const text = `apiVersion: v1
 kind: Pod

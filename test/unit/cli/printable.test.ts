@@ -3,12 +3,12 @@ import { printable } from "../../../cli/printable.ts";
 
 const hostile = "\u001b[2J\u009b1A\r\u0007 Grüße";
 
-test("a terminal gets no control characters but the ends of lines and tabs", () => {
+test("control characters are escaped, except for newlines and tabs", () => {
   expect(printable("all\tis well\n")).toBe("all\tis well\n");
   expect(printable(hostile)).toBe(String.raw`\u001b[2J\u009b1A\u000d\u0007 Grüße`);
 });
 
-test("JSON says the same as before", () => {
+test("escaped JSON parses to the same value", () => {
   const text = JSON.stringify({ detail: hostile }, undefined, 2);
   expect(JSON.parse(printable(text))).toEqual({ detail: hostile });
 });

@@ -12,7 +12,7 @@ const environment = {
 const manyNames = Array.from({ length: 25 }, (_, index) => `team-${index}`).join(",");
 
 describe("the operator's configuration", () => {
-  test("needs nothing in a pod but what the pod gives it", () => {
+  test("needs only the pod's environment when it runs in a pod", () => {
     expect(readConfig([], environment)).toMatchObject({
       namespace: "spillway-system",
       podName: "spillway-operator-0",
@@ -22,7 +22,7 @@ describe("the operator's configuration", () => {
     });
   });
 
-  test("an option wins over its variable", () => {
+  test("prefers an option to its environment variable", () => {
     const config = readConfig(["--namespace=other", "--kubeconfig=/tmp/k"], environment);
     expect(config.namespace).toBe("other");
     expect(config.apiServer).toEqual({ from: "kubeconfig", path: "/tmp/k" });
@@ -47,26 +47,26 @@ describe("the operator's configuration", () => {
     [["--renew-deadline=20s"], "must be longer"],
     [["--lease-duration=15500ms"], "whole seconds"],
     [["--colour=red"], "--colour"],
-  ])("%j is refused in words", (args, words) => {
+  ])("refuses %j with an explanation", (args, words) => {
     expect(() => readConfig(args, environment)).toThrow(words);
   });
 
-  test("the quota of a namespace can be raised", () => {
+  test("accepts a higher namespace quota", () => {
     const config = readConfig(["--namespace-quota-percent=37.5"], environment);
     expect(config.namespaceQuotaPercent).toBe(37.5);
   });
 
-  test("namespaces to watch are named once each", () => {
+  test("removes duplicates from the namespaces to watch", () => {
     const { watchNamespaces } = readConfig(["--watch-namespaces=a,b,a"], environment);
     expect(watchNamespaces).toEqual(["a", "b"]);
   });
 
-  test("outside of a pod a kubeconfig is asked for", () => {
+  test("requires a kubeconfig outside a pod", () => {
     const { POD_IP, POD_NAMESPACE } = environment;
     expect(() => readConfig([], { POD_IP, POD_NAMESPACE })).toThrow("--kubeconfig");
   });
 
-  test("addresses of either family are written as they are dialled", () => {
+  test("formats IPv4 and IPv6 addresses for dialling", () => {
     const six = { podIp: "fd00::7", controlPort: 17_079 };
     expect([controlAddressOf(six), wildcardAddress(six)]).toEqual(["[fd00::7]:17079", "::"]);
     const four = { podIp: "10.0.0.7", controlPort: 1 };

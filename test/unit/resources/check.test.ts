@@ -15,7 +15,7 @@ function sentences(checked: Checked<unknown>): string[] {
   return checked.ok ? [] : checked.refusals.map((it) => `${formatRefusal(it)}. ${it.remedy}`);
 }
 
-test("what the API server adds to a resource is no reason to refuse it", () => {
+test("a resource with fields added by the API server is accepted", () => {
   const manifest = demandManifest((it) => {
     it.metadata.uid = "3f0c";
     it.metadata.namespace = "shop";
@@ -24,7 +24,7 @@ test("what the API server adds to a resource is no reason to refuse it", () => {
   expect(check(schemas.Demand, manifest).ok).toBe(true);
 });
 
-test("a bound that is not written follows the field that must not be above it", () => {
+test("an omitted upper limit is raised to the field that must not exceed it", () => {
   const demand = demandManifest((it) => {
     it.spec.desiredProviders = 11;
     it.spec.lease = { progressTimeout: "1h" };
@@ -46,14 +46,14 @@ test("a bound that is not written follows the field that must not be above it", 
   });
 });
 
-describe.each(definedKinds)("a %s is refused in the words of the table", (kind) => {
+describe.each(definedKinds)("a %s is refused with the documented message", (kind) => {
   test.each(badManifests[kind])("for $name", (bad) => {
     const checked = check<unknown>(schemas[kind], badManifest(kind, bad));
     expect(sentences(checked)).toEqual([bad.up]);
   });
 });
 
-test("what the API server says in our words, up says too, with what stands there besides", () => {
+test("`spillway up` gives the same custom messages as the API server, apart from details", () => {
   const facts = / \((it is|allowed:) [^)]*\)/;
   const own = Object.values(badManifests)
     .flat()
@@ -96,13 +96,13 @@ test.each(refusedApps)("apps.yaml is refused for %s", (_name, file, expected) =>
   expect(checked).toMatchObject({ ok: false, refusals: [expected] });
 });
 
-test("a variable that is not a string is refused without telling its value", () => {
+test("an environment variable that is not a string is refused without revealing its value", () => {
   const checked = check(schemas.apps, oneApp({ env: { TOKEN: 12345 } }));
   expect(checked).toMatchObject({ ok: false, refusals: [{ field: "apps[0].env.TOKEN" }] });
   expect(JSON.stringify(checked)).not.toContain("12345");
 });
 
-test("a document with very many faults is answered with the first twenty", () => {
+test("a document with many errors is refused with the first twenty", () => {
   const manifest = demandManifest((it) => {
     for (let index = 0; index < 100; index++) it.spec[`wrong${index}`] = 1;
   });

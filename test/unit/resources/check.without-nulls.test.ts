@@ -3,7 +3,7 @@ import { check, schemas } from "../../../resources/index.ts";
 import { withoutNulls } from "../../../resources/check.ts";
 import { demandManifest } from "../../support/manifests.ts";
 
-test("a record with nothing below it gets its defaults, as the API server gives them", () => {
+test("a null field gets its defaults, as it does on the API server", () => {
   const manifest = demandManifest((it) => Object.assign(it.spec, { queue: null, paused: null }));
   const checked = check(schemas.Demand, manifest);
   expect(checked.ok && checked.value.spec).toMatchObject({
@@ -12,7 +12,7 @@ test("a record with nothing below it gets its defaults, as the API server gives 
   });
 });
 
-test("a field that is required is missing when it is null", () => {
+test("a required field that is null is reported as missing", () => {
   const checked = check(
     schemas.Demand,
     demandManifest((it) => (it.spec.selector = null)),
@@ -20,7 +20,7 @@ test("a field that is required is missing when it is null", () => {
   expect(!checked.ok && checked.refusals.map(({ problem }) => problem)).toEqual(["is missing"]);
 });
 
-test("an unknown field and an entry of a list stay, to be refused", () => {
+test("a null in an unknown field or a list entry is retained, so that it is refused", () => {
   const { document } = schemas.Demand;
   const spec = { colour: null, selector: { matchExpressions: [null, { values: null }] } };
   expect(withoutNulls({ spec }, document)).toEqual({
@@ -28,7 +28,7 @@ test("an unknown field and an entry of a list stay, to be refused", () => {
   });
 });
 
-test("an entry of a map that is null is absent", () => {
+test("a null map entry is removed", () => {
   const { document } = schemas.Demand;
   const spec = { selector: { matchLabels: { app: "web", tier: null } } };
   expect(withoutNulls({ spec }, document)).toEqual({
@@ -36,7 +36,7 @@ test("an entry of a map that is null is absent", () => {
   });
 });
 
-test("a null in apps.yaml is refused: there is no API server whose habit it is", () => {
+test("a null in apps.yaml is refused, because API server rules do not apply to it", () => {
   const apps = [{ name: "web", labels: { app: "web" }, command: ["node"], env: null }];
   expect(check(schemas.apps, { apps }).ok).toBe(false);
 });

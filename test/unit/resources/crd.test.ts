@@ -20,11 +20,11 @@ function schemaOf(kind: (typeof definedKinds)[number]): Json {
   return customResourceDefinition(kind).spec.versions[0]?.schema.openAPIV3Schema;
 }
 
-describe.each(definedKinds)("the definition of a %s", (kind) => {
+describe.each(definedKinds)("the CRD of a %s", (kind) => {
   const schema = schemaOf(kind);
   const all = parts(schema);
 
-  test("uses only the words that a structural schema may have", () => {
+  test("uses only the keywords that a structural schema allows", () => {
     const allowed = /^(type|description|default|format|pattern|enum|items|properties|required)$/;
     const bounds = /^(minimum|maximum|minLength|maxLength|maxItems|maxProperties|minItems)$/;
     const extension = /^(additionalProperties|x-kubernetes-[a-z-]+)$/;
@@ -37,7 +37,7 @@ describe.each(definedKinds)("the definition of a %s", (kind) => {
     }
   });
 
-  test("describes and bounds every field that is ours", () => {
+  test("gives every Spillway field a description and limits", () => {
     for (const [path, part] of all) {
       if (path.startsWith(".metadata")) continue;
       expect(part.description, `${path} has no description`).toMatch(/\.$/);
@@ -56,12 +56,12 @@ describe.each(definedKinds)("the definition of a %s", (kind) => {
     }
   });
 
-  test("restricts nothing of the metadata but the name", () => {
+  test("restricts no metadata field except the name", () => {
     expect(Object.keys(schema.properties.metadata)).toEqual(["type", "properties"]);
     expect(Object.keys(schema.properties.metadata.properties)).toEqual(["name"]);
   });
 
-  test("says in words what a pattern would say", () => {
+  test("uses `pattern` only for the name and for condition types and reasons", () => {
     const patterns = all.filter(([, part]) => part.pattern !== undefined).map(([path]) => path);
     expect(patterns).toEqual([
       ".metadata.name",
@@ -70,7 +70,7 @@ describe.each(definedKinds)("the definition of a %s", (kind) => {
     ]);
   });
 
-  test("prints columns and selects by fields that are there", () => {
+  test("has printer columns and selectable fields only for fields that exist", () => {
     const [version] = customResourceDefinition(kind).spec.versions;
     const known = all.map(([path]) => path);
     const shown = [
@@ -89,7 +89,7 @@ function widthOf(part: Json): string {
   return part.maximum <= 2 ** 31 - 1 ? "int32" : "int64";
 }
 
-test("a default that is a record holds the defaults inside it, since rules judge it as it is", () => {
+test("an object's default includes its nested defaults, because rules validate it as it is", () => {
   const { retry } = schemaOf("Demand").properties.spec.properties;
   const { maxAttempts, backoff } = retry.properties;
   expect(retry.default).toEqual({ maxAttempts: maxAttempts.default, backoff: backoff.default });

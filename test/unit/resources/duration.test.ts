@@ -14,13 +14,13 @@ test.each([
 });
 
 test.each(["", "5", "5 s", "-5s", "s", "5d", "1e3s", "5s ", "1h1h1h1h1h"])(
-  "%j is no duration",
+  "%j is not a duration",
   (text) => {
     expect(durationMs(text)).toBeNaN();
   },
 );
 
-test("a duration means here what it means in the sidecar", () => {
+test("a duration parses to the same value in a manifest and in the sidecar", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 30 * 24 * 3_600_000 }), (ms) => {
       const text = formatDuration(ms);
@@ -38,6 +38,6 @@ test.each([
   expect(quantityBytes(text)).toBe(bytes);
 });
 
-test.each(["", "Mi", "1M", "1.5Gi", "-1", "1Ti", "1 Ki"])("%j is no amount of bytes", (text) => {
+test.each(["", "Mi", "1M", "1.5Gi", "-1", "1Ti", "1 Ki"])("%j is not a byte quantity", (text) => {
   expect(quantityBytes(text)).toBeNaN();
 });

@@ -11,11 +11,11 @@ test.each([
   ["xyz", undefined],
   ["", undefined],
   ["constructor", undefined],
-])("%j means %j", (name, expected) => {
+])("the nearest name to %j is %j", (name, expected) => {
   expect(nearestName(name, known)).toBe(expected);
 });
 
-test("thousands of long names, which somebody else wrote, cost next to nothing", () => {
+test("nearestName is fast with thousands of long, untrusted names", () => {
   const long = "a".repeat(255);
   expect(nearestName(long, [`${long}a`])).toBeUndefined();
   const others = Array.from({ length: 30_000 }, (_, index) => `${index}`.padStart(12, "a"));

@@ -8,7 +8,7 @@ const durations = notAbove(
   "duration",
 );
 
-test("numbers are compared as numbers", () => {
+test("notAbove compares numbers numerically", () => {
   const schema = z.object({ least: z.number(), most: z.number() }).superRefine(numbers.refine);
   expect(schema.safeParse({ least: 9, most: 10 }).success).toBe(true);
   expect(schema.safeParse({ least: 10, most: 10 }).success).toBe(true);
@@ -17,7 +17,7 @@ test("numbers are compared as numbers", () => {
   ]);
 });
 
-test("durations are compared by their length; one that is absent is not above anything", () => {
+test("notAbove compares durations by length, and accepts an absent lower field", () => {
   const schema = z
     .object({ least: z.string().optional(), most: z.string() })
     .superRefine(durations.refine);
@@ -26,14 +26,14 @@ test("durations are compared by their length; one that is absent is not above an
   expect(schema.safeParse({ most: "2m" }).success).toBe(true);
 });
 
-test("the higher one that is not written is as usual, or the lower one if that is more", () => {
+test("an omitted upper field gets its default, or the lower field's value if that is higher", () => {
   expect(durations.fill({ least: "1h" })).toEqual({ least: "1h", most: "1h" });
   expect(durations.fill({ least: "1m" })).toEqual({ least: "1m", most: "10m" });
   expect(durations.fill({ most: "1s" })).toEqual({ most: "1s" });
   expect(durations.fill({})).toEqual({ most: "10m" });
 });
 
-test("the API server gets the same rule and is told which field is wrong", () => {
+test("notAbove gives the API server the same rule, with the path of the invalid field", () => {
   const ruleOf = ({ meta }: typeof numbers | typeof durations) =>
     meta["x-kubernetes-validations"][0];
   expect(ruleOf(numbers)).toMatchObject({ rule: "self.least <= self.most", fieldPath: ".least" });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { definedKinds } from "../../../resources/index.ts";
 import { printedColumns } from "../../../resources/printed-columns.ts";
 
-describe.each(definedKinds)("the columns of a %s", (kind) => {
+describe.each(definedKinds)("the printer columns of a %s", (kind) => {
   const columns = printedColumns[kind];
 
   test("begin with Ready and its reason and end with the age", () => {
@@ -10,7 +10,7 @@ describe.each(definedKinds)("the columns of a %s", (kind) => {
     expect(columns.at(-1)?.name).toBe("Age");
   });
 
-  test("are few without -o wide, and each has a name of its own in one word", () => {
+  test("are at most eight without -o wide, and have unique one-word names", () => {
     expect(columns.filter(({ priority }) => priority === undefined).length).toBeLessThanOrEqual(8);
     const names = columns.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);

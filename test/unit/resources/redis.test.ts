@@ -24,7 +24,7 @@ test("with `redis`, entries are larger and fewer, and sessions have no absolute 
   });
 });
 
-test("what a manifest states holds with `redis` too, also if it is the usual default", () => {
+test("explicit values override the `redis` defaults, even if they equal the usual defaults", () => {
   const stated = {
     table: { entryCount: 10_000, entrySizeBytes: 1_024 },
     redis: { port: 0, tags: ["$.user", '$["warden.user.user.key"][0][0]', "sessionAttr:user"] },

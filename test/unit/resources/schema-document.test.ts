@@ -36,11 +36,11 @@ function faults(part: Json, path: string): string[] {
   return found;
 }
 
-test("every field of apps.yaml is bounded and described", () => {
+test("every field of apps.yaml has limits and a description", () => {
   expect(faults(schemas.apps.document, "apps.yaml")).toEqual([]);
 });
 
-test("the check above finds a union, an unbounded list and a missing description", () => {
+test("the schema check finds a union, an unbounded list and a missing description", () => {
   const bad = { type: "object", properties: { a: { type: "array", items: {}, anyOf: [] } } };
   expect(faults(bad, "x")).toEqual([
     "x: has no description",

@@ -25,6 +25,6 @@ const cases: readonly [string, Selector, boolean][] = [
   ["a key that objects inherit", { matchLabels: { constructor: "x" } }, false],
 ];
 
-test.each(cases)("selects: %s", (_name, selector, expected) => {
+test.each(cases)("a selector is evaluated correctly: %s", (_name, selector, expected) => {
   expect(selects(selector, labels)).toBe(expected);
 });

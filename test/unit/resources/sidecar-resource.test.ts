@@ -19,13 +19,13 @@ function checked<T>(schema: Parameters<typeof check<T>>[0], manifest: Json): T {
 /** What a sidecar finds in `spec`. */
 const specOf = ({ spec }: { readonly spec: string }): Json => JSON.parse(spec);
 
-describe("a resource as a sidecar is told it", () => {
+describe("a resource as it is sent to a sidecar", () => {
   test("has its kind, its name, its version and the hash of its descriptors", () => {
     const told = sidecarResource(checked(schemas.Demand, demandManifest()), origin);
     expect(told).toMatchObject({ ...origin, kind: "Demand", generation: 7n });
   });
 
-  test("on one machine has neither uid nor generation", () => {
+  test("has no uid or generation outside a cluster", () => {
     const demand = checked(schemas.Demand, demandManifest());
     const told = sidecarResource(demand, { name: "thumbnails" });
     expect(told).toMatchObject({ uid: "", generation: 0n, descriptorSet: "" });
@@ -41,7 +41,7 @@ describe("a resource as a sidecar is told it", () => {
     expect(spec).toMatchObject({ maxProviders: expected });
   });
 
-  test("has all of its spec that sidecars work by, defaults stated, and nothing else", () => {
+  test("has only the spec fields that sidecars use, with defaults filled in", () => {
     const demand = demandManifest();
     expect(specOf(sidecarResource(checked(schemas.Demand, demand), origin))).toEqual({
       contract: { request: "images.v1.ThumbnailRequest", response: "images.v1.Thumbnail" },
@@ -61,7 +61,7 @@ describe("a resource as a sidecar is told it", () => {
     });
   });
 
-  test("lacks what the manifest lacks and has no default", () => {
+  test("omits fields that are not in the manifest and have no default", () => {
     const told = sidecarResource(checked(schemas.Capability, capabilityManifest()), origin);
     expect(specOf(told)).toEqual({
       contract: { request: "images.v1.ThumbnailRequest", response: "images.v1.Thumbnail" },
@@ -70,14 +70,14 @@ describe("a resource as a sidecar is told it", () => {
     });
   });
 
-  test("says where items are pushed", () => {
+  test("includes the port and path for push delivery", () => {
     const deliver = { port: 8080, path: "/work" };
     const manifest = capabilityManifest((it) => (it.spec.deliver = deliver));
     const told = sidecarResource(checked(schemas.Capability, manifest), origin);
     expect(specOf(told)).toMatchObject({ deliver });
   });
 
-  test("has a tier's table and times, and no contract", () => {
+  test("has a tier's table and TTL settings, and no contract", () => {
     const manifest = tierManifest((it) => {
       it.spec.table = { entryCount: 500, hashSeed: "5f3a09c2d41b7e86" };
       it.spec.ttl = { idle: "1h" };

@@ -11,18 +11,18 @@ const condition = {
   message: "",
 };
 
-test("an empty status has no conditions, and nothing else is made up", () => {
+test("an empty status parses to an empty list of conditions and nothing else", () => {
   expect(demandStatus.parse({})).toEqual({ conditions: [] });
   expect(capabilityStatus.parse({})).toEqual({ conditions: [] });
 });
 
-test("a count is whole and not below zero", () => {
+test("a count in a status must be a non-negative integer", () => {
   expect(demandStatus.safeParse({ queues: 0 }).success).toBe(true);
   expect(demandStatus.safeParse({ queues: -1 }).success).toBe(false);
   expect(demandStatus.safeParse({ queues: 1.5 }).success).toBe(false);
 });
 
-test("type and reason are words in the form of Kubernetes", () => {
+test("a condition's type, reason and status must follow the Kubernetes format", () => {
   const parse = (over: object): boolean =>
     demandStatus.safeParse({ conditions: [{ ...condition, ...over }] }).success;
   expect(parse({})).toBe(true);

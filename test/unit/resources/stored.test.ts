@@ -39,7 +39,7 @@ test("a stored Demand is read with its metadata and every default", () => {
   expect(read.resource.kind).toBe("Demand");
 });
 
-test("a status is read with the conditions that this version knows, and without the others", () => {
+test("a stored status is read without the conditions that this version does not know", () => {
   const conditions = [ready, { ...ready, type: "Magic" }, { ...ready, reason: "Magic" }];
   const demand = stored(demandManifest(), (it) => {
     it.status = { queues: 2, items: { ready: 3 }, conditions };
@@ -59,7 +59,7 @@ test("a status is read with the conditions that this version knows, and without 
   });
 });
 
-test("a status that is none, or that a stranger wrote, counts as not written", () => {
+test("a missing or invalid status is read as undefined", () => {
   expect(storedKinds.Demand.read(stored(demandManifest())).resource.status).toBeUndefined();
   const strange = stored(demandManifest(), (it) => (it.status = { queues: "many" }));
   expect(storedKinds.Demand.read(strange).resource.status).toBeUndefined();
@@ -67,7 +67,7 @@ test("a status that is none, or that a stranger wrote, counts as not written", (
   expect(storedKinds.Capability.read(other).resource.status).toBeUndefined();
 });
 
-test("a spec that breaks today's rules is refused with its fields, its metadata stay", () => {
+test("a stored spec that is now invalid is refused by field, and its metadata is still read", () => {
   const read = storedKinds.Capability.read(
     stored(capabilityManifest(), (it) => (it.spec.concurrency = 0)),
   );
@@ -75,6 +75,6 @@ test("a spec that breaks today's rules is refused with its fields, its metadata 
   expect(read.resource.metadata.name).toBe("thumbnailer");
 });
 
-test("an object without the metadata of a server throws", () => {
+test("reading an object without the API server's metadata throws", () => {
   expect(() => storedKinds.Demand.read(demandManifest())).toThrow("uid");
 });

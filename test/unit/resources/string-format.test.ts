@@ -3,14 +3,14 @@ import { formattedField, malformed, matchesExpression } from "../../../resources
 
 const form = { pattern: /^\/[a-z]{1,3}$/, form: "a short path", maxLength: 4 };
 
-test("a field of a form takes what matches and nothing else", () => {
+test("a formatted field accepts only strings that match its pattern", () => {
   const field = formattedField(form, { description: "A path." });
   expect(field.safeParse("/abc").success).toBe(true);
   expect(field.safeParse("abc").success).toBe(false);
   expect(field.safeParse("/abcd").success).toBe(false);
 });
 
-test("the rule of the API server is the pattern in RE2's syntax, in the words of the form", () => {
+test("a formatted field's CEL rule has the pattern in RE2 syntax, and names the format", () => {
   const rules = formattedField(form, {
     description: "A path.",
     rules: [{ rule: "self != '/a'", message: "is taken." }],

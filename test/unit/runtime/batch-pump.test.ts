@@ -66,7 +66,7 @@ function rig(perform: (effect: string) => void = () => undefined) {
 }
 
 describe("BatchPump", () => {
-  it("gives the engine all inputs of a turn at once", () => {
+  it("passes all inputs of a tick to the engine in one batch", () => {
     const { pump, seen, turns, endTurn } = rig();
     pump.later("a");
     pump.later("b");
@@ -76,7 +76,7 @@ describe("BatchPump", () => {
     expect(seen).toEqual(["a+b"]);
   });
 
-  it("takes no longer for each of many inputs than for each of a few", () => {
+  it("processes many inputs in linear time", () => {
     const { pump, endTurn, seen } = rig();
     // Quadratic time would be many minutes, and the test would time out.
     for (let input = 0; input < 2_000_000; input += 1) pump.later("a");
@@ -84,7 +84,7 @@ describe("BatchPump", () => {
     expect(seen.filter((it) => it !== "flush")).toHaveLength(2_000_000 / 32);
   });
 
-  it("does not wait with an input that cannot, nor with those before it", () => {
+  it("processes an urgent input at once, along with those queued before it", () => {
     const { pump, seen, endTurn } = rig();
     pump.later("a");
     pump.handle("b");
@@ -93,7 +93,7 @@ describe("BatchPump", () => {
     expect(seen).toEqual(["a+b"]);
   });
 
-  it("takes what effects cause as a turn of its own, after them", () => {
+  it("processes inputs caused by effects in a separate batch after those effects", () => {
     const { pump, seen } = rig((effect) => {
       if (effect !== "a") return;
       pump.later("b");
@@ -103,7 +103,7 @@ describe("BatchPump", () => {
     expect(seen).toEqual(["a", "flush", "b+c"]);
   });
 
-  it("has a turn without inputs at the engine's deadline", () => {
+  it("runs an empty batch at the engine's deadline", () => {
     const { pump, seen, engine, clock, timers } = rig(() => undefined);
     const deadlineMs = clock.nowMs() + 50;
     engine.finish = () => {
@@ -118,7 +118,7 @@ describe("BatchPump", () => {
     expect(timers).toHaveLength(0);
   });
 
-  it("has several turns for many inputs, and what one said goes out before the next", () => {
+  it("splits many inputs into batches, and flushes output between them", () => {
     const { pump, seen, endTurn } = rig();
     const inputs = Array.from({ length: 70 }, (_, index) => String(index));
     for (const input of inputs) pump.later(input);
@@ -132,7 +132,7 @@ describe("BatchPump", () => {
     ]);
   });
 
-  it("leaves the event loop to others between inputs that take long, and keeps their order", () => {
+  it("yields to the event loop between slow inputs, and keeps their order", () => {
     const { pump, seen, engine, clock, timers, waiting, endTurn } = rig();
     engine.take = (input) => {
       clock.advance(30);
@@ -153,7 +153,7 @@ describe("BatchPump", () => {
     expect(waiting).toEqual([true, false]);
   });
 
-  it("says of each input that it failed when a turn has no end", () => {
+  it("reports every input of a batch as failed when finish() throws", () => {
     const { pump, seen, engine, failures, endTurn } = rig();
     engine.finish = () => {
       throw new Error("no");
@@ -165,7 +165,7 @@ describe("BatchPump", () => {
     expect(seen).toEqual([]);
   });
 
-  it("goes on after what was said could not go out", () => {
+  it("continues after a flush throws", () => {
     const { pump, seen, failures } = rig((effect) => {
       if (effect === "a") pump.handle("b");
       if (effect === "flush") throw new Error("no");
@@ -175,7 +175,7 @@ describe("BatchPump", () => {
     expect(failures).toEqual([undefined]);
   });
 
-  it("is not held up for ever by a failure that could not be told", () => {
+  it("recovers when the failure handler itself throws", () => {
     const { pump, seen, failures } = rig();
     const push = failures.push.bind(failures);
     failures.push = () => {
@@ -189,7 +189,7 @@ describe("BatchPump", () => {
     expect(seen).toContain("a");
   });
 
-  it("takes the inputs of a turn whose beginning failed", () => {
+  it("still finishes a batch when begin() throws", () => {
     const { pump, seen, engine, failures } = rig();
     engine.begin = () => {
       throw new Error("no");
@@ -199,7 +199,7 @@ describe("BatchPump", () => {
     expect(seen).toEqual(["tick"]);
   });
 
-  it("goes on with the next input after one that failed, and tells which", () => {
+  it("reports an input that throws, and continues with the next", () => {
     const { pump, seen, failures, endTurn } = rig();
     pump.later("a");
     pump.later("bad");
@@ -209,7 +209,7 @@ describe("BatchPump", () => {
     expect(failures).toEqual(["bad"]);
   });
 
-  it("goes on after an effect that could not be carried out", () => {
+  it("continues after an effect throws", () => {
     const { pump, seen, failures } = rig((effect) => {
       if (effect === "a") throw new Error("no");
     });
@@ -219,7 +219,7 @@ describe("BatchPump", () => {
     expect(failures).toEqual([undefined]);
   });
 
-  it("carries nothing out once it is closed, also not what waits", () => {
+  it("performs no effects after it is closed, even for queued inputs", () => {
     const { pump, seen, endTurn } = rig();
     pump.later("a");
     pump.close();

@@ -34,14 +34,14 @@ describe("a byte budget", () => {
     expect([await waiting, budget.usedBytes]).toEqual([true, 90]);
   });
 
-  test("lets only the oldest holder exceed it, up to that holder's own limit", () => {
+  test("lets only the oldest holder exceed the budget, up to that holder's own limit", () => {
     const { budget, oldest } = nearlyFull();
     expect(budget.open(200).tryReserve(11)).toBe(false);
     expect(oldest.tryReserve(110)).toBe(true);
     expect(oldest.tryReserve(1)).toBe(false);
   });
 
-  test("stops a stream that does not read at a quarter, and serves the others", async () => {
+  test("limits a stalled stream to a quarter of the budget, and serves the others", async () => {
     const budget = new ByteBudget(100);
     const stream = budget.open();
     expect(stream.tryReserve(25)).toBe(true);
@@ -52,19 +52,22 @@ describe("a byte budget", () => {
     expect(await next).toBe(true);
   });
 
-  test.each(["aborted", "closed"])("serves those behind a wait that was %s", async (how) => {
-    const { budget } = nearlyFull();
-    const controller = new AbortController();
-    const holder = budget.open(100);
-    const large = holder.reserve(50, controller.signal);
-    const small = budget.open().reserve(5);
-    if (how === "aborted") controller.abort();
-    else holder.close();
-    expect(await Promise.all([large, small])).toEqual([false, true]);
-    expect(budget.usedBytes).toBe(95);
-  });
+  test.each(["aborted", "closed"])(
+    "serves later reservations when a waiting one is %s",
+    async (how) => {
+      const { budget } = nearlyFull();
+      const controller = new AbortController();
+      const holder = budget.open(100);
+      const large = holder.reserve(50, controller.signal);
+      const small = budget.open().reserve(5);
+      if (how === "aborted") controller.abort();
+      else holder.close();
+      expect(await Promise.all([large, small])).toEqual([false, true]);
+      expect(budget.usedBytes).toBe(95);
+    },
+  );
 
-  test("lets any number of partial uploads finish, within itself plus one upload", async () => {
+  test("lets any number of partial uploads finish, using at most one upload over budget", async () => {
     const chunks = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(fc.array(chunks, { maxLength: 30 }), async (uploads) => {

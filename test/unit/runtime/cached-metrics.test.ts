@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CachedMetrics } from "../../../runtime/cached-metrics.ts";
 
-test("metrics are made once a second, however many ask", async () => {
+test("metrics are collected at most once a second, however many requests arrive", async () => {
   let nowMs = 0;
   const expose = () => Promise.resolve(`at ${nowMs}`);
   const source = { contentType: "text/plain", expose };

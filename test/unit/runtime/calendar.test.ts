@@ -12,7 +12,7 @@ function times(cron: string, from: string): string[] {
   });
 }
 
-test("a daily time comes once on the days on which it does not exist, or exists twice", () => {
+test("a daily schedule fires once on days when DST skips or repeats its time", () => {
   expect(times("30 2 * * *", "2027-03-27T00:00Z")).toEqual([
     "03-27T01:30",
     "03-28T01:00",
@@ -25,7 +25,7 @@ test("a daily time comes once on the days on which it does not exist, or exists 
   ]);
 });
 
-test("an hourly time goes on through the hour that exists twice", () => {
+test("an hourly schedule fires in both occurrences of the hour that DST repeats", () => {
   expect(times("30 * * * *", "2027-10-31T00:00Z")).toEqual([
     "10-31T00:30",
     "10-31T01:30",
@@ -33,7 +33,7 @@ test("an hourly time goes on through the hour that exists twice", () => {
   ]);
 });
 
-test("around changes of the clock, the next time is the same from any moment before it", () => {
+test("around a DST change, the next cron time is the same from any moment before it", () => {
   const changes = fc.constantFrom(
     ["Europe/Berlin", "2027-03-28T01:00Z"],
     ["Europe/Berlin", "2027-10-31T01:00Z"],
@@ -69,7 +69,7 @@ test.each([
   expect(`${field} ${problem}. ${remedy}`).toMatch(message);
 });
 
-test("a valid rule is accepted, and an invalid one has no times", () => {
+test("a valid cron rule is accepted, and an invalid one never fires", () => {
   const rule = { cron: "0 9 * * MON-FRI", timeZone: "Asia/Tokyo" };
   expect(validateCronRule(rule, nowEpochMs)).toBeUndefined();
   expect(nextCronEpochMs({ ...rule, cron: "soon" }, nowEpochMs)).toBe(Infinity);

@@ -33,7 +33,7 @@ async function requestOf(algorithm: object, subject: string): Promise<Uint8Array
 type EcKeyGenParams = webcrypto.EcKeyGenParams;
 
 describe("issueForRequest", () => {
-  it("issues a leaf over the key of the request, with the issuer's name and roles", async () => {
+  it("issues a leaf for the request's key, with the name and roles that the issuer chose", async () => {
     const { requestDer, privateKeyPem } = await createCertificateRequest();
     const pem = await issueForRequest(authority, requestDer, {
       name,
@@ -47,7 +47,7 @@ describe("issueForRequest", () => {
     expect(pem.endsWith("-----END CERTIFICATE-----\n")).toBe(true);
   });
 
-  it("reads no name from the request", async () => {
+  it("ignores the subject in the request", async () => {
     const requestDer = await requestOf({ name: "ECDSA", namedCurve: "P-256" }, "CN=somebody-else");
     const pem = await issueForRequest(authority, requestDer, { name, ...validity });
     expect(new X509Certificate(pem).subject).not.toContain("somebody-else");
@@ -77,7 +77,7 @@ describe("issueForRequest", () => {
 });
 
 describe("issueServer", () => {
-  it("carries DNS names and no name of a node", async () => {
+  it("issues a certificate with DNS names and no node name", async () => {
     const server = await issueServer(authority, { dnsNames: ["a.example", "b"], ...validity });
     const certificate = new X509Certificate(server.certificatePem);
     expect(certificate.subjectAltName).toBe("DNS:a.example, DNS:b");
@@ -89,7 +89,7 @@ describe("issueServer", () => {
     });
   });
 
-  it("refuses to be nameless", async () => {
+  it("refuses an empty list of DNS names", async () => {
     await expect(issueServer(authority, { dnsNames: [], ...validity })).rejects.toMatchObject({
       code: "CERTIFICATE_NAME_INVALID",
     });

@@ -10,7 +10,7 @@ const name = { clusterId: "c.x", namespace: "shop", nodeId: "Node-1.a" };
 const uri = "spiffe://c.x/ns/shop/node/Node-1.a";
 
 describe("certificateUri", () => {
-  it("is read back as the same name", () => {
+  it("round-trips through parseCertificateUri", () => {
     fc.assert(
       fc.property(
         fc.stringMatching(/^[-a-z0-9.]{1,63}$/),
@@ -24,7 +24,7 @@ describe("certificateUri", () => {
     );
   });
 
-  it("refuses every part that would read as something else", () => {
+  it("refuses a part that is empty, too long or has invalid characters", () => {
     for (const odd of ["", "a/b", "a b", "é", "a,", "a".repeat(64), "a\n"]) {
       expect(certificateUri({ ...name, clusterId: odd })).toBeUndefined();
       expect(certificateUri({ ...name, namespace: odd })).toBeUndefined();

@@ -7,7 +7,7 @@ import { createCertificateRequest } from "../../../runtime/certificate-request.t
 cryptoProvider.set(webcrypto);
 
 describe("a certificate request", () => {
-  it("is one that another implementation reads, over the key that it came with", async () => {
+  it("is parsed by another implementation, and has the matching public key", async () => {
     const { requestDer, privateKeyPem } = await createCertificateRequest();
     const read = new Pkcs10CertificateRequest(requestDer);
     expect(read.subject).toBe("");

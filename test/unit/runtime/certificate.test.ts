@@ -8,7 +8,7 @@ const validity = { nowMs, validForMs: 3_600_000 };
 const name = { clusterId: "c.example", namespace: "shop", nodeId: "Node-1.a" };
 
 describe("createCa", () => {
-  it("makes a certificate that may sign leaves and nothing else", async () => {
+  it("creates a self-signed CA certificate with a matching private key", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     const certificate = new X509Certificate(authority.certificatePem);
     expect(certificate.ca).toBe(true);
@@ -22,7 +22,7 @@ describe("createCa", () => {
     expect(authority.privateKeyPem.endsWith("-----END PRIVATE KEY-----\n")).toBe(true);
   });
 
-  it("refuses a cluster id outside its alphabet", async () => {
+  it("refuses a cluster id with invalid characters", async () => {
     await expect(createCa({ clusterId: "A b", ...validity })).rejects.toMatchObject({
       code: "CERTIFICATE_NAME_INVALID",
     });
@@ -30,7 +30,7 @@ describe("createCa", () => {
 });
 
 describe("issueLeaf", () => {
-  it("names the node in a SAN URI, is signed by the authority and is no authority", async () => {
+  it("issues a non-CA certificate, signed by the CA, that names the node in a SAN URI", async () => {
     const authority = await createCa({ clusterId: "c.example", ...validity });
     const leaf = await issueLeaf(authority, { name, ...validity });
     const certificate = new X509Certificate(leaf.certificatePem);
@@ -41,7 +41,7 @@ describe("issueLeaf", () => {
     expect(certificate.checkPrivateKey(createPrivateKey(leaf.privateKeyPem))).toBe(true);
   });
 
-  it("is good from 5 minutes before now until the end of its validity", async () => {
+  it("issues a certificate that is valid from 5 minutes ago until its expiry", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     const leaf = await issueLeaf(authority, { name, ...validity });
     const certificate = new X509Certificate(leaf.certificatePem);
@@ -49,7 +49,7 @@ describe("issueLeaf", () => {
     expect(certificate.validToDate.getTime()).toBe(nowMs + 3_600_000);
   });
 
-  it("is known to TLS by its roles, and by no name without one", async () => {
+  it("adds a DNS name for a role, and none without roles", async () => {
     const authority = await createCa({ clusterId: "test", ...validity });
     const names = async (roles: readonly string[]) => {
       const { certificatePem } = await issueLeaf(authority, { name, roles, ...validity });
@@ -59,7 +59,7 @@ describe("issueLeaf", () => {
     expect(await names([])).not.toContain("DNS:");
   });
 
-  it("is not taken for the operator's, even if the node is called as that is", async () => {
+  it("issues no certificate that passes as the operator's, even for a node with that name", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     const called = { ...name, nodeId: "control.spillway.dev" };
     const { certificatePem } = await issueLeaf(authority, { name: called, ...validity });
@@ -67,7 +67,7 @@ describe("issueLeaf", () => {
     expect(checkServerIdentity("control.spillway.dev", shown)).toBeInstanceOf(Error);
   });
 
-  it("carries roles that readLeaf gives back", async () => {
+  it("includes roles that readLeaf returns", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     const roles = Array.from(
       { length: 16 },
@@ -93,7 +93,7 @@ describe("issueLeaf", () => {
     await expect(issueLeaf(authority, { ...validity, ...over })).rejects.toMatchObject({ code });
   });
 
-  it("refuses an authority that is none", async () => {
+  it("refuses a malformed CA", async () => {
     const broken = { certificatePem: "no", privateKeyPem: "no" };
     await expect(issueLeaf(broken, { name, ...validity })).rejects.toMatchObject({
       code: "CERTIFICATE_MALFORMED",
@@ -102,14 +102,14 @@ describe("issueLeaf", () => {
 });
 
 describe("selfSigned and readLeaf", () => {
-  it("makes a leaf with a name and nothing that vouches for it", async () => {
+  it("selfSigned creates a named leaf that is signed by its own key", async () => {
     const leaf = await selfSigned({ name, ...validity });
     const certificate = new X509Certificate(leaf.certificatePem);
     expect(certificate.verify(certificate.publicKey)).toBe(true);
     expect(await readLeaf(leaf.certificatePem)).toMatchObject({ name, roles: [] });
   });
 
-  it("refuses text that is no certificate, and an authority that names no node", async () => {
+  it("readLeaf refuses a malformed certificate, and a CA certificate without a node name", async () => {
     const authority = await createCa({ clusterId: "c", ...validity });
     for (const text of ["", "-----BEGIN CERTIFICATE-----", authority.certificatePem]) {
       await expect(readLeaf(text)).rejects.toMatchObject({ code: "CERTIFICATE_MALFORMED" });

@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { realClock, realRandom, realTimers, realWallClock } from "../../../runtime/clock.ts";
 
 describe("the real clocks", () => {
-  test("the monotonic one never goes back", () => {
+  test("the monotonic clock never goes back", () => {
     let beforeMs = realClock.nowMs();
     for (let look = 0; look < 1_000; look++) {
       const nowMs = realClock.nowMs();
@@ -11,7 +11,7 @@ describe("the real clocks", () => {
     }
   });
 
-  test("the wall clock counts from 1970, chance is in [0, 1)", () => {
+  test("the wall clock counts from 1970, and random numbers are in [0, 1)", () => {
     expect(realWallClock.nowEpochMs()).toBeGreaterThan(Date.UTC(2020, 0, 1));
     const drawn = Array.from({ length: 1_000 }, () => realRandom.next());
     expect(drawn.every((value) => value >= 0 && value < 1)).toBe(true);
@@ -19,7 +19,7 @@ describe("the real clocks", () => {
 });
 
 describe("the real timers", () => {
-  test("call once, unless cancelled; cancelling again is harmless", () => {
+  test("fire once unless cancelled, and can be cancelled twice", () => {
     vi.useFakeTimers();
     try {
       const called: string[] = [];
@@ -34,7 +34,7 @@ describe("the real timers", () => {
     }
   });
 
-  test("hold a delay that Node cannot as its longest, instead of firing at once", () => {
+  test("clamp a delay above Node's maximum instead of firing at once", () => {
     vi.useFakeTimers();
     try {
       let called = 0;

@@ -38,18 +38,18 @@ describe("parseDuration", () => {
     ".5s",
     "1.s",
     "1h30",
-  ])("refuses %j as malformed and says how to write one", (text) => {
+  ])("refuses %j as malformed and shows the valid format", (text) => {
     const parsed = parseDuration(text);
     expect(parsed.ok ? "" : parsed.error.code).toBe("DURATION_MALFORMED");
     expect(parsed.ok ? "" : parsed.error.message).toContain("250ms, 5s or 1h30m");
   });
 
-  test("looks at no more than 64 characters and repeats no more than that", () => {
+  test("refuses an overlong string, and truncates it in the error message", () => {
     const parsed = parseDuration("1s".repeat(40));
     expect(parsed.ok ? "" : parsed.error.message.length).toBeLessThan(150);
   });
 
-  test("refuses what is beyond 100 years, and the unit slip that gets there", () => {
+  test("refuses durations over 100 years", () => {
     expect(valueOf("876000h")).toBe(maxDurationMs);
     expect(valueOf("876001h")).toBe("DURATION_OUT_OF_RANGE");
     expect(valueOf("99999999999999999999999h")).toBe("DURATION_OUT_OF_RANGE");
@@ -68,7 +68,7 @@ describe("formatDuration", () => {
     expect(formatDuration(durationMs)).toBe(text);
   });
 
-  test("is read back as it was written", () => {
+  test("round-trips through parseDuration", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: maxDurationMs }), (durationMs) => {
         expect(valueOf(formatDuration(durationMs))).toBe(durationMs);
@@ -76,7 +76,7 @@ describe("formatDuration", () => {
     );
   });
 
-  test.each([-1, Number.NaN, Infinity])("throws at %d", (durationMs) => {
+  test.each([-1, Number.NaN, Infinity])("throws for %d", (durationMs) => {
     expect(() => formatDuration(durationMs)).toThrow(
       expect.objectContaining({ code: "DURATION_OUT_OF_RANGE" }),
     );

@@ -35,7 +35,7 @@ function pumpOf(engine: Echo, perform: (effect: string) => void) {
 }
 
 describe("EnginePump", () => {
-  it("carries out the effects of an input that arises in an effect after those before it", () => {
+  it("finishes the current effect before it handles an input that the effect caused", () => {
     const seen: string[] = [];
     const { pump } = pumpOf(new Echo(), (effect) => {
       seen.push(`${effect}>`);
@@ -58,7 +58,7 @@ describe("EnginePump", () => {
     expect(seen).toEqual(["a", "tick"]);
   });
 
-  it("carries nothing out once it is closed, also not what is under way", () => {
+  it("cancels its timer and performs no more effects after it is closed", () => {
     const seen: string[] = [];
     const engine = new Echo();
     const { pump, clock, timers } = pumpOf(engine, (effect) => seen.push(effect));
@@ -70,7 +70,7 @@ describe("EnginePump", () => {
     expect(seen).toEqual(["a"]);
   });
 
-  it("goes on after an effect that threw", () => {
+  it("continues after an effect throws", () => {
     const seen: string[] = [];
     const { pump } = pumpOf(new Echo(), (effect) => {
       if (effect === "bad") throw new Error("no");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Health } from "../../../runtime/health.ts";
 
-test("ready means that nobody has a reason; each component has one at a time", () => {
+test("a process is ready when no component has a not-ready reason, and each has at most one", () => {
   const health = new Health();
   expect(health.readiness()).toEqual({ ready: true, reasons: [] });
   health.set("config", "no configuration yet");

@@ -5,11 +5,11 @@ import { nextIncarnation } from "../../../runtime/incarnation.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 describe("nextIncarnation", () => {
-  it("is the start time where nothing is kept", () => {
+  it("returns the start time if there is no state folder", () => {
     expect(nextIncarnation("", 5_000)).toBe(5_000);
   });
 
-  it("grows with each start, also when the clock stands still or goes back", () => {
+  it("increases with each start, even if the clock stands still or goes back", () => {
     const folder = join(temporaryFolder(), "state");
     expect(nextIncarnation(folder, 5_000)).toBe(5_000);
     expect(nextIncarnation(folder, 5_000)).toBe(5_001);
@@ -17,7 +17,7 @@ describe("nextIncarnation", () => {
     expect(nextIncarnation(folder, 9_000)).toBe(9_000);
   });
 
-  it("takes the start time when the file is broken", () => {
+  it("returns the start time if the file is corrupt", () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, "incarnation"), "not a number");
     expect(nextIncarnation(folder, 5_000)).toBe(5_000);

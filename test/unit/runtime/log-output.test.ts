@@ -18,7 +18,7 @@ describe("LogOutput", () => {
     expect(output.droppedCount).toBe(0);
   });
 
-  it("drops what is over its bound, and counts it", async () => {
+  it("drops and counts lines over its buffer limit", async () => {
     const file = join(temporaryFolder(), "log");
     const fd = openSync(file, "w");
     const output = new LogOutput(fd);
@@ -32,7 +32,7 @@ describe("LogOutput", () => {
     expect(written + output.droppedCount).toBe(count);
   });
 
-  it("gives up when its descriptor is of no use, and flushes at once", async () => {
+  it("drops lines and does not block flush() when its file descriptor is closed", async () => {
     const fd = openSync(join(temporaryFolder(), "log"), "w");
     closeSync(fd);
     const output = new LogOutput(fd);
@@ -43,7 +43,7 @@ describe("LogOutput", () => {
     await output.flush(5_000);
   });
 
-  it("lets a process end whose reader is gone", async () => {
+  it("lets the process exit after the reader of its output is gone", async () => {
     const script = `
       import { createLogger } from ${JSON.stringify(join(process.cwd(), "dist/runtime/index.js"))};
       const logger = createLogger();

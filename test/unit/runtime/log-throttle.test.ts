@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LogThrottle } from "../../../runtime/log-throttle.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
 
-test("the same thing is logged once a minute, each for itself", () => {
+test("the log throttle allows each key once a minute", () => {
   const clock = new FakeClock();
   const gap = new LogThrottle(clock);
   expect([gap.shouldLog("a"), gap.shouldLog("a"), gap.shouldLog("b")]).toEqual([true, false, true]);
@@ -12,7 +12,7 @@ test("the same thing is logged once a minute, each for itself", () => {
   expect(gap.shouldLog("a")).toBe(true);
 });
 
-test("what is remembered is bounded: with more things, all may be logged again", () => {
+test("the log throttle forgets its keys when it has too many, so they can be logged again", () => {
   const gap = new LogThrottle(new FakeClock());
   for (let n = 0; n < 1_000; n++) gap.shouldLog(`thing ${n}`);
   expect(gap.shouldLog("one more")).toBe(true);

@@ -28,7 +28,7 @@ describe("the logger", () => {
     expect(String(lines[0]?.["time"])).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
   });
 
-  test("leaves out what is below its level", () => {
+  test("omits messages below its level", () => {
     const { lines, root } = capture({ level: "warn" });
     const logger = root.forComponent("a:b");
     logger.trace({}, "no");
@@ -40,7 +40,7 @@ describe("the logger", () => {
     expect(lines.map(({ level }) => level)).toEqual(["warn", "error", "fatal"]);
   });
 
-  test("a narrowed logger keeps its fields, and its component", () => {
+  test("keeps its fields and component in a child logger", () => {
     const { lines, root } = capture();
     const logger = root.forComponent("a:b").with({ peer: "p" }).with({ traceId: "x" });
     logger.info({ ticket: "t" }, "m");
@@ -54,7 +54,7 @@ describe("the logger", () => {
     expect(lines[0]?.["err"]).toMatchObject({ message: "broken", code: "ECONNRESET" });
   });
 
-  test("flushing another destination is harmless; the silent one writes nothing", async () => {
+  test("can be flushed with a custom destination, and silentLogger writes nothing", async () => {
     const { lines, root } = capture();
     await root.flush();
     silentLogger.with({ peer: "p" }).fatal({}, "nothing");

@@ -19,7 +19,7 @@ function rig({ collectMs = 0 } = {}) {
   return { time, clock, used, memory, looks };
 }
 
-test("garbage is collected near the limit only, and does not make memory short", async () => {
+test("garbage is collected only near the limit, and does not raise the memory level", async () => {
   const { time, used, looks } = rig();
   used.garbage = 0.5;
   await time.elapse(5_000);
@@ -30,7 +30,7 @@ test("garbage is collected near the limit only, and does not make memory short",
   expect(looks.filter(({ level }) => level !== "ok")).toEqual([]);
 });
 
-test("memory that fills at 1 GB/s is short before it is used up", async () => {
+test("memory that fills at 1 GB/s is reported as high before it runs out", async () => {
   const { time, used, looks } = rig();
   while (looks.at(-1)?.level !== "high" && used.live < 1) {
     used.live += 1_000_000 / limitBytes;
@@ -39,7 +39,7 @@ test("memory that fills at 1 GB/s is short before it is used up", async () => {
   expect(used.live).toBeLessThan(0.7);
 });
 
-test("memory that was freed is noticed, although nothing grows", async () => {
+test("freed memory is detected even if usage does not grow", async () => {
   const { time, used, looks } = rig();
   used.live = 0.8;
   await time.elapse(2_000);
@@ -48,7 +48,7 @@ test("memory that was freed is noticed, although nothing grows", async () => {
   expect(looks.at(-1)?.level).toBe("ok");
 });
 
-test("while memory stays short, collections take little time, and each tells the excess", async () => {
+test("under sustained memory pressure, collections take little time and each reports the excess", async () => {
   const { time, used, looks } = rig({ collectMs: 300 });
   used.live = 0.8;
   await time.elapse(60_000);
@@ -56,7 +56,7 @@ test("while memory stays short, collections take little time, and each tells the
   expect(looks.filter(({ excessBytes }) => excessBytes > 0)).toHaveLength(used.collections);
 });
 
-test("a stranger who makes garbage does not keep the process collecting it", async () => {
+test("a client that creates garbage cannot keep the process busy with collections", async () => {
   const { time, clock, used, memory } = rig({ collectMs: 300 });
   used.live = 0.62;
   while (clock.nowMs() < 60_000) {
@@ -67,7 +67,7 @@ test("a stranger who makes garbage does not keep the process collecting it", asy
   expect(used.collections * 300).toBeLessThan(60_000 / 3);
 });
 
-test("memory that a collection does not free is high, then critical", async () => {
+test("memory that a collection does not free is reported as high, then critical", async () => {
   const { time, used, memory } = rig();
   const levels = [];
   for (const live of [0.6, 0.7, 0.8, 0.7, 0.6]) {

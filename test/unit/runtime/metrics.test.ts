@@ -16,7 +16,7 @@ const set = declareMetrics("sidecar/test", {
   },
 });
 
-describe("declaring", () => {
+describe("declareMetrics", () => {
   test.each([
     ["counter", "spillway_test_added"],
     ["gauge", "spillway_test_total"],
@@ -61,7 +61,7 @@ describe("metrics", () => {
     expect(await second.expose()).toContain("spillway_test_depth 2");
   });
 
-  test("refuse a name that is taken", () => {
+  test("refuse a name that is already registered", () => {
     const metrics = createMetrics();
     metrics.register(set);
     expect(() => metrics.register(set)).toThrow(
@@ -69,7 +69,7 @@ describe("metrics", () => {
     );
   });
 
-  test("collect mirrored gauges when they are read, and forget series that are gone", async () => {
+  test("collect mirrored gauges on each scrape, and drop series that are gone", async () => {
     const metrics = createMetrics();
     const declared = declareMetrics("r", {
       items: { kind: "gauge", name: "spillway_items", help: "h", labels: ["demand"] },
@@ -85,7 +85,7 @@ describe("metrics", () => {
     expect(await metrics.expose()).not.toContain('demand="b"');
   });
 
-  test("hold the number of series whatever the labels are", async () => {
+  test("limit the number of series, whatever the labels are", async () => {
     const metrics = createMetrics();
     const { added } = metrics.register(set);
     for (let n = 0; n < maxSeriesPerMetric + 50; n++) added.inc({ demand: `d${String(n)}` });
@@ -94,7 +94,7 @@ describe("metrics", () => {
     expect(text).toContain('spillway_test_added_total{demand="other"} 50');
   });
 
-  test("that were forgotten make room for others", async () => {
+  test("accept new series after a reset at the series limit", async () => {
     const metrics = createMetrics();
     const { size } = metrics.register(set);
     for (let n = 0; n < maxSeriesPerMetric; n++) size.set({ demand: `d${String(n)}` }, 1);
@@ -104,7 +104,7 @@ describe("metrics", () => {
     expect(series).toEqual(['spillway_test_size{demand="late"} 2']);
   });
 
-  test("report a blocked event loop, without the interval between the samples", async () => {
+  test("report event loop lag, excluding the sampling interval", async () => {
     const metrics = createMetrics({ processMetrics: true });
     /** @returns the delay of a period with two samples before it blocks. */
     const lagS = async (blockedMs: number): Promise<number> => {
@@ -118,7 +118,7 @@ describe("metrics", () => {
     expect(await lagS(600)).toBeGreaterThan(0.3);
   });
 
-  test("have the process figures when asked", async () => {
+  test("include process metrics only when enabled", async () => {
     expect(await createMetrics({ processMetrics: true }).expose()).toContain(
       "nodejs_eventloop_lag",
     );

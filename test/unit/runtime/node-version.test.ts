@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { nodeVersionProblem } from "../../../runtime/node-version.ts";
 import { repository } from "../../support/running-folder.ts";
 
-test("Node 24 and later can run it, an older one is told so", () => {
+test("Node 24 and later is accepted, and an older version gets an error message", () => {
   for (const version of ["24.0.0", "24.21.0", "100.1.0"]) {
     expect(nodeVersionProblem(version)).toBeUndefined();
   }
@@ -21,15 +21,18 @@ const older = `
 test.each([
   ["the command", "cli/main.js", 2],
   ["a program that imports the package", "sidecar/sdk/index.js", 1],
-])("%s ends with that on an older Node, before it needs what that one lacks", (_, file, code) => {
-  const hooks = ["--import", `data:text/javascript,${encodeURIComponent(older)}`];
-  const args = [...hooks, join(repository, "dist", file)];
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
-  expect([status, stdout]).toEqual([code, ""]);
-  expect(stderr).toContain(nodeVersionProblem("20.20.2"));
-});
+])(
+  "%s exits with the version error on an older Node, before it uses newer APIs",
+  (_, file, code) => {
+    const hooks = ["--import", `data:text/javascript,${encodeURIComponent(older)}`];
+    const args = [...hooks, join(repository, "dist", file)];
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+    expect([status, stdout]).toEqual([code, ""]);
+    expect(stderr).toContain(nodeVersionProblem("20.20.2"));
+  },
+);
 
-test("the package asks for the Node that it needs, and its folder brings one", () => {
+test("package.json requires Node 24, and has a supported Node as a dev dependency", () => {
   const { engines, devDependencies } = JSON.parse(
     readFileSync(join(repository, "package.json"), "utf8"),
   ) as { engines: { node: string }; devDependencies: { node: string } };

@@ -16,7 +16,7 @@ async function accepted(dial: (port: number) => unknown): Promise<Socket> {
   return socket;
 }
 
-test("a program of this user is known, from the address that sidecars use", async () => {
+test("a client of the same user is recognized only from 127.0.0.1", async () => {
   const from = (localAddress: string) => (port: number) => {
     const socket = connect({ port, host: "127.0.0.1", localAddress });
     onTestFinished(() => void socket.destroy());
@@ -25,7 +25,7 @@ test("a program of this user is known, from the address that sidecars use", asyn
   expect(await isFromSameUser(await accepted(from("127.0.0.2")))).toBe(false);
 });
 
-test("a program of this user is known if it uses an IPv6 socket, as Java does", async () => {
+test("a client of the same user is recognized on an IPv6 socket, as Java uses", async () => {
   const socket = await accepted((port) => {
     const client = connect({ port, host: "::ffff:127.0.0.1" });
     onTestFinished(() => void client.destroy());
@@ -33,13 +33,16 @@ test("a program of this user is known if it uses an IPv6 socket, as Java does", 
   expect(await isFromSameUser(socket)).toBe(true);
 });
 
-skipUnless(isRoot(), "needs root: it runs a program as another user")("another user", () => {
-  test("is told from this one", async () => {
-    const socket = await accepted((port) => {
-      const code = `require("net").connect(${port.toString()}, "127.0.0.1")`;
-      const program = spawn(process.execPath, ["-e", code], { uid: 12_345, cwd: "/" });
-      onTestFinished(() => void program.kill());
+skipUnless(isRoot(), "needs root: it runs a program as another user")(
+  "a client of another user",
+  () => {
+    test("is not recognized as the same user", async () => {
+      const socket = await accepted((port) => {
+        const code = `require("net").connect(${port.toString()}, "127.0.0.1")`;
+        const program = spawn(process.execPath, ["-e", code], { uid: 12_345, cwd: "/" });
+        onTestFinished(() => void program.kill());
+      });
+      expect(await isFromSameUser(socket)).toBe(false);
     });
-    expect(await isFromSameUser(socket)).toBe(false);
-  });
-});
+  },
+);

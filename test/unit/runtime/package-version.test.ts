@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { packageVersion } from "../../../runtime/package-version.ts";
 
-test("the version is that of package.json", () => {
+test("packageVersion returns the version in package.json", () => {
   const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
   expect(packageVersion()).toBe(version);
 });

@@ -4,12 +4,12 @@ import { splitCertificates } from "../../../runtime/pem.ts";
 const one = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----";
 const other = one.replace("AAAA", "BBBB");
 
-describe("a text of certificates", () => {
-  it("is split, also where the newline between two is missing", () => {
+describe("splitCertificates", () => {
+  it("splits a bundle even if the newline between two certificates is missing", () => {
     expect(splitCertificates(`${one}${other}`)).toEqual([`${one}\n`, `${other}\n`]);
   });
 
-  it("holds none when it is no PEM of certificates", () => {
+  it("returns an empty list if the input has no PEM certificate", () => {
     expect(
       splitCertificates("-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----"),
     ).toEqual([]);

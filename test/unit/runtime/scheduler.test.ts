@@ -41,7 +41,7 @@ describe("Scheduler", () => {
     expect(time.timerCount).toBe(0);
   });
 
-  test("follows a deadline that moves, either way, and one that goes away", async () => {
+  test("follows a deadline that is moved or cleared", async () => {
     const { time, engine, woken, scheduler } = fixture();
     engine.deadlineMs = 50;
     scheduler.arm();
@@ -57,7 +57,7 @@ describe("Scheduler", () => {
     expect(woken).toEqual([20]);
   });
 
-  test("arms again by itself for what the engine wants next", async () => {
+  test("rearms itself for the engine's next deadline", async () => {
     const { time, engine, scheduler } = fixture();
     const woken: number[] = [];
     const chain = new Scheduler({
@@ -84,7 +84,7 @@ describe("Scheduler", () => {
     expect(woken).toEqual([11]);
   });
 
-  test("a deadline in the past is now", async () => {
+  test("fires at once for a deadline in the past", async () => {
     const { time, engine, woken, scheduler } = fixture();
     await time.elapse(10);
     engine.deadlineMs = 3;
@@ -93,7 +93,7 @@ describe("Scheduler", () => {
     expect(woken).toEqual([10]);
   });
 
-  test("only arms again when a timer comes before the deadline", () => {
+  test("rearms without waking the engine when a timer fires early", () => {
     const time = new FakeTime(0);
     const callbacks: (() => void)[] = [];
     const woken: number[] = [];
@@ -114,7 +114,7 @@ describe("Scheduler", () => {
     expect(callbacks).toHaveLength(2);
   });
 
-  test("is silent once closed", async () => {
+  test("never fires after it is closed", async () => {
     const { time, engine, woken, scheduler } = fixture();
     engine.deadlineMs = 10;
     scheduler.arm();

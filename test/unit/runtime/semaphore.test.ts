@@ -46,7 +46,7 @@ describe("a semaphore", () => {
     expect(await waiting).toEqual({ type: "done", value: 1 });
   });
 
-  test("never starts a task whose deadline has passed or whose caller has left", async () => {
+  test("never starts a task that has timed out or was aborted", async () => {
     const timers = new FakeTime();
     const { semaphore, finish } = busy({ deadline: { maxWaitMs: 100, timers } });
     const controller = new AbortController();
@@ -59,7 +59,7 @@ describe("a semaphore", () => {
   });
 });
 
-test("tasks of one key wait for each other, and those of other keys do not", async () => {
+test("a keyed semaphore serializes tasks of one key, but not tasks of different keys", async () => {
   const mutexes = new KeyedSemaphore({ permits: 1 });
   const started: string[] = [];
   const { promise, resolve } = Promise.withResolvers<undefined>();

@@ -19,7 +19,7 @@ function fixture(): {
 }
 
 describe("Shutdown", () => {
-  test("ends last what was started first, once", async () => {
+  test("runs its steps once, in reverse order of registration", async () => {
     const { shutdown, ended, step, time } = fixture();
     step("a");
     step("b");
@@ -30,7 +30,7 @@ describe("Shutdown", () => {
     expect(time.timerCount).toBe(0);
   });
 
-  test("a step that fails or throws at once costs only itself", async () => {
+  test("continues with the other steps when one rejects or throws", async () => {
     const { shutdown, ended, step } = fixture();
     step("a");
     shutdown.add({ name: "b", timeoutMs: 100, end: () => Promise.reject(new Error("no")) });
@@ -45,7 +45,7 @@ describe("Shutdown", () => {
     expect(ended).toEqual(["a"]);
   });
 
-  test("a step that hangs costs its time", async () => {
+  test("continues after the timeout of a step that hangs", async () => {
     const { shutdown, ended, step, time } = fixture();
     step("a");
     shutdown.add({ name: "b", timeoutMs: 50, end: () => new Promise(() => undefined) });
@@ -57,7 +57,7 @@ describe("Shutdown", () => {
     expect(ended).toEqual(["a"]);
   });
 
-  test("nothing can be started once it has begun", async () => {
+  test("refuses new steps once it has begun", async () => {
     const { shutdown, step } = fixture();
     await shutdown.run();
     expect(() => step("late")).toThrow(expect.objectContaining({ code: "CLOSED" }));

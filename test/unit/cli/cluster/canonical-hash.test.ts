@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { hashOf } from "../../../../cli/cluster/canonical-hash.ts";
 
-test("the order of fields and fields without a value change nothing, all else does", () => {
+test("the hash ignores field order and undefined fields, and changes with anything else", () => {
   const hash = hashOf({ a: 1, b: [{ c: "x", d: null }] });
   expect(hash).toMatch(/^[0-9a-f]{12}$/);
   expect(hashOf({ b: [{ d: null, c: "x", e: undefined }], a: 1 })).toBe(hash);
@@ -10,6 +10,6 @@ test("the order of fields and fields without a value change nothing, all else do
   }
 });
 
-test("the order of a list is a part of it", () => {
+test("the hash depends on the order of a list", () => {
   expect(hashOf([1, 2])).not.toBe(hashOf([2, 1]));
 });

@@ -18,21 +18,21 @@ import { withFacts } from "../../../support/message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21);
 
-describe("the API server", () => {
+describe("the check of the API server", () => {
   test.each([
     ["v1.36.1", "ok", "v1.36.1 at https://api"],
     ["v1.30.0", "ok", withFacts("v1.30.0", "https://api", "webhook")],
     ["v1.29.14", "bad", expect.stringContaining("1.30 or later")],
-  ])("%s is %s", (gitVersion, status, text) => {
+  ])("reports %s as %s", (gitVersion, status, text) => {
     expect(checkVersion({ gitVersion }, "https://api")).toMatchObject({ status, text });
   });
 
-  test("something else that answers is bad", () => {
+  test("fails if the response is not from an API server", () => {
     expect(checkVersion("hello", "https://api").status).toBe("bad");
   });
 });
 
-describe("a definition", () => {
+describe("the check of a CRD", () => {
   const expected = customResourceDefinition("Demand");
   const [version] = expected.spec.versions;
   const conditions = [{ type: "Established", status: "True" }];
@@ -43,7 +43,7 @@ describe("a definition", () => {
     status,
   });
 
-  test("is ok with the same schema in another order of fields", () => {
+  test("passes for the same schema with its fields in another order", () => {
     const openAPIV3Schema = Object.fromEntries(
       Object.entries(version?.schema.openAPIV3Schema ?? {}).toReversed(),
     );
@@ -81,13 +81,13 @@ describe("a definition", () => {
       },
       /Update: helm upgrade mine helm\/spillway -n platform .*\. .* kubectl .* --force-conflicts$/,
     ],
-  ])("%s is bad", (_name, definition, text) => {
+  ])("fails for a CRD %s", (_name, definition, text) => {
     const line = checkDefinition("Demand", definition);
     expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 });
 
-describe("the leader", () => {
+describe("the check of the leader", () => {
   const lease = (ageSeconds: number, holderIdentity = "10.0.0.1:17079") => ({
     metadata: { name: "spillway-operator" },
     spec: {
@@ -97,7 +97,7 @@ describe("the leader", () => {
     },
   });
 
-  test("is ok while its Lease is renewed", () => {
+  test("passes while the Lease is renewed", () => {
     expect(checkLeader(lease(3), "sys", nowEpochMs)).toMatchObject({
       status: "ok",
       text: withFacts("10.0.0.1:17079", "leader", "3 s"),
@@ -108,16 +108,16 @@ describe("the leader", () => {
     ["without a Lease", undefined, /no Lease spillway-operator in namespace sys/],
     ["that gave it up", lease(3, ""), /no operator is the leader/],
     ["that was not heard of", lease(31), /leader 10\.0\.0\.1:17079 has been silent for 31 s/],
-  ])("%s is bad", (_name, found, text) => {
+  ])("fails for a leader %s", (_name, found, text) => {
     const line = checkLeader(found, "sys", nowEpochMs);
     expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 });
 
-describe("certificates", () => {
+describe("the check of the trust bundle", () => {
   const config = (trustBundle: string) => ({ metadata: { name: "x" }, data: { trustBundle } });
 
-  test("are judged by the authority that lasts longest", async () => {
+  test("uses the CA that expires last", async () => {
     const { certificatePem } = await createCa({
       clusterId: "test",
       nowMs: Date.now(),
@@ -135,7 +135,7 @@ describe("certificates", () => {
     expect(textAt(endMs + 1_000)).toMatch(/^the authority ended on \d{4}-\d\d-\d\d\./);
   });
 
-  test("that are missing or broken are bad", () => {
+  test("reports a missing or unreadable bundle", () => {
     expect(checkTrust(config(""), "sys", nowEpochMs).text).toMatch(/^no trustBundle in ConfigMap/);
     expect(checkTrust(undefined, "sys", nowEpochMs).text).toMatch(
       /no ConfigMap spillway-injection in namespace sys\..* --operator-namespace/,
@@ -149,7 +149,7 @@ function pod(name: string, labels: Record<string, string>, over: object = {}): P
   return { metadata: { name, namespace: "shop", labels, ...over }, status: { phase: "Running" } };
 }
 
-describe("sidecars", () => {
+describe("the check of sidecars", () => {
   const inject = { "spillway.dev/inject": "true" };
   const marked = { "spillway.dev/injected": "true" };
   const { spec } = injectedPod(plainPod(), injectionSettings) as Pick<Pod, "spec">;
@@ -161,7 +161,7 @@ describe("sidecars", () => {
   const check = (pods: readonly Pod[], namespaces: Parameters<typeof checkInjection>[1]) =>
     checkInjection(pods, namespaces, "spillway-system");
 
-  test("are counted where nobody lacks one", () => {
+  test("passes and counts the pods if none lacks its sidecar", () => {
     const pods = [injected("a", { ...inject, ...marked }), pod("b", {})];
     expect(check(pods, namespace({}))).toMatchObject({
       status: "ok",
@@ -169,7 +169,7 @@ describe("sidecars", () => {
     });
   });
 
-  test("are missed in pods that opted in, themselves or by their namespace", () => {
+  test("reports a missing sidecar if the pod or its namespace opted in", () => {
     expect(check([pod("a", inject), pod("b", {})], namespace({})).text).toMatch(
       /^1 missing: shop\/a\. Create them again/,
     );
@@ -177,7 +177,7 @@ describe("sidecars", () => {
     expect(check(pods, namespace(inject)).text).toMatch(/^1 missing: shop\/a\./);
   });
 
-  test("are judged by their containers; a label that says otherwise is told", () => {
+  test("goes by a pod's containers, and reports a label that contradicts them", () => {
     const pods = [pod("a", { ...marked, "spillway.dev/inject": "maybe" }), injected("b", {})];
     expect(check(pods, namespace({}))).toMatchObject({
       status: "bad",
@@ -188,7 +188,7 @@ describe("sidecars", () => {
     expect(check(pods, namespace(inject)).text).toMatch(/^1 missing: shop\/a; 2 with/);
   });
 
-  test("are not missed in pods that have ended; ten names are told", () => {
+  test("ignores finished pods, and names at most ten pods", () => {
     const ended = { ...pod("a", inject), status: { phase: "Succeeded" } };
     expect(check([ended], []).status).toBe("ok");
     const many = Array.from({ length: 12 }, (_, n) => pod(`p${n}`, inject));
@@ -196,7 +196,7 @@ describe("sidecars", () => {
   });
 });
 
-test("lines have their columns", () => {
+test("check results are printed in aligned columns", () => {
   const lines = [
     { status: "ok", subject: "a", text: "well" },
     { status: "skipped", subject: "long", text: "not allowed" },

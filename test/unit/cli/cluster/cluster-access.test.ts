@@ -48,7 +48,7 @@ function pods(from: number, count: number, next: string): string {
 }
 
 describe("a kubeconfig", () => {
-  test("that is nowhere is told with where one would stand", async () => {
+  test("that is missing gives an error that mentions KUBECONFIG", async () => {
     vi.stubEnv("KUBECONFIG", undefined);
     vi.stubEnv("HOME", temporaryFolder());
     await expect(ClusterAccess.open({})).rejects.toMatchObject({
@@ -57,7 +57,7 @@ describe("a kubeconfig", () => {
     });
   });
 
-  test("that has no such context is told", async () => {
+  test("without the requested context gives an error that names the context", async () => {
     const path = join(temporaryFolder(), "kubeconfig");
     writeFileSync(path, "contexts: []");
     await expect(ClusterAccess.open({ path, context: "prod" })).rejects.toMatchObject({
@@ -67,7 +67,7 @@ describe("a kubeconfig", () => {
   });
 });
 
-describe("a list", () => {
+describe("a list of objects", () => {
   test("is read page by page", async () => {
     const asked: string[] = [];
     const access = await accessTo((request, response) => {
@@ -82,12 +82,12 @@ describe("a list", () => {
     ]);
   });
 
-  test("that does not end is refused, and not truncated", async () => {
+  test("that never ends is refused, not truncated", async () => {
     const access = await accessTo((_request, response) => void response.end(pods(0, 9_000, "on")));
     await expect(access.list(types.pods, {})).rejects.toMatchObject({ code: "TOO_MANY_OBJECTS" });
   });
 
-  test("of a type that is not served is undefined, so is an object that is not there", async () => {
+  test("is undefined for a type that is not served, as is a missing object", async () => {
     const access = await accessTo((_request, response) => void response.writeHead(404).end("{}"));
     expect(await access.list(types.demands, {})).toBeUndefined();
     expect(await access.find(types.leases, { namespace: "a", name: "b" })).toBeUndefined();

@@ -27,7 +27,7 @@ describe("a missing permission", () => {
   });
 });
 
-describe("what the API server answers", () => {
+describe("toClusterError", () => {
   test.each<[ApiErrorCode, string, boolean]>([
     ["CREDENTIALS_INVALID", "KUBECONFIG_INVALID", true],
     ["UNREACHABLE", "UNREACHABLE", true],
@@ -36,13 +36,13 @@ describe("what the API server answers", () => {
     ["FORBIDDEN", "FORBIDDEN", true],
     ["SERVER_ERROR", "API_FAILED", false],
     ["MALFORMED_ANSWER", "API_FAILED", false],
-  ])("%s is %s", (from, to, isGeneral) => {
+  ])("maps %s to %s", (from, to, isGeneral) => {
     const error = toClusterError(new ApiError(from, "it said so"), "https://api");
     expect(error).toMatchObject({ code: to, appliesToAllPods: isGeneral });
     expect(error.message).toBe(`${error.text}. ${error.remedy}`);
   });
 
-  test("an error of this room stays, a bug is thrown on", () => {
+  test("returns a ClusterError unchanged, and rethrows a programming error", () => {
     const own = new ClusterError("POD_GONE", { text: "a", remedy: "B." });
     expect(toClusterError(own, "")).toBe(own);
     expect(() => toClusterError(new TypeError("bug"), "")).toThrow(TypeError);

@@ -97,7 +97,7 @@ function report(over: object = {}): ObservedPod["report"] {
   return { ok: true, demands: [], capabilities: [], tiers: [], peers: [], ...over };
 }
 
-test("sums of the sidecars that answered, with the conditions of the resource", () => {
+test("status sums the sidecars' reports, and adds the resource's conditions", () => {
   const link = { demand: "thumbs", node: "uid-web-0", state: "joined" };
   const part = { name: "thumber", ...route, running: 1, slots: 3, demands: [link] };
   const provider = { id: "uid-worker-0", leased: 1, credit: 2 };
@@ -128,7 +128,7 @@ test("sums of the sidecars that answered, with the conditions of the resource", 
   expect(status.problems).toEqual([]);
 });
 
-test("a pod that is ending says where its items are, and which ones would be lost", () => {
+test("status shows where a terminating pod's items are, and which would be lost", () => {
   const counts = { ...none, ready: 7_999, done: 1 };
   const told = (successor?: object) => {
     const demands = [{ ...busyDemand, counts, isEnding: true, successor }];
@@ -152,7 +152,7 @@ test("keys are a problem only if a Demand has several queues", () => {
   expect(codes(false, false)).toEqual([]);
 });
 
-test("a finished Job is no problem, nor are its Demand and its idle workers", () => {
+test("a finished Job, its Demand and its idle workers are not reported as problems", () => {
   const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no Demand" };
   const { request, response } = demandManifest().spec.contract;
   const codes = (status: Pod["status"]) => {
@@ -171,7 +171,7 @@ test("a finished Job is no problem, nor are its Demand and its idle workers", ()
   expect(codes({ phase: "Failed" })).toEqual(["POD_NOT_RUNNING", "NOT_DELIVERING", "CONDITION"]);
 });
 
-test("a pod on a dead node is not called running, and the node is named", () => {
+test("a pod on a dead Kubernetes node is not shown as running, and the node is named", () => {
   const statusOf = (reason?: string, deletionTimestamp?: string) => {
     const conditions = [
       { type: "Ready", status: "False", reason },
@@ -190,7 +190,7 @@ test("a pod on a dead node is not called running, and the node is named", () => 
   expect(statusOf("ReadinessGatesNotReady").pods).toMatchObject([{ phase: "Running" }]);
 });
 
-test("a tier is told as its sidecars say, else as the operator wrote it", () => {
+test("a tier's numbers come from its sidecars, or else from the operator's status", () => {
   const table = { name: "carts", entries: 3, capacity: 10, hits: { front: 5 }, misses: 1 };
   const tier = (status: object) =>
     storedKinds.SessionTier.read(stored(tierManifest(), { conditions: well, ...status }));
@@ -213,7 +213,7 @@ test("a tier with `relay` shows how many of its relays are ready", () => {
   expect(tiers).toMatchObject([{ relays: { ready: 1, desired: 2 } }]);
 });
 
-test("the operator's last numbers where nobody may be asked, and why", () => {
+test("status shows the operator's last numbers, and why, if it may not query sidecars", () => {
   const queryError = new ClusterError("FORBIDDEN", { text: "ann may not", remedy: "Ask." });
   const items = { ready: 7, dead: 1 };
   const status = clusterStatus(
@@ -396,11 +396,11 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
   ],
 ];
 
-test.each(problems)("problem: %s", (_name, seen, expected) => {
+test.each(problems)("status reports the problem: %s", (_name, seen, expected) => {
   expect(clusterStatus(observed(seen)).problems).toEqual(expected);
 });
 
-test("a missing primary or backup is reported once, and not if the primary was not asked", () => {
+test("a missing primary or backup is reported once, and not if the primary was not queried", () => {
   const alone = condition("Redundant", "False", "PrimaryAlone", "Start a second pod.");
   const statusOf = (role: string, conditions: object[], ...others: ObservedPod[]) => {
     const primary = role === "primary" ? "uid-web-0" : "uid-web-1";

@@ -48,11 +48,11 @@ test.each<[string, string, (pod: ApiObject) => ApiObject | ApiError]>([
     "skipped",
     () => refusal('User "ann" cannot create resource "pods" in API group ""'),
   ],
-])("a pod that %s makes the line %s", async (_, status, admit) => {
+])("a dry-run pod that %s gives the result %s", async (_, status, admit) => {
   expect((await check(admit)).lines).toMatchObject([{ status }]);
 });
 
-test("one namespace that refuses is not hidden by the others", async () => {
+test("a namespace that rejects the dry-run pod fails the check although others accept it", async () => {
   const admit = (pod: ApiObject) => (pod.metadata.namespace === "b" ? webhookDown : injected(pod));
   const { lines } = await check(admit, { labelled: ["a", "b", "c"] });
   expect(lines).toMatchObject([{ status: "bad", text: expect.stringContaining("namespace b,") }]);
@@ -66,6 +66,9 @@ test.each<[Cluster, readonly string[]]>([
   [{ labelled: ["a"], data: { watchNamespaces: "w" } }, ["w"]],
   [{ namespace: "a", data: { watchNamespaces: "w" } }, []],
   [{ labelled: ["a"], data: { injection: "none" } }, []],
-])("pods are tried only where they should get a sidecar: %j", async (cluster, namespaces) => {
-  expect((await check(injected, cluster)).tried).toEqual(namespaces);
-});
+])(
+  "dry-run pods are created only where they should get a sidecar: %j",
+  async (cluster, namespaces) => {
+    expect((await check(injected, cluster)).tried).toEqual(namespaces);
+  },
+);

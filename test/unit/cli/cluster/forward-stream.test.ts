@@ -42,7 +42,7 @@ function opened(): { readonly socket: FakeSocket; readonly stream: ForwardStream
 const text = (value: string): number[] => [...Buffer.from(value)];
 
 describe("a forwarded connection", () => {
-  test("leaves out the channel, and the port at the beginning", async () => {
+  test("strips the channel byte and the initial port number", async () => {
     const { socket, stream } = opened();
     socket.message(Uint8Array.of(0, 0xb8, 0x42));
     socket.message(Uint8Array.of(1, 0xb8, 0x42));
@@ -54,14 +54,14 @@ describe("a forwarded connection", () => {
     expect(read).toBe("hello there");
   });
 
-  test("takes data that comes with the port", async () => {
+  test("reads data that arrives in the same message as the port number", async () => {
     const { socket, stream } = opened();
     socket.message(Uint8Array.of(0, 0xb8, 0x42, ...text("at once")));
     socket.closed("");
     expect(String((await stream.toArray())[0])).toBe("at once");
   });
 
-  test("writes each piece behind the number of the data channel", async () => {
+  test("prefixes each write with the number of the data channel", async () => {
     const { socket, stream } = opened();
     await new Promise((resolve) => stream.write("abc", resolve));
     expect(socket.sent.map((it) => [...it])).toEqual([[0, ...text("abc")]]);
@@ -69,7 +69,7 @@ describe("a forwarded connection", () => {
     expect(socket.calls).toContain("close");
   });
 
-  test("ends with what the pod said on the error channel, whole", async () => {
+  test("fails with the complete message from the error channel", async () => {
     const { socket, stream } = opened();
     const failed = new Promise<Error>((resolve) => stream.once("error", resolve));
     socket.message(Uint8Array.of(1, 0xb8, 0x42));
@@ -80,14 +80,14 @@ describe("a forwarded connection", () => {
     expect((await failed).message).toContain("dial tcp: refused");
   });
 
-  test("ends with the reason of a web socket that broke", async () => {
+  test("fails with the close reason of a broken WebSocket", async () => {
     const { socket, stream } = opened();
     const failed = new Promise<Error>((resolve) => stream.once("error", resolve));
     socket.closed("closed with 1011 kubelet stopped");
     expect((await failed).message).toMatch(facts("1011", "kubelet stopped"));
   });
 
-  test("stops the web socket while nobody reads, and drops it when it is destroyed", async () => {
+  test("pauses the WebSocket under backpressure, and terminates it on destroy", async () => {
     const { socket, stream } = opened();
     socket.message(Uint8Array.of(0, 0, 0));
     socket.message(Buffer.concat([Uint8Array.of(0), Buffer.alloc(200_000)]));
@@ -99,7 +99,7 @@ describe("a forwarded connection", () => {
     expect(socket.calls.at(-1)).toBe("terminate");
   });
 
-  test("ignores channels that it did not ask for, and empty messages", async () => {
+  test("ignores unknown channels and empty messages", async () => {
     const { socket, stream } = opened();
     socket.message(new Uint8Array());
     socket.message(Uint8Array.of(7, 1, 2, 3));

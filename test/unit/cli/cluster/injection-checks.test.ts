@@ -12,8 +12,8 @@ import { withFacts } from "../../../support/message-facts.ts";
 const nothing = { hasPolicy: false, hasWebhook: false };
 const config = (data: Record<string, string>) => ({ metadata: { name: "x" }, data });
 
-describe("the way of injection", () => {
-  test("is what the installation says, else what is found", () => {
+describe("the injection mode", () => {
+  test("is the configured one, or else is detected from the installed objects", () => {
     const said = parseInjectionConfig(
       config({ injection: "webhook", watchNamespaces: "shop,bank" }),
     );
@@ -30,11 +30,11 @@ describe("the way of injection", () => {
     ["policy", { ...nothing, hasPolicy: true }],
     ["webhook", { ...nothing, hasWebhook: true }],
     ["none", nothing],
-  ] as const)("%s is ok with what belongs to it", (way, found) => {
+  ] as const)("%s passes the check when its own objects are installed", (way, found) => {
     expect(checkMode(way, found).status).toBe("ok");
   });
 
-  test("that is none at all, and what another one left, are bad", () => {
+  test("fails the check if it is unknown, or if another mode left objects behind", () => {
     expect(checkMode(undefined, nothing).status).toBe("bad");
     expect(checkMode("policy", { hasPolicy: true, hasWebhook: true })).toMatchObject({
       status: "bad",
@@ -44,7 +44,7 @@ describe("the way of injection", () => {
   });
 });
 
-describe("the webhook", () => {
+describe("the check of the webhook", () => {
   const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
   const expected = mutatingWebhook({ operatorNamespace: "sys" });
 
@@ -61,7 +61,7 @@ describe("the webhook", () => {
     };
   }
 
-  test("as this version writes it, with the authorities of the sidecars, is in force", () => {
+  test("passes for this version's webhook with the sidecars' CAs", () => {
     expect(checkWebhook(expected, installed(pem), pem)).toEqual({
       status: "ok",
       subject: "inject.spillway.dev",
@@ -83,12 +83,12 @@ describe("the webhook", () => {
       installed(`${pem}${pem}`),
       /^trusts another certificate authority than/,
     ],
-  ])("%s is bad", (_, found, text) => {
+  ])("fails for a webhook %s", (_, found, text) => {
     const line = checkWebhook(expected, found, pem);
     expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });
   });
 
-  test("of an operator elsewhere is told with where that is", () => {
+  test("names the namespace if the webhook belongs to an operator elsewhere", () => {
     const asked = mutatingWebhook({ operatorNamespace: "elsewhere" });
     expect(checkWebhook(asked, installed(pem), pem)).toMatchObject({
       status: "bad",

@@ -8,8 +8,8 @@ const pod = (labels: Marks, annotations: Marks = {}) => ({
   metadata: { name: "a", namespace: "shop", labels, annotations },
 });
 
-describe("labels and annotations of pods", () => {
-  test("that are ours are known, others are none of ours", () => {
+describe("the check of pod labels and annotations", () => {
+  test("accepts known spillway.dev names and ignores foreign ones", () => {
     const known = pod(
       { "spillway.dev/inject": "true", app: "web" },
       { "spillway.dev/shm-size": "1Mi" },
@@ -17,7 +17,7 @@ describe("labels and annotations of pods", () => {
     expect(checkPodMetadata([known])).toMatchObject({ status: "ok" });
   });
 
-  test("that look like ours are told with the nearest name", () => {
+  test("reports an unknown spillway.dev name and suggests the nearest one", () => {
     const wrong = pod({ "spillway.dev/x": "" }, { "spillway.dev/shm-sise": "1Mi" });
     expect(checkPodMetadata([wrong])).toMatchObject({
       status: "bad",
@@ -27,25 +27,25 @@ describe("labels and annotations of pods", () => {
     });
   });
 
-  test("are told where a label stands for an annotation, and where a value means nothing", () => {
+  test("reports an annotation that is set as a label, and an invalid value", () => {
     const wrong = pod({ "spillway.dev/shm-size": "1Mi", "spillway.dev/inject": "maybe" });
     expect(checkPodMetadata([wrong]).text).toMatch(
       /^spillway\.dev\/shm-size is not .*"maybe".* true or false/,
     );
   });
 
-  test("are told ten at most", () => {
+  test("reports at most ten findings", () => {
     const many = Array.from({ length: 12 }, () => pod({ "spillway.dev/x": "" }));
     expect(checkPodMetadata(many).text).toMatch(/; and 2 more\.$/);
   });
 });
 
-describe("namespaces", () => {
+describe("the check of namespaces", () => {
   const namespace = (name: string, labels: Marks, annotations: Marks = {}) => ({
     metadata: { name, labels, annotations },
   });
 
-  test("that opted in are counted", () => {
+  test("counts those that opted in", () => {
     const all = [namespace("shop", { "spillway.dev/inject": "true" }), namespace("bank", {})];
     expect(checkNamespaces(all, [])).toMatchObject({
       status: "ok",
@@ -53,7 +53,7 @@ describe("namespaces", () => {
     });
   });
 
-  test("with a value or a name that is not known are told", () => {
+  test("reports an unknown value or name", () => {
     const all = [
       namespace("shop", { "spillway.dev/inject": "True" }),
       namespace("bank", { "spillway.dev/injekt": "true" }),
@@ -67,7 +67,7 @@ describe("namespaces", () => {
     });
   });
 
-  test("that opted in and are not watched are told", () => {
+  test("reports those that opted in but are not watched", () => {
     const all = ["shop", "bank"].map((name) => namespace(name, { "spillway.dev/inject": "true" }));
     expect(checkNamespaces(all, ["shop"])).toMatchObject({
       status: "bad",

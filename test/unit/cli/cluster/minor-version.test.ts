@@ -9,6 +9,6 @@ test.each([
   [{}, undefined],
   ["v1.36.1", undefined],
   [null, undefined],
-])("of %j it is %s", (answer, minor) => {
+])("the minor version of %j is %s", (answer, minor) => {
   expect(minorOf(answer)).toBe(minor);
 });

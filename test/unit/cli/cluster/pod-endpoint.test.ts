@@ -7,19 +7,19 @@ type Pod = Parameters<typeof opsPortOf>[0];
 
 const podOf = (pod: Json): Pod => pod as unknown as Pod;
 
-test("operations are asked for at the port that the pod names so", () => {
+test("the operations port is the sidecar's named container port", () => {
   const settings = { ...injectionSettings, opsPort: "27080" };
   expect(opsPortOf(podOf(injectedPod(plainPod(), settings)))).toBe(27_080);
 });
 
-test("an application's port of that name does not count", () => {
+test("an application's port with the same name is ignored", () => {
   const ports = [{ name: "spillway-ops", containerPort: 1_234 }];
   const pod = plainPod({ containers: [{ name: "app", image: "localhost/app:1", ports }] });
   expect(opsPortOf(podOf(pod))).toBe(17_080);
   expect(opsPortOf(podOf(injectedPod(pod, injectionSettings)))).toBe(17_080);
 });
 
-test("a pod that names none is asked at the usual one", () => {
+test("a pod without that named port is queried at the default port", () => {
   expect(opsPortOf(podOf(plainPod()))).toBe(17_080);
   expect(opsPortOf({ metadata: { name: "bare" } })).toBe(17_080);
 });

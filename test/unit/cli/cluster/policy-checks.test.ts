@@ -65,8 +65,8 @@ function lineOf(name: string, found: FoundPolicy) {
   return checkPolicy(expected(name), found, "sys");
 }
 
-describe("an admission policy", () => {
-  test("as this version writes it is in force", () => {
+describe("the check of an admission policy", () => {
+  test("passes for this version's policy", () => {
     expect(lineOf(deputyName, installed(deputyName))).toEqual({
       status: "ok",
       subject: "capability-scale.spillway.dev",
@@ -79,7 +79,7 @@ describe("an admission policy", () => {
     });
   });
 
-  test("without a binding, or with one that only warns, is not in force", () => {
+  test("reports a binding that is missing or only warns", () => {
     const whole = installed(deputyName);
     expect(lineOf(deputyName, { ...whole, bindings: [undefined] }).text).toMatch(
       /^has no effect, because its binding is missing\./,
@@ -96,7 +96,7 @@ describe("an admission policy", () => {
   test.each([
     ["failurePolicy", "Ignore"],
     ["paramKind", { apiVersion: "v1", kind: "ConfigMap" }],
-  ])("with another %s is not this version's", (field, value) => {
+  ])("reports a different %s", (field, value) => {
     const other = installed(deputyName, (policy) => {
       policy[field] = value;
     });
@@ -106,7 +106,7 @@ describe("an admission policy", () => {
     });
   });
 
-  test("that leaves namespaces out is not this version's", () => {
+  test("reports a policy that excludes namespaces", () => {
     const other = installed(deputyName, (policy) => {
       const selector = { matchLabels: { guarded: "true" } };
       Object.assign(policy["matchConstraints"] as Spec, { namespaceSelector: selector });
@@ -114,21 +114,21 @@ describe("an admission policy", () => {
     expect(lineOf(deputyName, other).text).toMatch(/it differs in matchConstraints\./);
   });
 
-  test("that guards another operator is told with whose it is", () => {
+  test("names the namespace if the policy guards another operator", () => {
     expect(checkPolicy(expected(podsName), installed(podsName), "elsewhere")).toMatchObject({
       status: "bad",
       text: expect.stringMatching(/ of sys, not of elsewhere\..* --operator-namespace/),
     });
   });
 
-  test("that names no operator at all is not this version's", () => {
+  test("reports a policy that names no operator", () => {
     const other = installed(podsName, (policy) => {
       policy["matchConditions"] = [];
     });
     expect(lineOf(podsName, other).text).toMatch(/it differs in matchConditions\./);
   });
 
-  test("that the API server finds mistyped is told in its words", () => {
+  test("quotes the API server's type-checking warnings", () => {
     const { policy, bindings } = installed(deputyName);
     const expressionWarnings = [
       { fieldRef: "spec.validations[0].expression", warning: "undefined field 'scale'" },
@@ -140,8 +140,8 @@ describe("an admission policy", () => {
   });
 });
 
-describe("the policy that injects", () => {
-  test("is in force with both of its bindings", () => {
+describe("the check of the injection policy", () => {
+  test("passes only with both bindings", () => {
     expect(lineOf(injectName, installed(injectName))).toMatchObject({
       status: "ok",
       text: withFacts("installed", "this version"),
@@ -155,7 +155,7 @@ describe("the policy that injects", () => {
     });
   });
 
-  test("has its kind in the subject: another policy of its name may refuse", () => {
+  test("labels it as mutating, because a validating policy may have the same name", () => {
     expect(lineOf(injectName, installed(injectName)).subject).toBe(
       "inject.spillway.dev (mutating)",
     );
@@ -165,7 +165,7 @@ describe("the policy that injects", () => {
     expect(keepers).toEqual(["parameters.spillway.dev", "parameters.spillway.dev (mutating)"]);
   });
 
-  test("with other settings in a binding is not in force as it should be", () => {
+  test("reports a binding with a different paramRef", () => {
     const other = installed(injectName, (_, binding) => {
       binding["paramRef"] = { name: "other" };
     });
@@ -174,21 +174,21 @@ describe("the policy that injects", () => {
     );
   });
 
-  test("that is not there injects nothing, and it is said", () => {
+  test("reports that a missing policy adds no sidecars", () => {
     expect(lineOf(injectName, { policy: undefined, bindings: [] }).text).toMatch(
       /^is not installed: it adds no sidecars\./,
     );
   });
 });
 
-describe("policies that are for an operator elsewhere are told with where it is", () => {
+describe("the check of a policy for an operator in another namespace", () => {
   const asked = policiesIn(admissionManifests("policy", { operatorNamespace: "elsewhere" }));
   // The namespaces' own policy names no operator.
   const told = asked
     .map((one) => [subjectOf(one.policy), one] as const)
     .filter(([subject]) => subject !== "namespaces.spillway.dev");
 
-  test.each(told)("%s", (_, one) => {
+  test.each(told)("names that namespace: %s", (_, one) => {
     const found = {
       policy: stored(one.policy, "matchConstraints"),
       bindings: one.bindings.map((it) => stored(it, "matchResources")),
@@ -213,7 +213,7 @@ describe("policies that are for an operator elsewhere are told with where it is"
   }
 });
 
-test("there are none before 1.30: they are skipped, and it is said", () => {
+test("policy checks are skipped before Kubernetes 1.30, with the reason", () => {
   expect(policiesUnsupported(deputyName, { gitVersion: "v1.29.14" })).toEqual({
     status: "skipped",
     subject: deputyName,

@@ -48,7 +48,7 @@ async function listener(body = (text: string): string => text): Promise<void> {
 }
 
 describe("a call through a port forward", () => {
-  test("reaches the pod's operations listener, by an address, with the person's credentials", async () => {
+  test("reaches the pod's operations listener by IP address, with the user's credentials", async () => {
     await listener();
     expect(await call()).toEqual({
       ok: true,
@@ -59,7 +59,7 @@ describe("a call through a port forward", () => {
     expect(kubelet.headers.authorization).toBe("Bearer t");
   });
 
-  test("carries a body, and an answer of many frames", async () => {
+  test("carries a request body, and a response of many frames", async () => {
     const large = "x".repeat(3_000_000);
     await listener((text) => JSON.stringify({ told: JSON.parse(text) as unknown, large }));
     const body = JSON.stringify({ value: "y".repeat(500_000) });
@@ -70,7 +70,7 @@ describe("a call through a port forward", () => {
     });
   });
 
-  test("says that nothing listens in the pod, with the remedy", async () => {
+  test("reports that nothing listens in the pod, with the remedy", async () => {
     expect(await call()).toMatchObject({
       ok: false,
       reason: expect.stringContaining("port 17080 in pod web-0"),
@@ -78,7 +78,7 @@ describe("a call through a port forward", () => {
     });
   });
 
-  test("ends after its time when the pod says nothing", async () => {
+  test("times out when the pod does not respond", async () => {
     await listener(() => "");
     const silent = createServer(() => undefined);
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
@@ -91,13 +91,13 @@ describe("a call through a port forward", () => {
     silent.close();
   });
 
-  test("says that the pod is gone", async () => {
+  test("reports that the pod no longer exists", async () => {
     const body = JSON.stringify({ kind: "Status", message: 'pods "web-0" not found' });
     kubelet.refused.set("shop/web-0", { status: 404, body });
     expect(await call()).toMatchObject({ ok: false, reason: withFacts("web-0", "no longer") });
   });
 
-  test("quotes what else the API server says of the pod", async () => {
+  test("quotes any other error of the API server about the pod", async () => {
     const body = JSON.stringify({ message: "pod web-0 does not have a host assigned" });
     kubelet.refused.set("shop/web-0", { status: 400, body });
     const reason = withFacts("port forward", "web-0", "pod web-0 does not have a host assigned");
@@ -125,7 +125,7 @@ describe("a call through a port forward", () => {
     await expect(call()).rejects.toMatchObject({ code: "UNAUTHORIZED" });
   });
 
-  test("rejects when the API server does not answer", async () => {
+  test("rejects when the API server is unreachable", async () => {
     await expect(call(get, 1)).rejects.toMatchObject({
       code: "UNREACHABLE",
       message: expect.stringContaining("the API server http://127.0.0.1:1 does not answer"),

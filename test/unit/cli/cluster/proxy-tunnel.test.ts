@@ -40,7 +40,7 @@ function call(over: Partial<Credentials>, tls: TlsOptions = {}): Promise<OpsResu
 
 const gone = { ok: false, reason: withFacts("web-0", "no longer") };
 
-test("a port forward goes through the proxy, which finds the server's name", async () => {
+test("a port forward goes through the proxy, which resolves the server's name", async () => {
   const { port } = await apiServer(false);
   const proxy = await proxyOf();
   const server = `http://${name}:${port}`;
@@ -49,19 +49,22 @@ test("a port forward goes through the proxy, which finds the server's name", asy
   expect(proxy.made).toEqual([`${name}:${port}`]);
 });
 
-test.each([name, "127.0.0.1"])("TLS to %s is end to end: the cluster's authority", async (host) => {
-  const { port, caPem } = await apiServer(true);
-  const proxy = await proxyOf();
-  const way = { server: `https://${host}:${port}`, proxy: `http://127.0.0.1:${proxy.port}` };
-  expect(await call(way, { ca: caPem })).toMatchObject(gone);
-  await expect(call(way)).rejects.toMatchObject({ code: "UNREACHABLE" });
-  await expect(
-    call({ ...way, server: `https://localhost:${port}` }, { ca: caPem }),
-  ).rejects.toMatchObject({ message: expect.stringContaining("localhost") });
-  expect(await call(way, { ca: caPem, servername: name })).toMatchObject(gone);
-});
+test.each([name, "127.0.0.1"])(
+  "TLS to %s is end to end, and is verified with the cluster's CA",
+  async (host) => {
+    const { port, caPem } = await apiServer(true);
+    const proxy = await proxyOf();
+    const way = { server: `https://${host}:${port}`, proxy: `http://127.0.0.1:${proxy.port}` };
+    expect(await call(way, { ca: caPem })).toMatchObject(gone);
+    await expect(call(way)).rejects.toMatchObject({ code: "UNREACHABLE" });
+    await expect(
+      call({ ...way, server: `https://localhost:${port}` }, { ca: caPem }),
+    ).rejects.toMatchObject({ message: expect.stringContaining("localhost") });
+    expect(await call(way, { ca: caPem, servername: name })).toMatchObject(gone);
+  },
+);
 
-test("user and password of the address are shown to the proxy, and never told", async () => {
+test("credentials in the proxy URL are sent to the proxy, and errors omit the password", async () => {
   const { port } = await apiServer(false);
   const proxy = await proxyOf({ wanted: "ann:p@ss" });
   const server = `http://127.0.0.1:${port}`;
@@ -72,7 +75,7 @@ test("user and password of the address are shown to the proxy, and never told", 
   expect(refused).not.toContain("wrong");
 });
 
-test("a proxy that is not there, and one that cannot reach the server, are told", async () => {
+test("an unreachable proxy, and a proxy that cannot reach the server, are reported", async () => {
   const proxy = await proxyOf();
   const server = "http://127.0.0.1:1";
   await expect(call({ server, proxy: `http://127.0.0.1:${proxy.port}` })).rejects.toMatchObject({
@@ -88,7 +91,7 @@ test("a proxy that is not there, and one that cannot reach the server, are told"
   });
 });
 
-test("a password that cannot be decoded is refused, and not told", async () => {
+test("a password that cannot be decoded is refused, and the error omits it", async () => {
   const proxy = "http://ann:secret%ff@127.0.0.1:1";
   const refused: unknown = await call({ server: "http://127.0.0.1:1", proxy }).catch(
     (error: unknown) => error,
@@ -98,7 +101,7 @@ test("a password that cannot be decoded is refused, and not told", async () => {
   expect(String(refused)).not.toContain("secret");
 });
 
-test("an https proxy is judged by the system's authorities", async () => {
+test("an https proxy is verified with the system's CAs", async () => {
   const authority = await TinyCA.create("proxy");
   const proxy = await proxyOf({ tls: await authority.newServingCert("127.0.0.1") });
   const { port } = await apiServer(false);
@@ -107,7 +110,7 @@ test("an https proxy is judged by the system's authorities", async () => {
   ).rejects.toMatchObject({ message: expect.stringMatching(/does not answer: .*certificate/) });
 });
 
-test("a proxy that says nothing is given up", async () => {
+test("a proxy that does not respond times out", async () => {
   const silent = createServer();
   await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => void silent.close());

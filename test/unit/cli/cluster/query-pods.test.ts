@@ -7,7 +7,7 @@ function podsOf(count: number): Pod[] {
   return Array.from({ length: count }, (_, index) => ({ metadata: { name: `web-${index}` } }));
 }
 
-test("the first hundred are asked, eight at a time", async () => {
+test("the first hundred pods are queried, eight at a time", async () => {
   let asking = 0;
   let most = 0;
   const { results, queryError } = await queryPods(podsOf(150), async ({ metadata }) => {
@@ -24,7 +24,7 @@ test("the first hundred are asked, eight at a time", async () => {
   expect(queryError).toBeUndefined();
 });
 
-test("what holds for all of them ends it, and is told once", async () => {
+test("an error that applies to all pods stops the queries, and is reported once", async () => {
   const forbidden = new ClusterError("FORBIDDEN", { text: "you may not", remedy: "Ask." });
   let asked = 0;
   const seen = await queryPods(podsOf(100), async () => {
@@ -35,7 +35,7 @@ test("what holds for all of them ends it, and is told once", async () => {
   expect(asked).toBe(8);
 });
 
-test("a bug is not taken for an answer", async () => {
+test("a programming error is rethrown, not returned as a result", async () => {
   const bug = new TypeError("a bug");
   await expect(queryPods(podsOf(1), () => Promise.reject(bug))).rejects.toBe(bug);
 });

@@ -22,7 +22,7 @@ function demand(name: string, ...conditions: readonly string[]): FoundResource {
   return { kind: "Demand", object: { metadata: { name, namespace: "shop" }, status } };
 }
 
-test("resources that nobody has to do anything about are well", () => {
+test("resources that need no action pass the check", () => {
   const well = [
     demand("serving", "Ready=True Serving", "Degraded=False AsExpected"),
     demand("idle", "Ready=True ScaledToZero"),
@@ -33,13 +33,13 @@ test("resources that nobody has to do anything about are well", () => {
   expect(checkResources(well)).toMatchObject([{ status: "ok" }]);
 });
 
-test("too few nodes are told, and fail no check", () => {
+test("too few Kubernetes nodes are reported, but do not fail the check", () => {
   expect(checkResources([demand("small", "Redundant=False TooFewMachines")])).toMatchObject([
     { status: "ok", text: withFacts("TooFewMachines") },
   ]);
 });
 
-test("what the operator says of the others is repeated, a line for each namespace", () => {
+test("the conditions of unhealthy resources are shown in one line for each namespace", () => {
   const other = { metadata: { name: "far", namespace: "bar" } };
   const { kind, object } = demand("far", "Ready=False NoPods");
   const found = [
@@ -70,12 +70,12 @@ test("what the operator says of the others is repeated, a line for each namespac
   expect(checkResources(found)[1]?.text.match(/Demand \S+/g)).toHaveLength(2);
 });
 
-test("of many in a namespace, five are told", () => {
+test("at most five unhealthy resources of a namespace are listed", () => {
   const many = Array.from({ length: 12 }, (_, index) => demand(`d${index}`, "Ready=False NoPods"));
   expect(checkResources(many)[0]?.text).toMatch(/ And 7 more\.$/);
 });
 
-test("a Demand whose pods all belong to Jobs is told: its queue ends with them", () => {
+test("a Demand whose pods all belong to Jobs is reported, because its queue ends with them", () => {
   const { object } = demand("thumbs");
   const found = [{ ...object, spec: { selector: { matchLabels: { app: "web" } } } }];
   const pod = (name: string, owner: string) => ({
@@ -96,7 +96,7 @@ test("a Demand whose pods all belong to Jobs is told: its queue ends with them",
   expect(checkQueues(dedicated, [pod("a", "Job")])).toEqual([]);
 });
 
-test("strategy: Recreate is warned of, unless another pod or a claim keeps the queue", () => {
+test("strategy: Recreate gets a warning, unless another pod or a claim preserves the queue", () => {
   const labels = { app: "web" };
   const pod = (replicaSet: string) => ({
     metadata: {

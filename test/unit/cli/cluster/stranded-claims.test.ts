@@ -35,7 +35,7 @@ function problemsWith(durability: string, list: unknown = listAll) {
   return strandedClaims({ list } as Pick<ClusterAccess, "list">, seen);
 }
 
-test("the queue's claim of a removed replica is named, and no other claim", async () => {
+test("status reports the queue claim of a removed replica, and no other claim", async () => {
   expect(await problemsWith("Disk")).toEqual([
     { code: "QUEUE_STRANDED", text: expect.stringMatching(/thumbnails.*queue-web-2/) },
   ]);

@@ -7,7 +7,7 @@ const spec = {
   ref: { namespace: "sys" },
 };
 
-test("the namespace that stands at every place is told", () => {
+test("a namespace that replaces the expected one everywhere is returned", () => {
   const found = {
     ref: { namespace: "other" },
     expression: "a.b == 'other' || c(other)",
@@ -26,6 +26,6 @@ test.each([
   ["a field is more", { ...spec, ref: { namespace: "one", name: "x" } }],
   ["a list is longer", { ...spec, values: ["kube-system", "one", "two"] }],
   ["it is no object at all", undefined],
-])("none when %s", (_, found) => {
+])("no namespace is returned when %s", (_, found) => {
   expect(substitutedNamespace(spec, found, "sys")).toBeUndefined();
 });

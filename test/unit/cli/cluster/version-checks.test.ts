@@ -36,19 +36,19 @@ function lineOf(seen: Seen, operator: string | undefined = "0.2.0", queryError?:
 
 const told = (version: string | undefined): SidecarVersion => ({ ok: true, version });
 
-describe("this command", () => {
-  test("of the operator's version is ok", () => {
+describe("the check of the command's version", () => {
+  test("passes if it matches the operator's", () => {
     expect(checkCommandVersion("0.2.0", "0.2.0").status).toBe("ok");
   });
 
-  test("of another version is told what it compares with, and which to use", () => {
+  test("shows both versions if they differ, and which one to use", () => {
     expect(checkCommandVersion("0.1.0", "0.2.0")).toMatchObject({
       status: "bad",
       text: expect.stringMatching(/^0\.1\.0, the operator is 0\.2\.0: .* Use spillway 0\.2\.0/),
     });
   });
 
-  test("says when no operator has told its version", () => {
+  test("fails if the operator's version is unknown", () => {
     expect(checkCommandVersion("0.1.0", undefined)).toMatchObject({
       status: "bad",
       text: expect.stringMatching(/^0\.1\.0\. But the version of the operator is not known/),
@@ -56,13 +56,13 @@ describe("this command", () => {
   });
 });
 
-describe("sidecars", () => {
-  test("of the operator's version are ok", () => {
+describe("the check of sidecar versions", () => {
+  test("passes if they match the operator's", () => {
     expect(lineOf([[pod("a"), told("0.2.0")]]).status).toBe("ok");
     expect(lineOf([]).status).toBe("ok");
   });
 
-  test("that are older are named with what makes each of them anew, once", () => {
+  test("lists older sidecars, with one restart command for each workload", () => {
     const line = lineOf([
       [pod("web-5d4f-a", owned("ReplicaSet", "web-5d4f")), told("0.1.9")],
       [pod("web-5d4f-b", owned("ReplicaSet", "web-5d4f")), told(undefined)],
@@ -80,13 +80,13 @@ describe("sidecars", () => {
     );
   });
 
-  test("that are newer ask for the operator's upgrade", () => {
+  test("recommends an operator upgrade if sidecars are newer", () => {
     expect(lineOf([[pod("a"), told("0.3.0")]]).text).toMatch(
       /^1 newer .*: shop\/a 0\.3\.0\. Upgrade the operator/,
     );
   });
 
-  test("are compared with this command while the operator's version is not known", () => {
+  test("compares with the command's version if the operator's is unknown", () => {
     const seen = { pods: [pod("a")], command: "0.2.0", queryError: undefined };
     const results = new Map([[seen.pods[0] ?? pod("a"), told("0.2.0")]]);
     expect(checkSidecarVersions({ ...seen, results, operator: undefined }).text).toContain(
@@ -94,7 +94,7 @@ describe("sidecars", () => {
     );
   });
 
-  test("that did not tell are counted; when none did, nothing is judged", () => {
+  test("counts sidecars that did not respond, and is skipped if none did", () => {
     const silent = { ok: false, reason: "nothing listens on port 17080 in pod b" } as const;
     expect(
       lineOf([
@@ -114,7 +114,7 @@ describe("sidecars", () => {
     });
   });
 
-  test("ten names and ten commands are told", () => {
+  test("lists at most ten pods and ten commands", () => {
     const many = Array.from({ length: 12 }, (_, n) => [pod(`p${n}`), told("0.1.0")] as const);
     expect(lineOf(many).text).toMatch(
       /shop\/p9 0\.1\.0, and 2 more\. Replace .*create pod shop\/p9 again; and 2 more\.$/,
@@ -132,6 +132,6 @@ test.each([
   ["1.0.0", "1.0.0-rc.1", 1],
   [undefined, "0.0.1", -1],
   ["dev", "unknown", -1],
-])("%s against %s", (version, reference, sign) => {
+])("compares %s with %s", (version, reference, sign) => {
   expect(Math.sign(compareVersions(version, reference))).toBe(sign);
 });

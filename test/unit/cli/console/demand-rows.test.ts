@@ -35,7 +35,7 @@ function activity(...workers: [id: string, attempts: number, failed: number][]):
   return { stepMs: 30_000, bucketsMs: [], queues: [own] };
 }
 
-test("a silent pod has a row with unknown numbers, and makes the sums partial", () => {
+test("an unresponsive pod has a row with unknown numbers, and makes the sums partial", () => {
   expect(queueRows(demand, queues, sidecars)).toMatchObject([
     { pod: "a", waiting: 3, workers: 1 },
     { pod: "b", waiting: null, delayed: null, running: null, dead: null, workers: null },
@@ -44,12 +44,12 @@ test("a silent pod has a row with unknown numbers, and makes the sums partial", 
   expect(demandRow({ ...demand, pods: ["a"] }, queues).isPartial).toBe(false);
 });
 
-test("a Demand that nobody knows about has no number that is 0", () => {
+test("a Demand without reports shows its numbers as unknown, not as 0", () => {
   const row = demandRow({ ...demand, numbers: "unknown" }, []);
   expect(Object.values(row).filter((value) => typeof value === "number")).toEqual([1]);
 });
 
-test("workers are added over queues, and those that have gone come last", () => {
+test("worker rows are summed over queues, and workers that have left come last", () => {
   const reports = [activity(["id-w1", 4, 1], ["id-old", 2, 2]), activity(["id-old", 2, 1])];
   expect(workerRows([...sidecars, silent("w1")], reports)).toMatchObject([
     { name: "w1", isGone: false, attempts: 4, failed: 1, running: 1, slots: null },
@@ -57,12 +57,12 @@ test("workers are added over queues, and those that have gone come last", () => 
   ]);
 });
 
-test("a worker has 0 attempts only if its queues have said so", () => {
+test("a worker shows 0 attempts only if its queues have reported", () => {
   expect(workerRows(sidecars, [activity()])).toMatchObject([{ attempts: 0, meanRunMs: null }]);
   expect(workerRows(sidecars, [])).toMatchObject([{ attempts: null, failed: null }]);
 });
 
-test("a worker that no queue knows says why it gets nothing, with the names of pods", () => {
+test("a worker that no queue knows shows why it is idle, with pod names instead of ids", () => {
   const offer = { name: "c", running: 0, slots: 4, demands: [], notDelivering: "id-a differs" };
   const rows = workerRows([pod("a", {}), pod("w2", { capabilities: [offer] })], []);
   expect(rows).toMatchObject([{ name: "w2", slots: 4, idleReason: "a differs" }]);

@@ -24,13 +24,13 @@ function pod(queue: Partial<ReportedQueueActivity>): ReportedActivity {
 
 const history = (...pods: ReportedStep[][]) => mergeHistory(pods.map((steps) => pod({ steps })));
 
-test("percentiles are those of the added histograms, not an average of the pods'", () => {
+test("percentiles come from the merged histograms, not from an average over pods", () => {
   const [point] = history([step(1, { ran: [98, 0, 0, 0] })], [step(1, { ran: [0, 0, 2, 0] })]);
   expect(point?.runP50Ms).toBeCloseTo((10 * 50) / 98);
   expect(point?.runP99Ms).toBe(550);
 });
 
-test("a step without samples has no percentiles, and one above all buckets the highest", () => {
+test("a percentile is null without samples, and is capped at the highest bucket", () => {
   const [point] = history([step(1, { waited: [0, 0, 0, 3] })]);
   expect(point).toMatchObject({ waitP50Ms: 1_000, runP50Ms: null, runP99Ms: null });
 });
@@ -51,7 +51,7 @@ test("a step that no pod knows is a gap, also after a hand-over", () => {
   expect(Object.fromEntries(known)).toEqual({ startAtMs: 2 * stepMs, isPartial: true });
 });
 
-test("the running step has the rate of its own duration, and none in its first second", () => {
+test("the current step's rate uses its elapsed time, and is null in its first second", () => {
   const rate = (durationMs: number) => history([step(1, { added: 4, durationMs })])[0];
   expect([rate(2_000)?.addedPerSecond, rate(5)?.addedPerSecond]).toEqual([2, null]);
 });
@@ -60,11 +60,11 @@ test("a pod with a wrong clock cannot make the history longer than an hour", () 
   expect(history([step(1)], [step(1_000_000)])).toHaveLength(120);
 });
 
-test("while one pod is silent, every step is partial", () => {
+test("every step is partial while one pod does not respond", () => {
   expect(mergeHistory([pod({ steps: [step(1)] })], 1)).toMatchObject([{ isPartial: true }]);
 });
 
-test("if all pods are silent, nothing is known", () => {
+test("all numbers are unknown if no pod responds", () => {
   expect(mergeHistory([])).toEqual([]);
   expect(mergeRecent([{}])).toEqual({ donePerSecond: null, failedPerSecond: null, trend: [] });
 });
@@ -78,7 +78,7 @@ test("trends line up by time, also if one pod was read a step later", () => {
   expect(merged).toEqual({ donePerSecond: 3, failedPerSecond: 0, trend: [1, 2, 13, 20] });
 });
 
-test("failures are added by code, the most frequent first", () => {
+test("failures are summed by code, the most frequent first", () => {
   const failures = (code: string, count: number, lastAtMs: number) =>
     pod({ failures: [{ code, count, lastAtMs }] });
   expect(mergeFailures([failures("A", 3, 1), failures("B", 2, 9), failures("B", 2, 4)])).toEqual([

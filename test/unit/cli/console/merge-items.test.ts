@@ -135,7 +135,7 @@ test("a queue that is handed over between two pages is neither skipped nor doubl
 
 const at = (...ids: number[]) => ids.map((id) => ({ id, createdAtMs: id, matches: true }));
 
-test("a silent pod holds nobody up, and its items follow when it responds", () => {
+test("an unresponsive pod does not block paging, and its items follow when it responds", () => {
   const pods: Pods = { a: at(9, 7, 5, 3) };
   const pages = readAll(pods, { limit: 2, maxExamined: 10 }, () => (pods["b"] = at(8, 4)));
   expect(pages.map(String)).toEqual(["9,7", "8,5", "4,3"]);

@@ -16,7 +16,7 @@ test("64-bit numbers stay exact", () => {
   expect(json('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
 });
 
-test("a large payload is cut with a note, also within a string", () => {
+test("a large payload is truncated with a note, also within a string", () => {
   const text = json(JSON.stringify({ list: "a,".repeat(200_000) }));
   expect(text.split("\n").map((line) => line.slice(0, 30))).toEqual([
     "{",
@@ -25,10 +25,10 @@ test("a large payload is cut with a note, also within a string", () => {
   ]);
 });
 
-test("deep nesting cannot blow the text up", () => {
+test("deep nesting keeps the output bounded", () => {
   expect(json("[".repeat(100_000)).length).toBeLessThan(4_000_000);
 });
 
-test("base64 stays as it is, and says if the sidecar has cut it", () => {
+test("base64 is shown unchanged, with a note if the sidecar truncated it", () => {
   expect(payloadText({ encoding: "base64", text: "AAAA", isTruncated: true })).toMatch(/^AAAA\n…/);
 });

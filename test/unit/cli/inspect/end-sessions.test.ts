@@ -27,7 +27,7 @@ function pod(name: string, handles: readonly string[], scope = "this pod only") 
   return { place, told };
 }
 
-test("one session is ended by its handle, at the pod that has it", async () => {
+test("one session is revoked by its handle, at the pod that has it", async () => {
   const [first, second] = [pod("web-0", ["one"]), pod("web-1", ["two", "three"])];
   const places = [first.place, second.place];
   const { text, body } = await endSessions(places, { ...request, which: "two" });
@@ -35,7 +35,7 @@ test("one session is ended by its handle, at the pod that has it", async () => {
   expect([text, body.ended]).toEqual([withFacts("1 session", "ann"), ["two"]]);
 });
 
-test("all sessions of a user are ended: at each pod, or by one where pods share them", async () => {
+test("a user's sessions are revoked at each pod, or at one pod if they are shared", async () => {
   const own = [pod("web-0", ["one"]), pod("web-1", ["two"])];
   const shared = [pod("web-0", ["one", "two"], "every pod"), pod("web-1", [], "every pod")];
   for (const pods of [own, shared]) {
@@ -47,14 +47,14 @@ test("all sessions of a user are ended: at each pod, or by one where pods share 
   expect(shared.map(({ told }) => told)).toEqual([[{ tag: "ann" }], []]);
 });
 
-test("a handle that no session of the user has is refused", async () => {
+test("a handle that matches no session of the user is refused", async () => {
   const { place, told } = pod("web-0", ["one"]);
   const ending = endSessions([place], { ...request, which: "two" });
   await expect(ending).rejects.toMatchObject({ code: "UNKNOWN_SESSION" });
   expect(told).toEqual([]);
 });
 
-test("a pod that does not answer is named, and the others are asked", async () => {
+test("a pod that does not respond is named, and the others still get the request", async () => {
   const { place } = pod("web-0", ["one"]);
   const gone: SidecarEndpoint = {
     name: "web-1",

@@ -43,7 +43,7 @@ function places(
 }
 
 describe("explain", () => {
-  test("tells each reason on a line, with names in the place of ids", async () => {
+  test("prints each reason on its own line, with names instead of ids", async () => {
     const answer = await explainItem(places({ a: explained, b: gone }), "t-1");
     expect(answer).toMatchObject({ good: true, body: { state: "ready", reasons } });
     expect(answer.text).toBe(
@@ -69,7 +69,7 @@ describe("explain", () => {
     expect(body).toMatchObject({ pod: "b", attempts: [{ worker: "a", ...error }] });
   });
 
-  test("still explains without the right to exec, and says what is missing", async () => {
+  test("works without permission to exec, and reports what is missing", async () => {
     const forbidden = (): never => {
       throw new ClusterError("FORBIDDEN", { text: "you lack pods/exec", remedy: "Ask for it." });
     };
@@ -79,13 +79,13 @@ describe("explain", () => {
     });
   });
 
-  test("does not call an item lost while one sidecar expects it", async () => {
+  test("does not report an item as lost while one sidecar expects its queue to return", async () => {
     const [lost, away] = [problem(410, "QUEUE_LOST"), problem(503, "QUEUE_AWAY")];
     const { body } = await explainItem(places({ a: lost, b: away, c: lost }), "t-1");
     expect(body).toMatchObject({ code: "QUEUE_AWAY" });
   });
 
-  test("looks past any number of pods without the Demand", async () => {
+  test("skips any number of pods that do not have the Demand", async () => {
     const unknown = problem(404, "UNKNOWN_DEMAND");
     const workers = Object.fromEntries(Array.from({ length: 30 }, (_, at) => [`w${at}`, unknown]));
     const { body } = await explainItem(
@@ -97,7 +97,7 @@ describe("explain", () => {
     await expect(silent).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
   });
 
-  test("asks who gave the ticket first, then others", async () => {
+  test("queries the ticket's issuer first, then the other sidecars", async () => {
     const asked: string[] = [];
     const lost = problem(410, "QUEUE_LOST");
     const ticket = Buffer.from("uid-b").toString("base64url");
@@ -106,14 +106,14 @@ describe("explain", () => {
     expect(asked).toEqual(["b", "a", "c"]);
   });
 
-  test("asks the next when one does not answer, and prefers who is configured", async () => {
+  test("tries the next sidecar if one does not respond or is not configured", async () => {
     const asked: string[] = [];
     const of = places({ a: gone, b: problem(503, "NOT_CONFIGURED"), c: explained }, asked);
     expect((await explainItem(of, "t-1")).good).toBe(true);
     expect(asked).toEqual(["a", "b", "c"]);
   });
 
-  test("says not configured yet when nobody is", async () => {
+  test("reports `not configured` if no sidecar is configured", async () => {
     const answer = await explainItem(places({ a: problem(503, "NOT_CONFIGURED") }), "t-1");
     expect(answer).toMatchObject({
       good: false,
@@ -121,12 +121,12 @@ describe("explain", () => {
     });
   });
 
-  test("is no good for an item that is lost, and says why", async () => {
+  test("fails for a lost item, and prints the reason", async () => {
     const answer = await explainItem(places({ a: problem(410, "QUEUE_LOST") }), "t-1");
     expect(answer).toMatchObject({ good: false, text: "QUEUE_LOST: It is QUEUE_LOST.\n" });
   });
 
-  test("refuses what is no ticket, and that there is nobody to ask", async () => {
+  test("refuses a malformed ticket, and fails if no sidecar responds", async () => {
     await expect(explainItem([], "t/../1")).rejects.toMatchObject({ code: "ARGUMENT_INVALID" });
     await expect(explainItem([], "t-1")).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
     await expect(explainItem(places({ a: gone }), "t-1")).rejects.toMatchObject({
@@ -135,7 +135,7 @@ describe("explain", () => {
     });
   });
 
-  test("refuses what the sidecar finds no ticket, with its words", async () => {
+  test("refuses a ticket that the sidecar rejects, and quotes the sidecar's message", async () => {
     const unknown = explainItem(places({ a: problem(404, "UNKNOWN_TICKET") }), "t-1");
     await expect(unknown).rejects.toMatchObject({
       code: "INPUT_REFUSED",
@@ -143,7 +143,7 @@ describe("explain", () => {
     });
   });
 
-  test("refuses an answer of something else that listens there", async () => {
+  test("refuses a response that is not from a sidecar", async () => {
     const of = places({ a: { ok: true, status: 200, body: "<html>" } });
     await expect(explainItem(of, "t-1")).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
   });

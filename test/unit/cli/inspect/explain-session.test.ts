@@ -21,7 +21,7 @@ const unknownTier: OpsResult = {
   body: { status: 404, code: "UNKNOWN_TIER", title: "t", detail: "There is none." },
 };
 
-test("each pod that has the tier says what it knows, and those without it say nothing", async () => {
+test("each pod that has the tier explains the session, and other pods are omitted", async () => {
   const places = [
     pod("web-0", told(true, "It is here.")),
     pod("web-1", told(false, "There is none.")),

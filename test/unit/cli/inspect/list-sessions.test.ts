@@ -34,7 +34,7 @@ function places(answers: Readonly<Record<string, readonly OpsResult[]>>): Sideca
 const unknown: OpsResult = { ok: true, status: 404, body: { code: "UNKNOWN_TIER", detail: "No." } };
 const gone: OpsResult = { ok: false, reason: "the pod is gone" };
 
-test("shared sessions are told by the first pod that has the tier, page after page", async () => {
+test("shared sessions are listed by the first pod that has the tier, page by page", async () => {
   const all = places({
     worker: [unknown],
     "web-0": [page("one", "every pod", "one"), page("two", "every pod")],
@@ -46,7 +46,7 @@ test("shared sessions are told by the first pod that has the tier, page after pa
   expect(good).toBe(true);
 });
 
-test("of tiers that are not shared each pod tells its own, and who cannot is named", async () => {
+test("each pod lists its own sessions if the tier is not shared, and failed pods are named", async () => {
   const all = places({ "web-0": [page("one", "this pod only")], "web-1": [gone] });
   const { text, good, body } = await listSessions(all, request);
   expect(text).toContain("ends in 2h, at web-0\nweb-1: the pod is gone\n");
@@ -57,6 +57,6 @@ test("of tiers that are not shared each pod tells its own, and who cannot is nam
 test.each([
   ["no pod has the tier", { a: [unknown] }, "UNKNOWN_TIER"],
   ["no pod answers", { a: [unknown], b: [gone] }, "NOTHING_ANSWERS"],
-])("it is refused when %s", async (_what, answers, code) => {
+])("listing sessions fails when %s", async (_what, answers, code) => {
   await expect(listSessions(places(answers), request)).rejects.toMatchObject({ code });
 });

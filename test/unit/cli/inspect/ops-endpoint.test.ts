@@ -59,8 +59,8 @@ async function rig() {
   return { state, proxy, endpoint };
 }
 
-describe("connections", () => {
-  test("one serves many requests, and is closed with the endpoint", async () => {
+describe("a connection to a sidecar", () => {
+  test("serves many requests, and is closed with the endpoint", async () => {
     const { state, proxy, endpoint } = await rig();
     for (let count = 0; count < 30; count++)
       expect(await endpoint.request(get)).toMatchObject(good);
@@ -70,7 +70,7 @@ describe("connections", () => {
   });
 
   test.each(["cut", "end", "strand"] as const)(
-    "a kept one that is lost (%s) does not make the sidecar look silent",
+    "that is lost while idle (%s) does not fail the next request",
     async (fault) => {
       const { proxy, endpoint } = await rig();
       for (const call of [post, get]) {
@@ -81,7 +81,7 @@ describe("connections", () => {
     },
   );
 
-  test("a POST whose response is lost is not repeated", async () => {
+  test("does not repeat a POST whose response is lost", async () => {
     const { state, endpoint } = await rig();
     await endpoint.request(get);
     state.onRequest = ({ socket }) => socket.destroy();
@@ -89,7 +89,7 @@ describe("connections", () => {
     expect(state.served).toEqual(["GET", "POST"]);
   });
 
-  test("a frozen sidecar is given up after the timeout, on a kept one too", async () => {
+  test("times out if the sidecar freezes, also when it is reused", async () => {
     const { proxy, endpoint } = await rig();
     await endpoint.request(get);
     proxy.freeze();
@@ -118,7 +118,7 @@ describe("the token", () => {
     expect([state.issued, state.served.length]).toEqual([2, 3]);
   });
 
-  test("is asked for again 5 s after a failure, and no sooner", async () => {
+  test("is requested again 5 s after a failure, and no sooner", async () => {
     const { state, endpoint } = await rig();
     const { issue } = state;
     state.issue = async () => ({ ok: false, reason: "the socket is missing" });

@@ -32,7 +32,7 @@ const elsewhere: OpsResult = {
 };
 
 describe("redrive", () => {
-  test("goes on from queue to queue with what remains of the limit", async () => {
+  test("continues from queue to queue with the remaining limit", async () => {
     const calls: OpsRequest[] = [];
     const of = [
       place("web-0", answered(60, 0), calls),
@@ -52,20 +52,20 @@ describe("redrive", () => {
     );
   });
 
-  test("says that the queue is full, which is bad when nothing was redriven", async () => {
+  test("reports a full queue, and fails if nothing was redriven", async () => {
     const full = await redriveItems([place("web-0", answered(0, 5))], request);
     expect(full).toMatchObject({ good: false, text: expect.stringContaining("The queue is full") });
     const partly = await redriveItems([place("web-0", answered(3, 5))], request);
     expect(partly).toMatchObject({ good: true, text: expect.stringContaining("is full") });
   });
 
-  test("of none that are dead is good, and so is counting them", async () => {
+  test("succeeds if there are no dead items, and if it only counts them", async () => {
     expect((await redriveItems([place("a", answered(0, 0))], request)).good).toBe(true);
     const counted = await redriveItems([place("a", answered(0, 9))], { ...request, limit: 0 });
     expect(counted).toMatchObject({ good: true, body: { left: 9 } });
   });
 
-  test("names each queue that could not be asked", async () => {
+  test("names each queue whose request failed", async () => {
     const draining = { code: "DRAINING", detail: "The Demand thumbs is ending." };
     const of = [
       place("web-0", answered(1, 0)),
@@ -85,17 +85,17 @@ describe("redrive", () => {
       [place("a", { ok: true, status: 400, body: { code: "INVALID_ARGUMENT", detail: "No." } })],
       "INPUT_REFUSED",
     ],
-  ])("is refused when no queue was asked: %#", async (of, code) => {
+  ])("fails if no queue accepts the request: %#", async (of, code) => {
     await expect(redriveItems(of, request)).rejects.toMatchObject({ code });
   });
 
-  test("is refused for a ticket instead of a Demand", async () => {
+  test("refuses a ticket in place of a Demand", async () => {
     const asked = redriveItems([place("a", silent)], { ...request, demand: "ChNwcm9k" });
     await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });
 });
 
-test("more than 1,000 items take several calls, and none that dies again goes twice", async () => {
+test("splits more than 1,000 items into several calls, and redrives no item twice", async () => {
   const dead = Array.from({ length: 2_300 }, (_, id) => id);
   const redriven: number[] = [];
   const diesAtOnce: SidecarEndpoint = {

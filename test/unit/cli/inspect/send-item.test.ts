@@ -37,7 +37,7 @@ const accepted: OpsResult = { ok: true, status: 202, body: { ticket: "t-1", stat
 const silent: OpsResult = { ok: false, reason: "nobody there" };
 
 describe("send", () => {
-  test("adds the item where the demand is held", async () => {
+  test("adds the item at a sidecar that has the Demand", async () => {
     const calls: OpsRequest[] = [];
     const of = [
       place("a", silent, silent),
@@ -60,7 +60,7 @@ describe("send", () => {
     [{ resultProtobuf: "" }, true],
     [{ error: { code: "BAD" } }, false],
     [{ system: { code: "CANCELLED" } }, false],
-  ])("waited for, an outcome %j is good: %s", async (outcome, good) => {
+  ])("waits for the outcome %j and reports success: %s", async (outcome, good) => {
     const calls: OpsRequest[] = [];
     const done: OpsResult = { ok: true, status: 200, body: { outcome } };
     const of = [place("a", demands("thumbs"), done, calls)];
@@ -68,7 +68,7 @@ describe("send", () => {
     expect(calls.at(-1)).toMatchObject({ headers: { prefer: "wait=5" }, timeoutMs: 15_000 });
   });
 
-  test("a refusal of the sidecar is handed on, and no good", async () => {
+  test("passes on the sidecar's refusal, and fails", async () => {
     const full: OpsResult = { ok: true, status: 429, body: { code: "QUEUE_FULL" } };
     const answer = await sendItem([place("a", demands("thumbs"), full)], request);
     expect(answer).toMatchObject({ status: 429, good: false });
@@ -78,7 +78,7 @@ describe("send", () => {
     [{ code: "INVALID_PAYLOAD" }, /INVALID_PAYLOAD\. Field x: /],
     [{ code: "PAYLOAD_TOO_LARGE", bound: 16, value: 17 }, /TOO_LARGE: 17 .* 16\. Field x: /],
     [{ code: "PAYLOAD_TOO_LARGE", bound: 16 }, /TOO_LARGE: .* 16\. Field x: /],
-  ])("a message that the sidecar finds bad is refused with its facts: %j", async (facts, told) => {
+  ])("refuses a message that the sidecar rejects, with the details: %j", async (facts, told) => {
     const bad: OpsResult = {
       ok: true,
       status: 422,
@@ -90,7 +90,7 @@ describe("send", () => {
     });
   });
 
-  test("passes over a sidecar that the demand no longer selects", async () => {
+  test("skips a sidecar that the Demand no longer selects", async () => {
     const thumbs = { name: "thumbs", request: "a.Q", response: "a.R", ...numbers };
     const body = { demands: [{ ...thumbs, droppedInSeconds: 9 }] };
     const removed = place("a", { ok: true, status: 200, body }, silent);
@@ -98,7 +98,7 @@ describe("send", () => {
     expect((await sendItem(of, request)).good).toBe(true);
   });
 
-  test("an unknown demand is refused with those there are", async () => {
+  test("refuses an unknown Demand, and lists the known ones", async () => {
     const of = [place("a", demands("x"), silent), place("b", demands("y"), silent)];
     await expect(sendItem(of, request)).rejects.toMatchObject({
       code: "UNKNOWN_DEMAND",
@@ -106,7 +106,7 @@ describe("send", () => {
     });
   });
 
-  test("nobody who answers, or no answer to the add, is told apart from an unknown demand", async () => {
+  test("distinguishes a sidecar that does not respond from an unknown Demand", async () => {
     await expect(sendItem([place("a", silent, silent)], request)).rejects.toMatchObject({
       code: "NOTHING_ANSWERS",
       message: withFacts("sidecar of a", "nobody there"),
@@ -116,7 +116,7 @@ describe("send", () => {
     });
   });
 
-  test("JSON that is none is refused before anybody is asked", async () => {
+  test("refuses invalid JSON before it sends a request", async () => {
     await expect(sendItem([], { ...request, json: "{bad" })).rejects.toMatchObject({
       code: "ARGUMENT_INVALID",
     });

@@ -11,7 +11,7 @@ function place(answer: OpsResult) {
   return { asked, request };
 }
 
-test("a sidecar is asked for its version", async () => {
+test("a sidecar's version is read from /v1/version", async () => {
   const sidecar = place({ ok: true, status: 200, body: { version: "1.2.3" } });
   expect(await fetchVersion(sidecar)).toEqual({ ok: true, version: "1.2.3" });
   expect(sidecar.asked).toEqual(["GET /v1/version"]);
@@ -22,14 +22,14 @@ test.each([
   [200, { version: "" }],
   [200, { version: "x".repeat(65) }],
   [200, "hello"],
-])("one that answers %j %j does not tell it", async (status, body) => {
+])("the response %j %j leaves the version unknown", async (status, body) => {
   expect(await fetchVersion(place({ ok: true, status, body }))).toEqual({
     ok: true,
     version: undefined,
   });
 });
 
-test("that it does not answer is passed on", async () => {
+test("a timeout is returned to the caller", async () => {
   const silence = { ok: false, reason: "no response within 5000 ms" } as const;
   expect(await fetchVersion(place(silence))).toEqual(silence);
 });

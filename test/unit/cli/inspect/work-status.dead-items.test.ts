@@ -9,7 +9,7 @@ function told(name: string, ticket: string): string | undefined {
   return deadProblems(name, [queue as ReportedDemand], "-n shop")[0]?.text;
 }
 
-test("commands for the ticket and the demand", () => {
+test("the problem of dead items suggests explain and redrive commands", () => {
   expect(told("thumbs", "CgYIARIB_-A")).toMatch(
     facts("spillway explain -n shop CgYIARIB_-A", "spillway redrive -n shop thumbs"),
   );
@@ -20,8 +20,11 @@ test.each([
   ["thumbs", "a\ntouch /tmp/PWNED"],
   ["thumbs", "--folder=x"],
   ["x; touch /tmp/PWNED #", "CgYIARIB"],
-])("no command holds what a sidecar made up: %s, %s", (name, ticket) => {
-  expect(told(name, ticket)).toMatch(facts("1 item", name, "dead", "INVALID"));
-  expect(told(name, ticket)).not.toMatch(/spillway|explain|redrive/);
-  expect(told(name, ticket)).not.toContain(ticket);
-});
+])(
+  "no command is suggested for an unsafe name or ticket from a sidecar: %s, %s",
+  (name, ticket) => {
+    expect(told(name, ticket)).toMatch(facts("1 item", name, "dead", "INVALID"));
+    expect(told(name, ticket)).not.toMatch(/spillway|explain|redrive/);
+    expect(told(name, ticket)).not.toContain(ticket);
+  },
+);

@@ -33,7 +33,7 @@ function leave(parent: string, { folder = gone, up = dead, prefix, named }: Left
   return path;
 }
 
-test("a state folder whose folder and `up` are gone is removed", async () => {
+test("a state folder is removed if its project folder and its `up` process are gone", async () => {
   const parent = temporaryFolder();
   const paths = [leave(parent), leave(parent, { prefix: `spillway-${process.getuid?.() ?? 0}` })];
   expect([...(await removeAbandoned(parent))].sort()).toEqual(paths.sort());
@@ -77,6 +77,6 @@ test.each<[string, (parent: string) => string]>([
   expect(existsSync(path)).toBe(true);
 });
 
-test("a parent that is not there holds none", async () => {
+test("nothing is removed if the parent folder does not exist", async () => {
   expect(await removeAbandoned("/nowhere/at/all")).toEqual([]);
 });

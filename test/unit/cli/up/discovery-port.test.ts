@@ -18,19 +18,19 @@ async function hold(random: number) {
   return held.port;
 }
 
-test("a port that is held can be shared, and nobody can take it alone", async () => {
+test("a reserved discovery port can be shared, but not bound exclusively", async () => {
   const port = await hold(0.5);
   expect(await hold(0.5)).toBe(port);
   await expect(takeAlone(port)).rejects.toThrow("EADDRINUSE");
 });
 
-test("somebody who has all ports of the range does not matter", async () => {
+test("a port of the fallback range that another process has bound is avoided", async () => {
   await takeAlone(7_077).catch(() => undefined);
   await takeAlone(27_500);
   expect(await hold(0.75)).not.toBe(27_500);
 });
 
-test("another one is taken where somebody has the usual one alone", async () => {
+test("another port is used if the default one is bound exclusively", async () => {
   // Other tests may hold the usual one: then it cannot be taken alone, and there is nothing to see.
   const isTaken = await takeAlone(7_077).then(
     () => true,

@@ -10,11 +10,11 @@ test.each([
   ["--x--", "x"],
   ["äöü", "folder"],
   [`${"a".repeat(62)}-b`, "a".repeat(62)],
-])("the folder %j is the namespace %s", (name, expected) => {
+])("the folder name %j becomes the namespace %s", (name, expected) => {
   expect(dnsLabel(name)).toBe(expected);
 });
 
-test("a link to a folder is that folder", () => {
+test("a symlink to a folder gets the same identity as the folder", () => {
   const folder = temporaryFolder();
   mkdirSync(join(folder, "real"));
   symlinkSync(join(folder, "real"), join(folder, "link"));
@@ -22,7 +22,7 @@ test("a link to a folder is that folder", () => {
   expect({ ...link, shown: "" }).toEqual({ ...real, shown: "" });
 });
 
-test("two folders of one name are two clusters", () => {
+test("two folders with the same name get different cluster ids", () => {
   const [left, right] = [temporaryFolder(), temporaryFolder()].map((it) => {
     mkdirSync(join(it, "shop"));
     return nameFolder(join(it, "shop"));
@@ -31,7 +31,7 @@ test("two folders of one name are two clusters", () => {
   expect(left?.clusterId).not.toBe(right?.clusterId);
 });
 
-test("a file is not a folder", () => {
+test("a file is refused in place of a folder", () => {
   const file = join(temporaryFolder(), "apps.yaml");
   writeFileSync(file, "");
   expect(() => nameFolder(file)).toThrow("is not a folder");

@@ -61,7 +61,7 @@ function demand(over: object = {}): object {
   };
 }
 
-test("queues of one demand are summed, its oldest item and slowest link are the worst", () => {
+test("the queues of a Demand are summed, with the oldest item and the slowest round trip", () => {
   const counts = { ready: 1, leased: 2, delayed: 3, done: 4, dead: 0 };
   const providers = (rttMs: number) => [{ id: "p", rttMs, leased: 1, credit: 2 }];
   const status = folderStatus(record, [
@@ -86,7 +86,7 @@ test("queues of one demand are summed, its oldest item and slowest link are the 
   expect(status.problems).toEqual([]);
 });
 
-test("a capability names the demands it has joined, not those it asks", () => {
+test("a Capability lists the Demands that it has joined, not those it is still joining", () => {
   const links = [
     { demand: "thumbs", node: "a", state: "joined" },
     { demand: "other", node: "a", state: "asking" },
@@ -110,7 +110,7 @@ const table = {
   recentEvictions: 0,
 };
 
-test("a tier without relief that several programs use is told of, as in a cluster", () => {
+test("a tier without relief that several programs use is reported as not shared", () => {
   const one = { tiers: [{ ...table, hits: { front: 5 } }] };
   const alone = folderStatus(record, [observed("a", one)]);
   expect(formatStatus(folderSections(alone))).toContain("no problems");
@@ -120,7 +120,7 @@ test("a tier without relief that several programs use is told of, as in a cluste
   });
 });
 
-test("tables of one tier are summed, and those that do not serve are no fronts", () => {
+test("the tables of a tier are summed, and those that do not serve do not count as fronts", () => {
   const status = folderStatus(record, [
     observed("a", { tiers: [{ ...table, hits: { front: 5 } }] }),
     observed("b", { tiers: [{ ...table, hits: { front: 1 } }] }),
@@ -328,11 +328,11 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   ],
 ];
 
-test.each(problems)("problem: %s", (_name, programs, expected) => {
+test.each(problems)("status reports the problem: %s", (_name, programs, expected) => {
   expect(folderStatus(record, programs).problems).toEqual(expected);
 });
 
-test("a warning of the start is a problem, and so is a change that is not in effect", () => {
+test("startup warnings and changes that were not applied are reported as problems", () => {
   const told = { ...record, warnings: ["x selects nothing"], notInEffect: ["y is refused."] };
   expect(folderStatus(told, [])).toMatchObject({
     problems: ["x selects nothing.", "y is refused."],
@@ -340,7 +340,7 @@ test("a warning of the start is a problem, and so is a change that is not in eff
   });
 });
 
-test("a table that programs share has copies, and one that makes room signs nobody out", () => {
+test("a shared table shows its entries as copies, and its evictions are not a problem", () => {
   const shared = { ...table, sharedTable: "/dev/shm/carts", recentEvictions: 7 };
   const status = folderStatus(record, [
     observed("a", { tiers: [{ ...shared, hits: { front: 5 } }] }),
@@ -349,7 +349,7 @@ test("a table that programs share has copies, and one that makes room signs nobo
   expect(formatStatus(folderSections(status))).toContain("carts  3 of 10 copies  5 hit");
 });
 
-test("what a person reads", () => {
+test("the text output shows each section and the problems", () => {
   const status = folderStatus(record, [
     observed("web", { demands: [demand({ providers: [] })] }),
     observed(
@@ -391,7 +391,7 @@ test("a demand shows the progress of the item that runs longest, over all of its
   expect(rowOf(queue(900, 150))).toContain("progress 2 min ago");
 });
 
-test("a program that is finished is a problem only when it failed", () => {
+test("a finished program is a problem only if it failed", () => {
   const ended = (lastEnd: string): ObservedProgram => {
     const one = observed("batch", {}, { programAlive: false });
     return { ...one, recorded: { ...one.recorded, isFinished: true, lastEnd } };
@@ -404,7 +404,7 @@ test("a program that is finished is a problem only when it failed", () => {
   ]);
 });
 
-test("a worker that has ended is no provider, and its end is the problem", () => {
+test("a worker that has exited does not count as a provider, and is reported as a problem", () => {
   const worker = observed("worker", {
     capabilities: [{ ...capability, notDelivering: "the application does not pull" }],
   });
@@ -420,7 +420,7 @@ test("a worker that has ended is no provider, and its end is the problem", () =>
   ]);
 });
 
-test("more providers than desired are not shown as a share of them", () => {
+test("more providers than desired are shown as `2 providers, 1 desired`, not `2 of 1`", () => {
   const providers = ["p", "q"].map((id) => ({ id, leased: 0, credit: 1 }));
   const textOf = (desiredProviders: number): string => {
     const web = observed("web", { demands: [demand({ providers, desiredProviders })] });
@@ -442,7 +442,7 @@ function replicated(...views: [replication: object, more?: object][]) {
 const pair = { term: 2, primary: "a-0.abc", backup: "b-0.abc" };
 const served = { counts: { ...none, ready: 7 }, providers: [{ id: "p", leased: 0, credit: 1 }] };
 
-test("a replicated queue has the numbers of its primary, and forwarders are no problem", () => {
+test("a replicated queue shows its primary's numbers, and forwarders are not a problem", () => {
   const limited = { items: 5, by: ["rateLimit.demand"] };
   const times = { added: 3, skipped: 1, next: "2027-01-02T00:00:00.000Z" };
   const schedules = [{ name: "nightly", cron: "@daily", timeZone: "UTC", ...times }];
@@ -469,7 +469,7 @@ test.each([
   ["QUEUE_STALLED", "stands still", { ...pair, role: "primary", isStalled: true }],
   ["NO_PRIMARY", "has no primary, so adds wait", { role: "forwarder" }],
   ["NO_PRIMARY", "x does not report as one", { ...pair, role: "backup", primary: "x" }],
-])("a replicated queue without its pair is a problem: %s, %s", (code, words, view) => {
+])("a replicated queue without a primary or backup is a problem: %s, %s", (code, words, view) => {
   const { problemCodes, problems, text } = replicated([view, served]);
   expect(problemCodes).toEqual([code]);
   expect(problems[0]).toContain(words);

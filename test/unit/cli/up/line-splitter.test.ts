@@ -23,11 +23,11 @@ test.each([
   ["an empty line", "a\n\nb\n", ["a", "", "b"]],
   ["ends of Windows", "a\r\nb\r\n", ["a", "b"]],
   ["nothing", "", []],
-])("%s", (_name, text, lines) => {
+])("the splitter handles %s", (_name, text, lines) => {
   expect(split(text)).toEqual(lines);
 });
 
-test("how the chunks fall makes no difference, also inside a character", () => {
+test("chunk boundaries do not change the lines, even inside a character", () => {
   const text = fc.array(fc.constantFrom("a", "ä", "😀", "\n", " "), { maxLength: 40 });
   fc.assert(
     fc.property(text, fc.array(fc.nat(160), { maxLength: 8 }), (parts, cuts) => {
@@ -36,7 +36,7 @@ test("how the chunks fall makes no difference, also inside a character", () => {
   );
 });
 
-test("a line without end is cut, and never held", () => {
+test("a line above the length limit is split, not buffered", () => {
   const long = "x".repeat(maxLineLength * 2 + 5);
   const cut = split(long, [10, maxLineLength + 7]);
   expect(cut.map((line) => line.length)).toEqual([maxLineLength, maxLineLength, 5]);

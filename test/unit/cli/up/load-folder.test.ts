@@ -25,7 +25,7 @@ async function refusalOf(content: FolderContent): Promise<[string, string]> {
   throw new Error("the folder was accepted");
 }
 
-test("a right folder is read whole", async () => {
+test("a valid folder is loaded completely", async () => {
   const folder = writeFolder(temporaryFolder());
   const loaded = await loadFolder(folder, environment);
   expect(loaded.apps.map(({ app }) => app.name)).toEqual(["web", "worker"]);
@@ -103,7 +103,7 @@ test("a contract that carries its descriptor set needs no .proto file", async ()
   expect(loaded.configMaps).toEqual([]);
 });
 
-test("what package managers and other tools put there is left alone", async () => {
+test("files of package managers and other tools are ignored", async () => {
   const folder = writeFolder(temporaryFolder(), {
     files: {
       "node_modules/x/broken.proto": "this is no proto",
@@ -115,7 +115,7 @@ test("what package managers and other tools put there is left alone", async () =
   expect(notes).toEqual([withFacts(`${folder}/deployment.yaml:1`, "ignores", "Deployment")]);
 });
 
-describe("a folder as projects have it is accepted", () => {
+describe("a realistic project folder is accepted", () => {
   const head = 'syntax = "proto3"; package images.v1;';
   const size = `${head} message Size { uint32 width = 1; }`;
   const importing = (name: string): string =>
@@ -145,7 +145,7 @@ describe("a folder as projects have it is accepted", () => {
     expect(await messagesIn(files)).toEqual(all);
   });
 
-  test("with imports from a second root, which is behind a link", async () => {
+  test("with imports from a second root behind a symlink", async () => {
     const shared = writeFolder(temporaryFolder(), { proto: "", files: { "a/size.proto": size } });
     const link = (folder: string): void => {
       symlinkSync(shared, join(folder, "third_party"));
@@ -154,7 +154,7 @@ describe("a folder as projects have it is accepted", () => {
     expect(await messagesIn({ "api/x.proto": importing("a/size.proto") }, link)).toEqual(all);
   });
 
-  test("with a buf.yaml in a subfolder, which decides", async () => {
+  test("with a buf.yaml in a subfolder, which defines the import roots", async () => {
     const files = {
       "api/buf.yaml": "version: v2\nmodules: [{ path: own }, { path: shared/deep }]\n",
       "api/own/images.proto": importing("size.proto"),
@@ -204,7 +204,7 @@ describe("a folder as projects have it is accepted", () => {
   });
 });
 
-test("a selector that matches no program is worth a warning", async () => {
+test("a selector that matches no program gives a warning", async () => {
   const demand = demandManifest((it) => (it.spec.selector.matchLabels.app = "shop"));
   const folder = writeFolder(temporaryFolder(), { demand });
   expect((await loadFolder(folder, environment)).warnings).toEqual([
@@ -212,7 +212,7 @@ test("a selector that matches no program is worth a warning", async () => {
   ]);
 });
 
-test("so is a SessionTier whose front matches none", async () => {
+test("a SessionTier whose front selector matches no program gives a warning", async () => {
   const tier = tierManifest((it) => (it.spec.front.selector.matchLabels.app = "shop"));
   const folder = writeFolder(temporaryFolder(), { files: { "tier.yaml": JSON.stringify(tier) } });
   const { tiers, warnings } = await loadFolder(folder, environment);
@@ -357,7 +357,7 @@ describe("refusals name file, line, column, field and what is wrong", () => {
   });
 });
 
-test("more than one fault: each has its line", async () => {
+test("each of several errors gets its own line", async () => {
   const demand = demandManifest((it) => Object.assign(it.spec, { maxProviders: 0, paused: 1 }));
   const [, message] = await refusalOf({ demand });
   const [first, second, ...others] = (message ?? "").split("\n");
@@ -366,7 +366,7 @@ test("more than one fault: each has its line", async () => {
   expect(others).toEqual([]);
 });
 
-test("ten faults are told, those after them are counted", async () => {
+test("ten errors are listed, and the rest are counted", async () => {
   const faults = Object.fromEntries(Array.from({ length: 12 }, (_, at) => [`unknown${at}`, 1]));
   const demand = demandManifest((it) => Object.assign(it.spec, faults));
   const [, message] = await refusalOf({ demand });
@@ -375,7 +375,7 @@ test("ten faults are told, those after them are counted", async () => {
   expect(lines[10]).toMatch(facts("2 more"));
 });
 
-test("a folder without apps.yaml says what to write", async () => {
+test("a missing apps.yaml is reported with the remedy", async () => {
   const folder = writeFolder(temporaryFolder());
   rmSync(join(folder, "apps.yaml"));
   await expect(loadFolder(folder, environment)).rejects.toThrow(
@@ -383,13 +383,13 @@ test("a folder without apps.yaml says what to write", async () => {
   );
 });
 
-test("a folder that is not there is refused by its name", async () => {
+test("a missing folder is reported by name", async () => {
   await expect(loadFolder("/nowhere/at/all", environment)).rejects.toThrow(
     /^\/nowhere\/at\/all does not exist\./,
   );
 });
 
-test("a contract that needs protos in a folder without one says so", async () => {
+test("a contract that needs .proto files is refused if the folder has none", async () => {
   const folder = writeFolder(temporaryFolder());
   rmSync(join(folder, "images.proto"));
   mkdirSync(join(folder, "empty"));

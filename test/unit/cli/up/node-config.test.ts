@@ -86,7 +86,7 @@ function specsOf(config: NodeConfig): Json[] {
   return config.resources.map(({ spec }) => JSON.parse(spec));
 }
 
-test("the configuration of a demand's sidecar, whole", () => {
+test("the configuration of a producer's sidecar matches the snapshot", () => {
   const manifests = manifestsOf(demandManifest(), capabilityManifest());
   const config = configOf(manifests, placeOf("web", { app: "web" }));
   const yaml = nodeConfigYaml(config);
@@ -137,7 +137,7 @@ test("the configuration of a demand's sidecar, whole", () => {
   expect(parseNodeConfig(yaml)).toMatchObject({ ok: true });
 });
 
-test("a capability's sidecar has what its selector gives it, and no more", () => {
+test("a worker's sidecar gets only the resources that select it", () => {
   const manifests = manifestsOf(demandManifest(), capabilityManifest());
   const config = configOf(manifests, placeOf("worker", { app: "worker" }));
   expect(config.resources.map(({ kind, name }) => [kind, name])).toEqual([
@@ -152,7 +152,7 @@ test("a program that nothing selects gets a sidecar without work", () => {
   expect(parseNodeConfig(nodeConfigYaml(config))).toMatchObject({ ok: true });
 });
 
-test("the push port of a replica is its own", () => {
+test("each replica has its own push port", () => {
   const capability = capabilityManifest((it) => {
     it.spec.deliver = { port: 9000, path: "/work", readyPath: "/ready" };
   });
@@ -161,7 +161,7 @@ test("the push port of a replica is its own", () => {
   expect(spec.deliver).toEqual({ port: 9002, path: "/work", readyPath: "/ready" });
 });
 
-test("what the author wrote stands in the configuration, not the default", () => {
+test("explicit values of a manifest override the defaults in the configuration", () => {
   const written = {
     desiredProviders: 3,
     maxProviders: 5,
@@ -182,7 +182,7 @@ test("what the author wrote stands in the configuration, not the default", () =>
   ]);
 });
 
-test("a SessionTier reaches the programs that its front selects, with a folder in memory", () => {
+test("a SessionTier and a shared-memory folder go to the programs that its front selects", () => {
   const manifests = manifestsOf(tierManifest((it) => (it.spec.table = { entryCount: 500 })));
   const web = configOf(manifests, placeOf("web", { app: "web" }));
   expect(web.resources).toMatchObject([{ kind: "SessionTier", name: "carts" }]);

@@ -7,7 +7,7 @@ function recorded(form: "text" | "json", colour = false): { output: Output; line
   return { lines, output: createOutput({ form, colour, write, nowEpochMs: () => 0 }) };
 }
 
-test("a line stands behind the name of its program, all names in one column", () => {
+test("each line is prefixed with its program's name, in an aligned column", () => {
   const { output, lines } = recorded("text");
   output.names(["web-0", "web-0.sidecar", "long-worker-0"]);
   output.line({ name: "web-0", stream: "stdout" }, "hello");
@@ -15,7 +15,7 @@ test("a line stands behind the name of its program, all names in one column", ()
   expect(lines).toEqual(["web-0         │ hello\n", "spillway      │ warn: careful\n"]);
 });
 
-test("a logger's record is told for people, its facts as they can be searched", () => {
+test("a JSON log record is printed as text, with its fields as key=value", () => {
   const { output, lines } = recorded("text");
   const record = {
     level: 40,
@@ -33,7 +33,7 @@ test("a logger's record is told for people, its facts as they can be searched", 
   ]);
 });
 
-test("text leaves out what a sidecar logs below a warning, and nothing of a program", () => {
+test("text output hides sidecar logs below warn, and nothing that a program logs", () => {
   const { output, lines } = recorded("text");
   const info = '{"level":"info","msg":"ready"}';
   output.line({ name: "web-0.sidecar", stream: "stdout" }, info);
@@ -43,11 +43,14 @@ test("text leaves out what a sidecar logs below a warning, and nothing of a prog
   expect(lines).toEqual(["web-0.sidecar │ no JSON\n", "web-0    │ info ready\n"]);
 });
 
-test.each(["{broken", "[1]", '{"no":"msg"}', '{"msg":3}'])("%s is shown as it is", (text) => {
-  const { output, lines } = recorded("text");
-  output.line({ name: "web-0", stream: "stderr" }, text);
-  expect(lines).toEqual([`web-0    │ ${text}\n`]);
-});
+test.each(["{broken", "[1]", '{"no":"msg"}', '{"msg":3}'])(
+  "the line %s is printed unchanged",
+  (text) => {
+    const { output, lines } = recorded("text");
+    output.line({ name: "web-0", stream: "stderr" }, text);
+    expect(lines).toEqual([`web-0    │ ${text}\n`]);
+  },
+);
 
 test("a program and its sidecar have one colour, the next program another", () => {
   const { output, lines } = recorded("text", true);
@@ -58,7 +61,7 @@ test("a program and its sidecar have one colour, the next program another", () =
   expect(colours[2]).not.toBe(colours[0]);
 });
 
-test("with json each line is one object, a record inside it stays one", () => {
+test("JSON output has one object for each line, and log records stay objects", () => {
   const { output, lines } = recorded("json");
   output.line({ name: "web-0", stream: "stderr" }, "oh\tno");
   output.line({ name: "web-0.sidecar", stream: "stdout" }, '{"msg":"ready"}');
@@ -71,7 +74,7 @@ test("with json each line is one object, a record inside it stays one", () => {
   ]);
 });
 
-test("the block tells addresses, sockets and the next command", () => {
+test("the ready message lists addresses, sockets and the next command", () => {
   const { output, lines } = recorded("text");
   output.ready({
     programs: [

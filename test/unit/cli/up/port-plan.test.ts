@@ -27,7 +27,7 @@ test("replicas beyond the first get the next free ports, never another program's
   ]);
 });
 
-test("a port that is used is refused at its line", async () => {
+test("a port that is in use is refused with its line in apps.yaml", async () => {
   await expect(planPorts(apps({ name: "web", port: 8080 }), allBut(8080))).rejects.toMatchObject({
     code: "PORT_IN_USE",
     problems: [
@@ -36,7 +36,7 @@ test("a port that is used is refused at its line", async () => {
   });
 });
 
-test("ports run out at 65535", async () => {
+test("a replica that would need a port above 65535 is refused", async () => {
   const list = apps({ name: "web", port: 65_535, replicas: 2 });
   await expect(planPorts(list, allBut())).rejects.toMatchObject({ code: "PORT_IN_USE" });
 });

@@ -4,14 +4,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { makePrivateFolder } from "../../../../cli/up/private-folder.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
-test("a new folder is its owner's alone, and is taken again", () => {
+test("a new folder is accessible only to its owner, and can be reused", () => {
   const path = join(temporaryFolder(), "state");
   makePrivateFolder(path);
   makePrivateFolder(path);
   expect(statSync(path).mode & 0o777).toBe(0o700);
 });
 
-test("a link, a file and an open folder are refused", () => {
+test("a symlink, a file and a folder that others can open are refused", () => {
   const base = temporaryFolder();
   mkdirSync(join(base, "open"), { mode: 0o755 });
   symlinkSync(base, join(base, "link"));
@@ -26,7 +26,7 @@ test("a link, a file and an open folder are refused", () => {
   expect(() => makePrivateFolder(join(base, "absent/state"))).toThrow("ENOENT");
 });
 
-test("a folder of another user is refused, though nobody else may enter it", () => {
+test("another user's folder is refused, even if it is private", () => {
   const path = join(temporaryFolder(), "state");
   makePrivateFolder(path);
   const uid = process.getuid?.() ?? 0;

@@ -9,7 +9,7 @@ function lastOf(text: string): string | undefined {
     .findLast((line) => line !== undefined);
 }
 
-test("of a crash of Node, the error is kept, not its stack or Node's version", () => {
+test("a Node crash is summarized by its error, not by its stack or Node's version", () => {
   const crash = [
     ...["file:///w/web.ts:1", 'throw new Error("no such table");', "      ^", ""],
     ...["Error: no such table", "    at file:///w/web.ts:1:7 {", "  code: 'X'", "}", ""],
@@ -18,12 +18,12 @@ test("of a crash of Node, the error is kept, not its stack or Node's version", (
   expect(lastOf(crash)).toBe("Error: no such table");
 });
 
-test("of a crash of Python, its last line", () => {
+test("a Python crash is summarized by its last line", () => {
   const crash = 'Traceback (most recent call last):\n  File "a.py", line 1\nKeyError: 1\n';
   expect(lastOf(crash)).toBe("KeyError: 1");
 });
 
-test("colours are left out", () => {
+test("colour codes are stripped", () => {
   expect(informativeLine("\u001b[31mno table\u001b[0m")).toBe("no table");
 });
 

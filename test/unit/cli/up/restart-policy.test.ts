@@ -12,13 +12,13 @@ function delaysOf(livesMs: readonly number[]): number[] {
   return delays;
 }
 
-test("a process that ends at once waits 100 ms, doubling to 5 s and no longer", () => {
+test("the restart delay starts at 100 ms and doubles up to 5 s", () => {
   expect(delaysOf(Array.from({ length: 8 }, () => 5))).toEqual([
     ...[100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000],
   ]);
 });
 
-test("a life of 10 s starts the series afresh, a shorter one does not", () => {
+test("a run of 10 s resets the backoff, and a shorter one does not", () => {
   expect(delaysOf([5, 5, 5, 9_999, 10_000, 5])).toEqual([100, 200, 400, 800, 100, 200]);
 });
 
@@ -26,14 +26,11 @@ test.each([
   ["always", [true, true, true]],
   ["on-failure", [false, true, true]],
   ["never", [false, false, false]],
-] as const)(
-  "with restart %s it is started again after success, failure, a signal: %j",
-  (how, is) => {
-    expect([0, 3, null].map((exitCode) => shouldRestart(how, exitCode))).toEqual(is);
-  },
-);
+] as const)("the policy %s restarts after success, failure and a signal: %j", (how, is) => {
+  expect([0, 3, null].map((exitCode) => shouldRestart(how, exitCode))).toEqual(is);
+});
 
-test("a program ends again and again when it did so twice in the last five minutes", () => {
+test("a program is crash-looping if it exited twice in the last five minutes", () => {
   const nowMs = 1_000_000;
   expect(isCrashLooping([nowMs - 299_000, nowMs - 10], nowMs)).toBe(true);
   expect(isCrashLooping([nowMs - 301_000, nowMs - 10], nowMs)).toBe(false);

@@ -18,7 +18,7 @@ function place(): { folder: string; bin: string } {
   return { folder, bin };
 }
 
-test("a name is looked up in PATH, a path from the folder", () => {
+test("a name is looked up in PATH, and a path is resolved from the folder", () => {
   const { folder, bin } = place();
   const at = { folder, searchPath: `/nowhere:${bin}` };
   expect(findExecutable("tool", at)).toBe(join(bin, "tool"));
@@ -26,7 +26,10 @@ test("a name is looked up in PATH, a path from the folder", () => {
   expect(findExecutable(join(bin, "tool"), at)).toBe(join(bin, "tool"));
 });
 
-test.each(["text", "folder", "absent", "./tool", "./bin/text"])("%s is no command", (command) => {
-  const { folder, bin } = place();
-  expect(findExecutable(command, { folder, searchPath: bin })).toBeUndefined();
-});
+test.each(["text", "folder", "absent", "./tool", "./bin/text"])(
+  "%s is not found as an executable",
+  (command) => {
+    const { folder, bin } = place();
+    expect(findExecutable(command, { folder, searchPath: bin })).toBeUndefined();
+  },
+);

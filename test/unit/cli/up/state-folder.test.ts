@@ -11,7 +11,7 @@ import {
 } from "../../../../cli/up/state-folder.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
-test("the user's runtime folder comes first, then a shared one with the user in its name", () => {
+test("the user's runtime folder is preferred to a temporary folder named after the uid", () => {
   const folder = nameFolder(temporaryFolder());
   const uid = process.getuid?.() ?? 0;
   const shared = `/tmp/spillway-${uid}-${folder.hash8}`;
@@ -23,7 +23,7 @@ test("the user's runtime folder comes first, then a shared one with the user in 
   ]);
 });
 
-test("tables of sessions lie in memory where there is a folder for it, whatever the state folder", () => {
+test("session tables go to the shared-memory folder if there is one, else to the state folder", () => {
   const folder = nameFolder(temporaryFolder());
   const uid = process.getuid?.() ?? 0;
   const roots = { temporaryFolder: "/tmp", memoryFolder: "/dev/shm" };
@@ -32,7 +32,7 @@ test("tables of sessions lie in memory where there is a folder for it, whatever 
   expect(memoryFolderOf(folder, "/run/x", { temporaryFolder: "/tmp" })).toBe("/run/x/memory");
 });
 
-test("a socket's path may have as many bytes as the system takes, and not one more", () => {
+test("a socket path may reach the system's length limit, but not exceed it", () => {
   const room = maxSocketPathBytes - "/web-0.sock".length;
   const folders = (length: number) => ({
     stateFolder: "/".padEnd(length, "x"),
@@ -44,7 +44,7 @@ test("a socket's path may have as many bytes as the system takes, and not one mo
   );
 });
 
-test("a file that is replaced keeps its readers whole, and strangers out", () => {
+test("a replaced file has the new content, and only its owner can read it", () => {
   const file = join(temporaryFolder(), "config.yaml");
   replaceFile(file, "one");
   replaceFile(file, "two");

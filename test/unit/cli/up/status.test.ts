@@ -48,7 +48,7 @@ test("a run is still found after a name was written into its apps.yaml", () => {
   expect(findRun(temporaryFolder(), roots)).toBeUndefined();
 });
 
-test("a process that keeps sessions, and still copies them from others, is told of", async () => {
+test("a relief process that is still catching up is reported as not ready", async () => {
   const reason = "SessionTier carts: this pod is still catching up with the others";
   const listening = async (answer: object, at?: string): Promise<Server> => {
     const server = createServer((_, response) => void response.end(JSON.stringify(answer)));
@@ -70,7 +70,7 @@ test("a process that keeps sessions, and still copies them from others, is told 
   });
 });
 
-test("a record that another user planted is not believed: nothing is sent to its sockets", () => {
+test("a run record that another user owns is ignored, so nothing is sent to its sockets", () => {
   const { folder, roots } = runOf((process.getuid?.() ?? 0) + 1);
   expect(findRun(folder, roots)).toBeUndefined();
   expect(() => folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx spillway" })).toThrow(
@@ -87,7 +87,7 @@ test.each<[string, (state: string) => void]>([
       symlinkSync(`${state}.real`, state);
     },
   ],
-])("a record in a folder %s is not believed", (_name, plant) => {
+])("a run record in a folder %s is ignored", (_name, plant) => {
   const { folder, roots, state } = runOf();
   plant(state);
   expect(findRun(folder, roots)).toBeUndefined();

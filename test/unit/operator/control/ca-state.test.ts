@@ -29,7 +29,7 @@ const promoted: CaState = {
   announcementSecret,
 };
 
-describe("what is due", () => {
+describe("the CA rotation plan", () => {
   test.each([
     ["nothing for eight months", alone, 239 * dayMs, "none"],
     ["then the next one", alone, 240 * dayMs, "prepare"],
@@ -42,18 +42,18 @@ describe("what is due", () => {
     expect(planRotation(state, policy, nowMs + afterMs).step).toBe(step);
   });
 
-  test("one rotation at a time: the next one waits while leaves of the previous one may live", () => {
+  test("delays the next rotation while leaves of the previous CA may be valid", () => {
     const both: CaState = { ...promoted, next: { ...next, sinceMs: nowMs - 30 * dayMs } };
     expect(planRotation(both, policy, nowMs).step).toBe("none");
     expect(planRotation(both, policy, nowMs + 25 * hourMs).step).toBe("drop");
   });
 
-  test("it says when to ask again", () => {
+  test("returns the time of the next step", () => {
     expect(planRotation(prepared, policy, nowMs).nextStepAtMs).toBe(nowMs + dayMs);
     expect(planRotation(promoted, policy, nowMs).nextStepAtMs).toBe(nowMs + 25 * hourMs);
   });
 
-  test("its times fit the lives of leaves and the absence of an operator", () => {
+  test("has periods that cover a leaf's lifetime and an operator outage", () => {
     const leafLifeMs = dayMs;
     const absenceMs = 16 * hourMs;
     expect(policy.overlapMs).toBeGreaterThan(absenceMs);
@@ -64,7 +64,7 @@ describe("what is due", () => {
   });
 });
 
-test("the bundle holds all that are trusted, the one that signs first", () => {
+test("the bundle contains all trusted CAs, the signing CA first", () => {
   expect(bundleOf(prepared)).toBe(current.certificatePem + next.certificatePem);
   expect(bundleOf(promoted)).toBe(next.certificatePem + current.certificatePem);
 });
@@ -73,7 +73,7 @@ test.each([
   ["alone", alone],
   ["prepared", prepared],
   ["promoted", promoted],
-])("what the Secret holds is read back as it was written: %s", (_, state) => {
+])("the CA state survives a round trip through the Secret: %s", (_, state) => {
   expect(decodeCaState(encodeCaState(state))).toEqual(state);
 });
 
@@ -87,7 +87,7 @@ test.each([
   ["next.since", "yesterday"],
   ["next.key", undefined],
   ["announcement.key", "c2hvcnQ="],
-])("a Secret whose %s is %s is refused by the key's name, without its value", (key, value) => {
+])("a Secret whose %s is %s is refused with the key's name, but not its value", (key, value) => {
   const data: Record<string, string> = encodeCaState(prepared);
   if (value === undefined) delete data[key];
   else data[key] = value;

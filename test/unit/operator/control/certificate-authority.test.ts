@@ -42,15 +42,15 @@ function isTrusted(leafPem: string, bundlePem: string): boolean {
   return pems.some((pem) => leaf.verify(new X509Certificate(pem).publicKey));
 }
 
-describe("opening", () => {
-  test("makes an authority once; every replica reads the same", async () => {
+describe("opening the CA", () => {
+  test("creates the CA once, and every replica reads the same one", async () => {
     const { open } = rig();
     const [first, second] = [await open(), await open()];
     expect(second.bundlePem).toBe(first.bundlePem);
     expect(second.trustOf("shop")).toEqual(first.trustOf("shop"));
   });
 
-  test("two that begin at once agree: the one that writes second reads the first one's", async () => {
+  test("on two replicas at once gives both the CA that was written first", async () => {
     const { open, secrets } = rig();
     let other: CertificateAuthority | undefined;
     secrets.beforeWrite = async () => {
@@ -61,13 +61,13 @@ describe("opening", () => {
     expect(mine.bundlePem).toBe(other?.bundlePem);
   });
 
-  test("gives up when others write again and again", async () => {
+  test("gives up after repeated write conflicts", async () => {
     const { open, secrets } = rig();
     secrets.write = async () => undefined;
     await expect(open()).rejects.toMatchObject({ code: "AUTHORITY_CONFLICT" });
   });
 
-  test("refuses a Secret that it can't read, rather than make another authority", async () => {
+  test("refuses an unreadable Secret instead of creating another CA", async () => {
     const { open, secrets } = rig();
     secrets.stored = { data: { "current.crt": "x" }, version: "1" };
     await expect(open()).rejects.toMatchObject({ code: "AUTHORITY_MALFORMED" });
@@ -75,7 +75,7 @@ describe("opening", () => {
   });
 });
 
-describe("issuing", () => {
+describe("issuing certificates", () => {
   test("a leaf names cluster, namespace and pod, carries the roles, lives 24 h, renews at 8 h", async () => {
     const { open, clock } = rig();
     const authority = await open();
@@ -91,14 +91,14 @@ describe("issuing", () => {
     expect(isTrusted(leaf.certificatePem, authority.bundlePem)).toBe(true);
   });
 
-  test("no leaf outlives its authority", async () => {
+  test("no leaf outlives its CA", async () => {
     const { open, clock } = rig();
     const authority = await open();
     clock.advance(990 * hourMs);
     expect(await leafOf(authority)).toMatchObject({ validForMs: 10 * hourMs });
   });
 
-  test("a listener's certificate is known by its name and is no node's", async () => {
+  test("a listener's certificate is valid for its host names, and has no node identity", async () => {
     const { open } = rig();
     const names = [controlServerName, "spillway-operator.spillway.svc"];
     const server = await (await open()).issueServer(names);
@@ -108,7 +108,7 @@ describe("issuing", () => {
     await expect(readLeaf(server.certificatePem)).rejects.toThrow(/SAN/);
   });
 
-  test("a namespace's announcement key is its own, 32 bytes, and stays", async () => {
+  test("each namespace has its own 32-byte announcement key, which survives a rotation", async () => {
     const { open } = rig();
     const authority = await open();
     const [shop, bank] = ["shop", "bank"].map((it) => authority.trustOf(it).announcementKey);
@@ -119,8 +119,8 @@ describe("issuing", () => {
   });
 });
 
-describe("a rotation", () => {
-  test("at every step each living leaf is trusted by each bundle that is still in use", async () => {
+describe("CA rotation", () => {
+  test("keeps every valid leaf trusted by every bundle in use, at each step", async () => {
     const { open, clock } = rig();
     const authority = await open();
     const steps: string[] = [];
@@ -144,7 +144,7 @@ describe("a rotation", () => {
     expect(steps).toEqual(["500: prepare", "520: promote", "548: drop"]);
   });
 
-  test("begun by hand takes the same steps; a second one waits", async () => {
+  test("takes the same steps when started manually, and a second one waits", async () => {
     const { open, clock } = rig();
     const authority = await open();
     const signer = authority.signerPem;
@@ -157,7 +157,7 @@ describe("a rotation", () => {
     expect(authority.bundlePem).toContain(signer);
   });
 
-  test("the leader's step reaches a replica that reads again", async () => {
+  test("by the leader reaches a replica when it reloads", async () => {
     const { open } = rig();
     const [leader, replica] = [await open(), await open()];
     await leader.rotate();
@@ -166,7 +166,7 @@ describe("a rotation", () => {
     expect(replica.bundlePem).toBe(leader.bundlePem);
   });
 
-  test("a step that another operator took first is not taken twice", async () => {
+  test("does not repeat a step that another operator took first", async () => {
     const { open } = rig();
     const [former, leader] = [await open(), await open()];
     await leader.rotate();
@@ -174,7 +174,7 @@ describe("a rotation", () => {
     expect(former.bundlePem).toBe(leader.bundlePem);
   });
 
-  test("another one that somebody wrote is taken over by the leader, and nothing trusts the old", async () => {
+  test("the leader adopts a CA that was written into the Secret, and stops trusting the old one", async () => {
     const { open, secrets } = rig();
     const leader = await open();
     const before = leader.bundlePem;
@@ -186,7 +186,7 @@ describe("a rotation", () => {
     expect(leader.bundlePem).not.toContain(before);
   });
 
-  test("a deleted Secret changes nothing for those who run", async () => {
+  test("a deleted Secret does not affect running operators", async () => {
     const { open, secrets } = rig();
     const authority = await open();
     const before = authority.bundlePem;
@@ -195,7 +195,7 @@ describe("a rotation", () => {
     expect(authority.bundlePem).toBe(before);
   });
 
-  test("a deleted Secret is written again by the leader, with the same authority", async () => {
+  test("the leader restores a deleted Secret with the same CA", async () => {
     const { open, secrets } = rig();
     const leader = await open();
     secrets.stored = undefined;

@@ -29,7 +29,7 @@ async function rig() {
   return { clock, authority: ca, listeners, listener };
 }
 
-test("a listener gets a certificate of its own names as it is added, and no others", async () => {
+test("a new listener gets a certificate for its own names only", async () => {
   const { listeners, listener } = await rig();
   const [web, control] = [listener("web.ns.svc"), listener("control")];
   await listeners.add(control);
@@ -39,7 +39,7 @@ test("a listener gets a certificate of its own names as it is added, and no othe
   expect(web.seen[0]?.checkHost("control")).toBeUndefined();
 });
 
-test("each is renewed at a third of the certificate's life, not before", async () => {
+test("certificates are renewed after a third of their lifetime, and no sooner", async () => {
   const { clock, listeners, listener } = await rig();
   const all = [listener("a"), listener("b")];
   for (const it of all) await listeners.add(it);
@@ -52,7 +52,7 @@ test("each is renewed at a third of the certificate's life, not before", async (
   expect(all.map(({ seen }) => seen.length)).toEqual([2, 2]);
 });
 
-test("each is renewed at once when another authority signs", async () => {
+test("certificates are renewed at once when the signing CA changes", async () => {
   const { clock, authority, listeners, listener } = await rig();
   const only = listener("a");
   await listeners.add(only);

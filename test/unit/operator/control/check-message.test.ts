@@ -132,7 +132,7 @@ const report: fc.Arbitrary<ReportInit> = fc
     multicast: { finding: MulticastFinding.SOME_HEARD, ...multicast },
   }));
 
-test("whatever numbers a sidecar reports, every status is decided and can be written", () => {
+test("every status is writable, whatever numbers a sidecar reports", () => {
   fc.assert(
     fc.property(report, (value) => {
       expectWritable(statusesOf(value, 1));
@@ -140,7 +140,7 @@ test("whatever numbers a sidecar reports, every status is decided and can be wri
   );
 });
 
-test("as many liars as there may be streams still make statuses that can be written", () => {
+test("statuses stay writable if the maximum number of sidecars report the largest numbers", () => {
   const most = 2n ** 64n - 1n;
   const counts = { ready: most, leased: most, delayed: most, done: most, dead: most };
   const table = { entries: most, capacity: most, hits: most, misses: most, evictions: most };
@@ -153,7 +153,7 @@ test("as many liars as there may be streams still make statuses that can be writ
   expectWritable(statusesOf(all, maxStreams));
 });
 
-test("a number outside its bounds ends no stream; its sidecar is told field, value and bound", () => {
+test("an out-of-range number is clamped and reported to its sidecar, and the stream stays open", () => {
   const counts = { ready: 2n ** 63n, leased: 3n };
   const { state, ended, answers } = afterReport({
     demands: [{ resource: { uid: demand.uid }, counts }],
@@ -165,7 +165,7 @@ test("a number outside its bounds ends no stream; its sidecar is told field, val
   expect(message).toMatch(/demands\.counts\.ready 9223372036854775808 .* 0 … 10000000\./);
 });
 
-test("the fullest queue that a Demand may have is reported as it is", () => {
+test("the report of the largest allowed queue is accepted unchanged", () => {
   const counts = { ready: 1_000_000n, done: 1_000_000n, dead: 1_000_000n };
   const oldestReady = { seconds: 366n * 86_400n, nanos: 999_999_999 };
   const demands = [{ resource: { uid: demand.uid }, counts, oldestReady }];

@@ -33,7 +33,7 @@ async function joined(bytes: Uint8Array, cuts: readonly number[]): Promise<Buffe
   return all;
 }
 
-test("messages come whole, however they were cut on the way", async () => {
+test("messages are passed on complete, however the bytes were split", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: maxBytes }), { maxLength: 10 });
   await fc.assert(
     fc.asyncProperty(messages, fc.array(fc.nat()), async (all, cuts) => {
@@ -49,23 +49,26 @@ test("messages come whole, however they were cut on the way", async () => {
   );
 });
 
-test("a message that is too large is handed on at its head, to be refused", async () => {
+test("an oversized message is passed on after its header, so that it can be refused", async () => {
   const bytes = envelope(new Uint8Array(maxBytes + 1));
   const [first] = await joined(bytes, [5]);
   expect(first).toHaveLength(5);
 });
 
-test.each(["before", "after"])("unread bytes are one piece: the end comes %s", async (when) => {
-  const stream = new Readable({ read: () => undefined });
-  joinUnread(stream);
-  for (let sent = 0; sent < 8_000; sent += 1) stream.push(Buffer.from("x"));
-  if (when === "before") stream.push(null);
-  else stream.once("data", () => stream.push(null));
-  const pieces: string[] = [];
-  stream.on("data", (piece) => pieces.push(String(piece)));
-  await once(stream, "end");
-  expect(pieces).toEqual(["x".repeat(8_000)]);
-});
+test.each(["before", "after"])(
+  "unread bytes are joined into one chunk if the stream ends %s the first read",
+  async (when) => {
+    const stream = new Readable({ read: () => undefined });
+    joinUnread(stream);
+    for (let sent = 0; sent < 8_000; sent += 1) stream.push(Buffer.from("x"));
+    if (when === "before") stream.push(null);
+    else stream.once("data", () => stream.push(null));
+    const pieces: string[] = [];
+    stream.on("data", (piece) => pieces.push(String(piece)));
+    await once(stream, "end");
+    expect(pieces).toEqual(["x".repeat(8_000)]);
+  },
+);
 
 test("frames of one byte do not pile up while the reader of a request pauses", async () => {
   const server = createServer({ Http2ServerRequest: UnbufferedRequest }, ({ stream }) => {

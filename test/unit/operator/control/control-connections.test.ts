@@ -30,7 +30,7 @@ async function rig() {
   return { accepted, connections, client, time };
 }
 
-test("know where each request comes from; of one that is gone, nothing", async () => {
+test("a request's source address is known, and is empty without a connection", async () => {
   const { client, connections } = await rig();
   const asked = client.request().setEncoding("utf8");
   let said = "";
@@ -40,7 +40,7 @@ test("know where each request comes from; of one that is gone, nothing", async (
   client.close();
 });
 
-test.each(["close", "destroy"] as const)("%s: they end", async (how) => {
+test.each(["close", "destroy"] as const)("%s() closes open connections", async (how) => {
   const { client, connections } = await rig();
   await once(client, "remoteSettings");
   const closed = once(client, "close");
@@ -48,7 +48,7 @@ test.each(["close", "destroy"] as const)("%s: they end", async (how) => {
   await closed;
 });
 
-test("one without a stream of a proven pod is closed after 10 s, whatever it asks", async () => {
+test("a connection without an authenticated stream is closed after 10 s, despite requests", async () => {
   const { accepted, connections, client, time } = await rig();
   await once(client, "remoteSettings");
   const closed = once(client, "close");

@@ -32,13 +32,13 @@ interface AnyResource {
   readonly generation: number;
 }
 
-test("who was told and has not answered is one generation behind, whatever its number", () => {
+test("a sidecar that has acknowledged nothing lags by one generation, whatever its number", () => {
   const { rig } = rigWith(9);
   rig.attach(pod);
   expect(rig.hub.lag()).toEqual({ resources: 1, generations: 1 });
 });
 
-test("who answered an older generation is behind by the difference, until it answers", () => {
+test("a sidecar that acknowledged an older generation lags by the difference until it catches up", () => {
   const { rig, uid, assign } = rigWith(2);
   const stream = rig.attach(pod);
   acknowledge(rig, stream, { uid, generation: 2 });
@@ -49,7 +49,7 @@ test("who answered an older generation is behind by the difference, until it ans
   expect(rig.hub.lag()).toEqual(none);
 });
 
-test("a sidecar that is not attached is not behind", () => {
+test("a sidecar that is not attached has no lag", () => {
   const { rig } = rigWith(1);
   expect(rig.hub.lag()).toEqual(none);
   const stream = rig.attach(pod);
@@ -57,7 +57,7 @@ test("a sidecar that is not attached is not behind", () => {
   expect(rig.hub.lag()).toEqual(none);
 });
 
-test("each resource of each sidecar counts", () => {
+test("the lag counts each resource of each sidecar", () => {
   const rig = HubRig.leading();
   for (const name of ["a", "b"]) {
     const each = testPod(name);

@@ -9,8 +9,8 @@ import { HubRig, only } from "../../../support/hub-rig.ts";
 
 const digest = new Uint8Array(32);
 
-describe("who is refused", () => {
-  test("everybody, while another one leads; open streams end and are told who", () => {
+describe("the control hub refuses", () => {
+  test("all streams, open ones too, while another replica leads, and names the leader", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.tell({ type: "following", leaderAddress: "10.0.0.2:17079" });
@@ -20,7 +20,7 @@ describe("who is refused", () => {
     expect(new HubRig().hub.refusalForAll()?.code).toBe(RefusalCode.NOT_LEADER);
   });
 
-  test("everybody, while it stops", () => {
+  test("all streams while it stops", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.tell({ type: "stopping" });
@@ -31,18 +31,21 @@ describe("who is refused", () => {
   test.each([
     [100, undefined],
     [101, { seconds: 1n }],
-  ])("everybody, while it stops with %i streams: many are not to come at once", (count, retry) => {
-    const rig = HubRig.leading();
-    for (let made = 0; made < count; made++) rig.attach(testPod());
-    rig.tell({ type: "stopping" });
-    expect(rig.ended.size).toBe(count);
-    for (const { retryAfter } of rig.ended.values()) {
-      if (retry === undefined) expect(retryAfter).toBeUndefined();
-      else expect(retryAfter).toMatchObject(retry);
-    }
-  });
+  ])(
+    "all %i streams when it stops, with a retry delay if they are more than 100",
+    (count, retry) => {
+      const rig = HubRig.leading();
+      for (let made = 0; made < count; made++) rig.attach(testPod());
+      rig.tell({ type: "stopping" });
+      expect(rig.ended.size).toBe(count);
+      for (const { retryAfter } of rig.ended.values()) {
+        if (retry === undefined) expect(retryAfter).toBeUndefined();
+        else expect(retryAfter).toMatchObject(retry);
+      }
+    },
+  );
 
-  test("a pod that stays unknown for 10 s, with a time to come back", () => {
+  test("a pod that stays unknown for 10 s, with a retry delay", () => {
     const rig = HubRig.leading();
     const stream = rig.attach(testPod());
     rig.elapse(9_999);
@@ -71,7 +74,7 @@ describe("who is refused", () => {
     }
   });
 
-  test("whoever is silent for three report intervals", () => {
+  test("a sidecar that sends nothing for three report intervals", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.elapse(29_999);
@@ -82,7 +85,7 @@ describe("who is refused", () => {
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.SILENT);
   });
 
-  test("whoever does not renew its token; whoever does stays", () => {
+  test("a sidecar whose token expires without renewal", () => {
     const rig = HubRig.leading({ reportIntervalMs: 3_600_000 });
     const pod = rig.assign(testPod());
     const identity = { namespace: "shop", podName: pod.name, podUid: pod.uid, kubeNode: "" };
@@ -97,7 +100,7 @@ describe("who is refused", () => {
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_EXPIRED);
   });
 
-  test("whoever renews with a token that the API server refuses; whoever can't be reviewed stays", () => {
+  test("a sidecar whose new token is rejected, but not one whose review is unavailable", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     const answered = (code: RefusalCode) => {
@@ -114,7 +117,7 @@ describe("who is refused", () => {
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
   });
 
-  test("whoever renews with another pod's token", () => {
+  test("a sidecar that renews with another pod's token", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.send(stream, { case: "authenticate", value: { token: "t2" } });
@@ -123,7 +126,7 @@ describe("who is refused", () => {
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
   });
 
-  test("a stream beyond the bound, but not the next one of a pod that is attached", () => {
+  test("a stream above the limit, unless it replaces that of an attached pod", () => {
     const rig = HubRig.leading({ maxStreams: 1 });
     const { pod, stream } = rig.attached();
     expect(rig.ended.get(rig.attach(testPod("b")))?.code).toBe(RefusalCode.STREAM_LIMIT);
@@ -143,14 +146,14 @@ describe("who is refused", () => {
     [{ peerAddress: { addresses: ["fe80::1%eth0"], port: 1 } }],
     [{ peerAddress: { addresses: ["10.0.0.1"], port: 0 } }],
     [{ peerAddress: { addresses: Array.from({ length: 5 }, () => "10.0.0.1"), port: 1 } }],
-  ])("a Hello that is none: %#", (hello) => {
+  ])("an invalid Hello: %#", (hello) => {
     const rig = HubRig.leading();
     const stream = rig.attach(rig.assign(testPod()), hello);
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.MESSAGE_INVALID);
     expect(rig.hub.streamCount).toBe(0);
   });
 
-  test("late messages of a stream that is over change nothing", () => {
+  test("late messages of a closed stream have no effect", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
     rig.attach(pod);

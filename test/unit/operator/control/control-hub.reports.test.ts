@@ -8,8 +8,8 @@ import {
 import { testCapability, testDemand, testPod, testTier } from "../../../support/control-rig.ts";
 import { HubRig, kinds, only } from "../../../support/hub-rig.ts";
 
-describe("what a sidecar tells", () => {
-  test("is kept as far as it selects the pod; the rest is dropped and refused", () => {
+describe("messages from a sidecar", () => {
+  test("reports are stored only for resources that select the pod, and others are refused", () => {
     const rig = HubRig.leading();
     const [mine, foreign] = [testDemand(), testDemand()];
     rig.assign(testPod("other"), { demands: [foreign] });
@@ -31,7 +31,7 @@ describe("what a sidecar tells", () => {
     expect(rig.ended.size).toBe(0);
   });
 
-  test("a Demand can't be reported as a Capability, nor acknowledged by another pod", () => {
+  test("a Demand cannot be reported as a Capability, nor acknowledged by another pod", () => {
     const rig = HubRig.leading();
     const [mine, foreign] = [testDemand(), testDemand()];
     const { pod, stream } = rig.attached({ demands: [mine] });
@@ -52,7 +52,7 @@ describe("what a sidecar tells", () => {
     expect([...(rig.hub.sidecar(pod.uid)?.acknowledged?.keys() ?? [])]).toEqual([mine.uid]);
   });
 
-  test("the figures of a table are kept of a SessionTier only", () => {
+  test("table statistics are stored only for a SessionTier", () => {
     const rig = HubRig.leading();
     const [tier, demand] = [testTier(), testDemand()];
     const { pod, stream } = rig.attached({ tiers: [tier], demands: [demand] });
@@ -62,7 +62,7 @@ describe("what a sidecar tells", () => {
     expect(kept?.map((it) => [it.resource?.uid, it.entries])).toEqual([[tier.uid, 3n]]);
   });
 
-  test("what was said before the pod was known counts once it is", () => {
+  test("an acknowledgement that arrives before the pod is known counts afterwards", () => {
     const rig = HubRig.leading();
     const pod = testPod();
     const demand = testDemand();
@@ -78,7 +78,7 @@ describe("what a sidecar tells", () => {
     expect(acknowledged?.get(demand.uid)?.resource?.generation).toBe(4n);
   });
 
-  test("is unknown, not zero, after the sidecar started anew", () => {
+  test("the report is unknown, not zero, after the sidecar restarts", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
     rig.send(stream, { case: "report", value: {} });
@@ -117,7 +117,7 @@ describe("what a sidecar tells", () => {
       "quiesce_confirmation",
       { case: "quiesceConfirmation" as const, value: { capabilities: [{ uid: "u".repeat(64) }] } },
     ],
-  ])("a %s that is none ends the stream and names itself", (name, kind) => {
+  ])("an invalid %s closes the stream, and the error names it", (name, kind) => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.send(stream, kind);
@@ -126,14 +126,14 @@ describe("what a sidecar tells", () => {
     expect(rig.hub.streamCount).toBe(0);
   });
 
-  test("a message of a newer kind changes nothing", () => {
+  test("a message of an unknown kind is ignored", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.send(stream, undefined);
     expect(rig.ended.size).toBe(0);
   });
 
-  test("more than 100 messages at once end the stream", () => {
+  test("a burst of more than 100 messages closes the stream", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     for (let count = 0; count < 100; count++) rig.send(stream, { case: "report", value: {} });
@@ -142,7 +142,7 @@ describe("what a sidecar tells", () => {
     expect(rig.ended.get(stream)?.code).toBe(RefusalCode.RATE_EXCEEDED);
   });
 
-  test("a sidecar that reads nothing is ended, and its answers are bounded", () => {
+  test("a sidecar that reads no responses is disconnected as too slow", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     const foreign = { resources: [{ resource: { uid: "u", generation: 1n } }] };
@@ -154,11 +154,11 @@ describe("what a sidecar tells", () => {
   });
 });
 
-describe("certificates", () => {
+describe("sidecar certificates", () => {
   const request = { case: "certificateRequest" as const, value: { request: new Uint8Array(9) } };
   const issues = (rig: HubRig) => rig.effects.filter((it) => it.type === "issue");
 
-  test("name and roles are the assignment's, not the sidecar's", () => {
+  test("the name and roles come from the assignment, not from the sidecar", () => {
     const rig = HubRig.leading();
     const pod = rig.assign(testPod(), { roles: ["relay"] });
     rig.send(rig.attach(pod), request);
@@ -176,7 +176,7 @@ describe("certificates", () => {
     expect(issues(rig)).toHaveLength(1);
   });
 
-  test("one at a time, three at once, then one in 30 s; by the pod, not by the stream", () => {
+  test("a pod may have one request in flight, a burst of three, then one in 30 s", () => {
     const rig = HubRig.leading();
     const { pod } = rig.attached();
     const response = create(CertificateSchema, { certificatePem: "x" });
@@ -199,7 +199,7 @@ describe("certificates", () => {
     expect(only(rig.takeAll(stream), "refusal").code).toBe(RefusalCode.CERTIFICATE_LIMIT);
   });
 
-  test("another signer asks all sidecars to renew, 50 a second", () => {
+  test("a new signing CA makes all sidecars renew, 50 a second", () => {
     const rig = HubRig.leading();
     const streams = Array.from({ length: 100 }, (_, index) => {
       return rig.attached({}, testPod(`p-${index.toString()}`)).stream;
@@ -214,7 +214,7 @@ describe("certificates", () => {
     expect(asked()).toBeGreaterThan(45);
   });
 
-  test("other roles ask the sidecar to renew", () => {
+  test("a change of roles makes the sidecar renew", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
     rig.assign(pod, { roles: ["relay"] });
@@ -222,8 +222,8 @@ describe("certificates", () => {
   });
 });
 
-describe("quiesce", () => {
-  test("is told whole, confirmed by sequence, told again after a reconnect, and ends by itself", () => {
+describe("a quiesce order", () => {
+  test("is sent, confirmed by sequence number, resent after a reconnect, and expires", () => {
     const rig = HubRig.leading();
     const capability = testCapability();
     const { pod, stream } = rig.attached({ capabilities: [capability] });
@@ -247,7 +247,7 @@ describe("quiesce", () => {
     expect(kinds(rig.takeAll(rig.attach(pod)))).not.toContain("quiesce");
   });
 
-  test("an empty order un-quiesces; without one before it nothing is told", () => {
+  test("that is empty cancels the previous order, and is not sent if there is none", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
     rig.tell({ type: "quiesce", podUid: pod.uid, capabilityUids: [], ttlMs: 1_000 });

@@ -264,7 +264,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.nat({ max: 5_000 }).map((ms) => (w: World) => w.rig.elapse(ms)) },
 );
 
-test("a reconnect at any step ends with the same configuration", () => {
+test("sidecars converge on the same configuration after a reconnect at any step", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const world = new World();

@@ -10,7 +10,7 @@ function termOf(nodeId: string, number = 1) {
   return { number, queueId: 100, primary, primarySince: number, backup: undefined };
 }
 
-test("a status counts only for a Demand that selects the pod, also if it came first", () => {
+test("a queue status counts only for a Demand that selects the pod, even if it arrives early", () => {
   const rig = HubRig.leading();
   const [pod, mine, foreign] = [testPod(), replicated(), replicated()];
   const queues = [mine, foreign].map(({ uid }) => ({ demandUid: uid, term: termOf(pod.uid) }));
@@ -27,7 +27,7 @@ test.each([
   ["a number that leaves no room", [{ term: termOf("a", Number.MAX_SAFE_INTEGER) }]],
   ["a long node id", [{ request: { primary: { nodeId: "a".repeat(64) } } }]],
   ["a request without a primary", [{ request: {} }]],
-])("a message with %s ends the stream", (_name, queues) => {
+])("a queue status with %s closes the stream", (_name, queues) => {
   const rig = HubRig.leading();
   const { stream } = rig.attached();
   rig.send(stream, { case: "queueStatuses", value: { queues } });

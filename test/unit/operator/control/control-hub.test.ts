@@ -13,8 +13,8 @@ import { HubRig, kinds, only } from "../../../support/hub-rig.ts";
 
 const digest = new Uint8Array(32).fill(1);
 
-describe("what a sidecar is told", () => {
-  test("welcome, descriptor sets before the delta that names them, then peers", () => {
+describe("configuration sent to a sidecar", () => {
+  test("the order is welcome, descriptor sets, configuration delta, peers", () => {
     const rig = HubRig.leading();
     const pod = rig.assign(testPod(), { demands: [testDemand()] });
     const told = rig.takeAll(rig.attach(pod));
@@ -23,7 +23,7 @@ describe("what a sidecar is told", () => {
     expect(only(told, "configDelta").version?.number).toBe(1n);
   });
 
-  test("a descriptor set comes once, whatever names it, and not when Hello names it", () => {
+  test("a descriptor set is sent once, and not at all if Hello lists it", () => {
     const rig = HubRig.leading();
     const pod = testPod();
     const first = testDemand();
@@ -36,7 +36,7 @@ describe("what a sidecar is told", () => {
     expect(kinds(rig.takeAll(again))).not.toContain("descriptorSet");
   });
 
-  test("a delta names what is new, changed and gone, and nothing else", () => {
+  test("a delta contains only added, changed and removed resources", () => {
     const rig = HubRig.leading();
     const [kept, changing, going] = [testDemand(), testDemand(), testDemand()];
     const { pod, stream } = rig.attached({ demands: [kept, changing, going] });
@@ -55,7 +55,7 @@ describe("what a sidecar is told", () => {
     expect(delta.announcementKey).toHaveLength(0);
   });
 
-  test("pods that share sessions are told where those are that keep them", () => {
+  test("the fronts of a shared tier get the addresses of its relief pods", () => {
     const rig = HubRig.leading();
     const tier = testTier({ spec: { relief: {} } });
     const web = rig.attached({ tiers: [tier] });
@@ -70,7 +70,7 @@ describe("what a sidecar is told", () => {
     expect(rig.takeAll(other.stream)).toEqual([]);
   });
 
-  test("a SessionTier comes like the others, and needs no descriptors", () => {
+  test("a SessionTier is sent like other resources, without a descriptor set", () => {
     const rig = HubRig.leading();
     const tier = testTier({ spec: { table: { entryCount: 500 } } });
     const told = rig.takeAll(rig.attach(rig.assign(testPod(), { tiers: [tier] })));
@@ -81,7 +81,7 @@ describe("what a sidecar is told", () => {
     expect(JSON.parse(resource?.spec ?? "")).toMatchObject({ table: { entryCount: 500 } });
   });
 
-  test("an assignment that says the same wakes to nothing", () => {
+  test("an unchanged assignment sends nothing", () => {
     const rig = HubRig.leading();
     const demand = testDemand();
     const { pod, stream } = rig.attached({ demands: [demand] });
@@ -89,7 +89,7 @@ describe("what a sidecar is told", () => {
     expect(rig.takeAll(stream)).toEqual([]);
   });
 
-  test("many changes before it reads are one delta", () => {
+  test("many changes before the sidecar reads are merged into one delta", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
     for (let count = 1; count <= 20; count++) {
@@ -100,7 +100,7 @@ describe("what a sidecar is told", () => {
     expect(delta?.case === "configDelta" ? delta.value.resources : []).toHaveLength(20);
   });
 
-  test("a changed bundle comes down alone", () => {
+  test("a changed trust bundle is sent without the resources", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached({ demands: [testDemand()] });
     rig.bundlePem = "bundle 2";
@@ -110,7 +110,7 @@ describe("what a sidecar is told", () => {
     expect(delta.resources).toEqual([]);
   });
 
-  test("the announcement key is the namespace's", () => {
+  test("each namespace has its own announcement key", () => {
     const rig = HubRig.leading();
     const keys = ["shop", "bank"].map((namespace) => {
       const pod = rig.assign(testPod("a", namespace));
@@ -119,7 +119,7 @@ describe("what a sidecar is told", () => {
     expect(keys[0]).not.toEqual(keys[1]);
   });
 
-  test("a stream that resumes at what is wanted is told nothing again", () => {
+  test("a stream that resumes at the current version gets only the welcome", () => {
     const rig = HubRig.leading();
     const demands = [testDemand()];
     const pod = rig.assign(testPod(), { demands });
@@ -137,7 +137,7 @@ describe("what a sidecar is told", () => {
     expect(kinds(other.takeAll(other.attach(pod, resumed)))).toEqual(["welcome"]);
   });
 
-  test("a stream that resumes one behind gets the difference; an unknown version gets all", () => {
+  test("a stream that resumes one version behind gets a delta, an unknown version a snapshot", () => {
     const rig = HubRig.leading();
     const [first, second] = [testDemand(), testDemand()];
     const pod = rig.assign(testPod(), { demands: [first] });
@@ -158,7 +158,7 @@ describe("what a sidecar is told", () => {
     expect(unknown.resources).toHaveLength(2);
   });
 
-  test("beyond 256 resources of a kind the first by name stay", () => {
+  test("only the first 256 resources of a kind, by name, are sent", () => {
     const rig = HubRig.leading();
     const demands = Array.from({ length: 258 }, (_, index) =>
       testDemand({ name: `d-${index.toString().padStart(3, "0")}` }),
@@ -169,7 +169,7 @@ describe("what a sidecar is told", () => {
     expect(told.resources.map((it) => it.uid).toSorted()).toEqual(kept.toSorted());
   });
 
-  test("of a pod whose sidecar does not listen nothing is made", () => {
+  test("nothing is built for a pod until its sidecar attaches", () => {
     const rig = HubRig.leading();
     const demand = testDemand();
     const part = vi.fn(() => demand.part);
@@ -183,7 +183,7 @@ describe("what a sidecar is told", () => {
 describe("peers", () => {
   const address = { addresses: ["10.0.0.1"], port: 17_077 };
 
-  test("are the pods that hold a queue of the same route, gathered for 200 ms", () => {
+  test("are the pods that have a queue of the same route, batched for 200 ms", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached({ capabilities: [testCapability()] });
     const hosts = [testPod("a"), testPod("b")].map((pod) => {
@@ -211,7 +211,7 @@ describe("peers", () => {
     expect(rig.takeAll(stream)).toEqual([]);
   });
 
-  test("stay when a stream is lost, go when the pod is deleted", () => {
+  test("remain when a stream is lost, and are removed when the pod is deleted", () => {
     const rig = HubRig.leading();
     const host = rig.assign(testPod("a"), { demands: [testDemand()] });
     const hosting = rig.attach(host, { peerAddress: address });
@@ -226,7 +226,7 @@ describe("peers", () => {
     expect(only(rig.takeAll(stream), "peersDelta").removed).toEqual([host.uid]);
   });
 
-  test("a sidecar's word counts for its port, not for its address, once its pod has IPs", () => {
+  test("use the port that the sidecar reports, but the pod's IPs once it has any", () => {
     const rig = HubRig.leading();
     const host = rig.assign(testPod("a"), { demands: [testDemand()], ips: ["10.9.9.9"] });
     rig.attach(host, { peerAddress: { addresses: ["10.0.0.66"], port: 1_234 } });
@@ -239,7 +239,7 @@ describe("peers", () => {
     });
   });
 
-  test("a new leader takes none away until others had time to attach", () => {
+  test("are not removed by a new leader until sidecars have had time to attach", () => {
     const rig = HubRig.leading();
     const provider = rig.assign(testPod("p"), { capabilities: [testCapability()] });
     const stream = rig.attach(provider, { peersVersion: { number: 9n, digest } });
@@ -253,7 +253,7 @@ describe("peers", () => {
     expect(delta.version?.number).toBe(10n);
   });
 
-  test("a new leader adds each at once, and removes the others when it has settled", () => {
+  test("are added at once by a new leader, and stale ones are removed when it has settled", () => {
     const rig = HubRig.leading();
     const peers = [create(PeerSchema, { nodeId: "cached" })];
     const version = { number: 9n, digest };
@@ -314,7 +314,7 @@ function longestResources() {
   ];
 }
 
-test("its limits hold together: what a sidecar may be told fits one message", () => {
+test("the largest configuration that the limits allow fits into one message", () => {
   const { maxPeers, maxPeerDemands, maxMessageBytes, maxResourcesPerKind } = controlLimits;
   // A peer: node id 63, 4 addresses of 45, port, incarnation; a summary: name 63, hash, counts.
   expect(maxPeers * 270 + maxPeerDemands * 95).toBeLessThan(maxMessageBytes);

@@ -8,7 +8,7 @@ const at = (...keys: string[]) => snapshotOf(keys.map((key) => ({ key, digest: "
 const version = (number: bigint, digest: string) =>
   create(VersionSchema, { number, digest: Buffer.from(digest, "hex") });
 
-test("nothing held: everything, numbered 1; then differences, numbered on", () => {
+test("a sidecar without a version gets snapshot 1, then consecutively numbered deltas", () => {
   const history = new SnapshotHistory(at("a"));
   const follower = new DeltaTracker<string>(undefined);
   expect(follower.next(history)).toEqual({
@@ -28,7 +28,7 @@ test("nothing held: everything, numbered 1; then differences, numbered on", () =
   });
 });
 
-test("the latest held: nothing, and differences from there even when it is long past", () => {
+test("a sidecar at the latest version gets nothing, then deltas even if the history moved on", () => {
   const history = new SnapshotHistory(at("a"));
   const follower = new DeltaTracker<string>(version(7n, history.latest.digest));
   expect(follower.next(history)).toBeUndefined();
@@ -36,7 +36,7 @@ test("the latest held: nothing, and differences from there even when it is long 
   expect(follower.next(history)).toMatchObject({ changed: ["f"], removed: [] });
 });
 
-test("something unknown held: told so, then everything, numbered above it", () => {
+test("a sidecar with an unknown version gets a snapshot with a higher number", () => {
   const history = new SnapshotHistory(at("a"));
   const follower = new DeltaTracker<string>(version(7n, "ab".repeat(32)));
   expect(follower.hasUnknownVersion(history)).toBe(true);
@@ -47,7 +47,7 @@ test("something unknown held: told so, then everything, numbered above it", () =
   expect(follower.hasUnknownVersion(history)).toBe(false);
 });
 
-test("an empty set is told too: it is another than none", () => {
+test("an empty set is sent too, because it differs from having no set", () => {
   const follower = new DeltaTracker<string>(undefined);
   expect(follower.next(new SnapshotHistory(at()))).toMatchObject({ changed: [], removed: [] });
 });

@@ -32,7 +32,7 @@ function heldOf(demands: readonly ReturnType<typeof testDemand>[]) {
   return { pod, held };
 }
 
-test("what a new operator cannot tell is left as the sidecar holds it, until it is gone", () => {
+test("a sidecar retains a resource that a new leader cannot resolve, until it is deleted", () => {
   const [first, second, third] = [testDemand(), testDemand(), testDemand()];
   const { pod, held } = heldOf([first, second, third]);
   expect(uids(held)).toHaveLength(3);
@@ -52,7 +52,7 @@ test("what a new operator cannot tell is left as the sidecar holds it, until it 
   expect(uids(held)).toEqual([first.uid]);
 });
 
-test("what is left as it is has its reports, like anything that is told", () => {
+test("reports about a retained resource are accepted like any other", () => {
   const rig = HubRig.leading();
   const { uid, namespace, name, route } = testDemand();
   const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
@@ -65,7 +65,7 @@ test("what is left as it is has its reports, like anything that is told", () => 
   expect(rig.takeAll(stream).map((it) => it.case)).not.toContain("refusal");
 });
 
-test("a sidecar is told as a host of what is left as it is once it says that it holds it", () => {
+test("a sidecar becomes a peer for a retained Demand once it acknowledges that Demand", () => {
   const rig = HubRig.leading();
   const { uid, namespace, name } = testDemand();
   const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
@@ -88,7 +88,7 @@ test("a sidecar is told as a host of what is left as it is once it says that it 
   expect(hosts()).toEqual([pod.uid]);
 });
 
-test("what is left as it is differs by resource, and by what peers are told of it", () => {
+test("the digest of a retained Demand depends on its uid and on what peers learn of it", () => {
   const spec = readable(storedDemand()).spec;
   const names = { namespace: "shop", name: "thumbnails" };
   const digests = [
@@ -99,7 +99,7 @@ test("what is left as it is differs by resource, and by what peers are told of i
   expect(new Set(digests).size).toBe(3);
 });
 
-test("a shared tier is made once for all pods that are told of the same sharing", () => {
+test("a shared tier is built once for all pods that have the same sharing", () => {
   const tier = testTier();
   const sharing = create(SharingSchema, { epoch: 7n });
   const made = sharedTier(tier, sharing);

@@ -51,7 +51,7 @@ class Pair {
   }
 }
 
-test("a resource that is deleted and applied again brings its descriptor set along", () => {
+test("a descriptor set is sent again when its resource is deleted and recreated", () => {
   const pair = new Pair();
   pair.assign(demandOf("d", "a"));
   pair.read();
@@ -62,7 +62,7 @@ test("a resource that is deleted and applied again brings its descriptor set alo
   expect(pair.missing()).toEqual([]);
 });
 
-test("a descriptor set that stays named is not sent again", () => {
+test("a descriptor set that stays in use is not sent again", () => {
   const pair = new Pair();
   const kept = demandOf("kept", "a");
   pair.assign(kept, demandOf("going", "a"));
@@ -73,7 +73,7 @@ test("a descriptor set that stays named is not sent again", () => {
   expect(pair.read()).toEqual(["configDelta"]);
 });
 
-test("whatever is assigned and read when, no contract is without its descriptor set", () => {
+test("every contract has its descriptor set, in any order of assignments and reads", () => {
   const contracts = fc.array(fc.constantFrom("a", "b", "c", undefined), { maxLength: 3 });
   const step = fc.oneof(
     contracts.map((chosen) => (pair: Pair) => {

@@ -28,7 +28,7 @@ const peersOf = (directory: PeerDirectory, pod: string) => [
   ...(directory.peersOf(pod)?.latest.parts.keys() ?? []),
 ];
 
-test("pods with the same routes share one set; it changes when it is refreshed", () => {
+test("pods with the same routes share one peer set, which changes only on refresh", () => {
   const directory = new PeerDirectory();
   for (const pod of ["p", "q"]) directory.setRoutes(podOf(pod), new Set(routes.slice(0, 1)));
   expect(peersOf(directory, "p")).toEqual([]);
@@ -40,7 +40,7 @@ test("pods with the same routes share one set; it changes when it is refreshed",
   expect(directory.isStale).toBe(false);
 });
 
-test("thousands of pods that are told of others take no memory for each of these", () => {
+test("peer sets share their entries, and none is built for a pod that never requests one", () => {
   const directory = new PeerDirectory();
   const [shared = 0n, ...others] = routes;
   const pods = ["p", "q", "idle"];
@@ -56,7 +56,7 @@ test("thousands of pods that are told of others take no memory for each of these
   expect(partOf("p")).toBe(partOf("q"));
 });
 
-test("a host that says the same again makes nothing stale", () => {
+test("an unchanged host does not make the directory stale", () => {
   const directory = new PeerDirectory();
   directory.setServer("h", host("h", [0]));
   directory.refresh();
@@ -69,7 +69,7 @@ test("a host that says the same again makes nothing stale", () => {
   expect(directory.isStale).toBe(true);
 });
 
-test("a host is told with the machine that it runs on", () => {
+test("a peer entry includes the host's Kubernetes node", () => {
   const directory = new PeerDirectory();
   directory.setRoutes(podOf("p"), new Set(routes));
   directory.setServer("h", host("h", [0]));
@@ -78,7 +78,7 @@ test("a host is told with the machine that it runs on", () => {
   expect(told.map(({ value }) => value.kubeNode)).toEqual(["machine-1"]);
 });
 
-test("of 3,000 hosts 2,048 are told, whoever asks the same ones", () => {
+test("3,000 hosts are limited to the same 2,048, in whatever order they were added", () => {
   const told = [0, 1].map((turn) => {
     const directory = new PeerDirectory();
     directory.setRoutes(podOf("p"), new Set(routes));
@@ -91,7 +91,7 @@ test("of 3,000 hosts 2,048 are told, whoever asks the same ones", () => {
   expect(told[0]?.digest).toBe(told[1]?.digest);
 });
 
-test("one namespace whose pods all look for others costs what its share is", () => {
+test("a namespace with many distinct peer sets is limited without affecting other namespaces", () => {
   const directory = new PeerDirectory();
   const queues = Array.from({ length: 64 }, (_, index) =>
     testDemand({
@@ -119,7 +119,7 @@ test("one namespace whose pods all look for others costs what its share is", () 
   expect(told("other")).toBeGreaterThan(4_000);
 });
 
-test("whatever comes and goes, after a refresh it is what a plain search finds", () => {
+test("a refreshed directory matches a naive search after any sequence of changes", () => {
   const pods = ["p", "q", "r"];
   const names = ["h", "i", "p"];
   const some = fc.subarray([0, 1, 2]);

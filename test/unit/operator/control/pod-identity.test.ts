@@ -4,7 +4,7 @@ import { reviewedAs, testPod } from "../../../support/control-rig.ts";
 
 const pod = testPod("web-0", "shop");
 
-test("the pod is what the API server says of the token", () => {
+test("the pod's identity comes from the TokenReview", () => {
   expect(podIdentityOf(reviewedAs(pod))).toEqual({
     ok: true,
     identity: { namespace: "shop", podName: "web-0", podUid: pod.uid, kubeNode: "kube-1" },
@@ -16,7 +16,7 @@ const names = {
   "authentication.kubernetes.io/pod-uid": [pod.uid],
 };
 
-test("a token without a node is a pod's all the same", () => {
+test("a token without a Kubernetes node still identifies its pod", () => {
   expect(podIdentityOf(reviewedAs(pod, { extra: names }))).toMatchObject({
     identity: { kubeNode: "" },
   });
@@ -49,7 +49,7 @@ test.each([
   expect(read.ok ? "" : read.reason).toMatch(reason);
 });
 
-test("an identity is a pod's only with uid, name and namespace", () => {
+test("an identity matches a pod only if uid, name and namespace all match", () => {
   const read = podIdentityOf(reviewedAs(pod));
   if (!read.ok) throw new Error(read.reason);
   expect(isIdentityOf(read.identity, pod)).toBe(true);

@@ -37,8 +37,8 @@ class Quiet {
   }
 }
 
-describe("what a sidecar confirmed does not count any more", () => {
-  test("once it was started anew, until it confirms again", () => {
+describe("a quiesce confirmation does not count", () => {
+  test("after the sidecar restarts, until it confirms again", () => {
     const quiet = new Quiet();
     quiet.attach(1n);
     expect(quiet.confirmed()).toEqual([]);
@@ -46,13 +46,13 @@ describe("what a sidecar confirmed does not count any more", () => {
     expect(quiet.confirmed()).toEqual(capabilityUids);
   });
 
-  test("on a new stream of the same process, where it took items again while it was away", () => {
+  test("after a reconnect, because the sidecar may have taken items meanwhile", () => {
     const quiet = new Quiet();
     quiet.attach(0n);
     expect(quiet.confirmed()).toEqual([]);
   });
 
-  test("when the order is over, which is told", () => {
+  test("after its order expires, which is reported as a change", () => {
     const quiet = new Quiet();
     quiet.rig.elapse(19_999);
     expect(quiet.confirmed()).toEqual(capabilityUids);
@@ -62,7 +62,7 @@ describe("what a sidecar confirmed does not count any more", () => {
     expect(quiet.rig.effects).toEqual([{ type: "changed", podUid: quiet.pod.uid }]);
   });
 
-  test("when another order begins, and not by a confirmation of the one before", () => {
+  test("for a newer order", () => {
     const quiet = new Quiet();
     quiet.order();
     expect(quiet.confirmed()).toEqual([]);
@@ -72,7 +72,7 @@ describe("what a sidecar confirmed does not count any more", () => {
     expect(quiet.confirmed()).toEqual(capabilityUids);
   });
 
-  test("when it comes after the end of its order", () => {
+  test("if it arrives after its order has expired", () => {
     const quiet = new Quiet();
     quiet.rig.elapse(20_000);
     quiet.confirm(101n);
@@ -80,7 +80,7 @@ describe("what a sidecar confirmed does not count any more", () => {
   });
 });
 
-test("an order that is given again holds for the time of the new one", () => {
+test("a repeated order lasts for the TTL of the new one", () => {
   const quiet = new Quiet();
   quiet.rig.elapse(15_000);
   quiet.order();
@@ -91,7 +91,7 @@ test("an order that is given again holds for the time of the new one", () => {
   expect(quiet.confirmed()).toEqual([]);
 });
 
-test("of a pod that is gone no order is left to end", () => {
+test("the order of a released pod has no effect when it would expire", () => {
   const quiet = new Quiet();
   quiet.rig.tell({ type: "released", podUid: quiet.pod.uid });
   quiet.rig.effects.length = 0;

@@ -31,7 +31,7 @@ const tooLarge = /a message has \d+ values, but at most/;
 const { maxResourcesPerKind } = controlLimits;
 const resource = { uid: "u".repeat(63), generation: 1n };
 
-test("the longest lists that a sidecar may send are read as they are", async () => {
+test("the longest lists that a sidecar may send are decoded unchanged", async () => {
   const all = <T>(count: number, it: T): T[] => Array.from({ length: count }, () => it);
   const each = all(maxResourcesPerKind, { resource });
   const kinds: MessageInitShape<typeof AttachRequestSchema>["kind"][] = [
@@ -69,7 +69,7 @@ test("1 MiB of empty parts is refused without decoding them", async () => {
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(12_000_000);
 });
 
-test("a report with more names than fit into an honest one is refused without decoding them", async () => {
+test("a report with more names than a valid one can have is refused without decoding", async () => {
   const connectedProviders = Array.from({ length: 1_000 }, (_, at) => at.toString(36));
   const demands = Array.from({ length: 250 }, () => ({ connectedProviders }));
   const kind = { case: "report", value: { demands } } as const;
@@ -78,7 +78,7 @@ test("a report with more names than fit into an honest one is refused without de
   await expect(read(bytes)).rejects.toThrow(tooLarge);
 });
 
-test("fields in a group that nobody knows are refused like others", async () => {
+test("fields inside an unknown protobuf group count against the limit too", async () => {
   const parts = Buffer.alloc(1_000_000, Buffer.from([15 << 3, 1]));
   const group = Buffer.concat([Buffer.from([0x7b]), parts, Buffer.from([0x7c])]);
   const report = new BinaryWriter().tag(5, WireType.LengthDelimited).bytes(group).finish();
@@ -88,34 +88,37 @@ test("fields in a group that nobody knows are refused like others", async () => 
 test.each([
   ["many names", Array.from({ length: 1_000 }, () => "n"), 36],
   ["long texts", ["n".repeat(500_000)], 2],
-])("a report of %s waits, and is not decoded when its stream ends", async (_, names, count) => {
-  const demands = Array.from({ length: count }, () => ({ connectedProviders: names }));
-  const kind = { case: "report", value: { demands } } as const;
-  const bytes = toBinary(AttachRequestSchema, create(AttachRequestSchema, { kind }));
-  const time = new FakeTime();
-  const stream = new AbortController();
-  async function* all() {
-    for (let at = 0; at < 10; at++) yield fromBinary(UnreadRequestSchema, bytes);
-  }
-  const requests = readRequests(all(), { timers: time, signal: stream.signal, receivedBytes });
-  let decoded = 0;
-  const read = async () => {
-    for await (const _ of requests) decoded += 1;
-  };
-  const ended = read();
-  await time.elapse(200);
-  expect(decoded).toBe(0);
-  await time.elapse(800);
-  const inOneSecond = decoded;
-  expect(inOneSecond).toBeGreaterThan(0);
-  expect(inOneSecond).toBeLessThan(5);
-  stream.abort();
-  await time.elapse(1_000);
-  await ended;
-  expect(decoded).toBe(inOneSecond);
-});
+])(
+  "a report with %s is throttled, and is not decoded after its stream closes",
+  async (_, names, count) => {
+    const demands = Array.from({ length: count }, () => ({ connectedProviders: names }));
+    const kind = { case: "report", value: { demands } } as const;
+    const bytes = toBinary(AttachRequestSchema, create(AttachRequestSchema, { kind }));
+    const time = new FakeTime();
+    const stream = new AbortController();
+    async function* all() {
+      for (let at = 0; at < 10; at++) yield fromBinary(UnreadRequestSchema, bytes);
+    }
+    const requests = readRequests(all(), { timers: time, signal: stream.signal, receivedBytes });
+    let decoded = 0;
+    const read = async () => {
+      for await (const _ of requests) decoded += 1;
+    };
+    const ended = read();
+    await time.elapse(200);
+    expect(decoded).toBe(0);
+    await time.elapse(800);
+    const inOneSecond = decoded;
+    expect(inOneSecond).toBeGreaterThan(0);
+    expect(inOneSecond).toBeLessThan(5);
+    stream.abort();
+    await time.elapse(1_000);
+    await ended;
+    expect(decoded).toBe(inOneSecond);
+  },
+);
 
-test("what came and counts no more is waited for too", async () => {
+test("received bytes that are discarded count for throttling too", async () => {
   const time = new FakeTime();
   let receivedBytes = 0;
   async function* all() {
@@ -135,7 +138,7 @@ test("what came and counts no more is waited for too", async () => {
   expect(isDecoded).toBe(true);
 });
 
-test("fields that this version does not know are not kept", async () => {
+test("unknown fields are dropped", async () => {
   const demand = new BinaryWriter();
   for (let count = 0; count < 10_000; count += 1) demand.tag(99, WireType.Varint).uint32(1);
   const report = new BinaryWriter().tag(1, WireType.LengthDelimited).bytes(demand.finish());
@@ -146,7 +149,7 @@ test("fields that this version does not know are not kept", async () => {
   expect(await read(bytes)).toEqual(expected);
 });
 
-test("every kind of message is known unread, by the same name and number", () => {
+test("UnreadRequest has the same field names and numbers as AttachRequest", () => {
   const kindsOf = ({ fields }: typeof AttachRequestSchema | typeof UnreadRequestSchema) =>
     fields.map(({ name, number }) => ({ name, number }));
   expect(kindsOf(UnreadRequestSchema)).toEqual(kindsOf(AttachRequestSchema));

@@ -31,8 +31,8 @@ const peers = uids.map((all) =>
 const version = create(VersionSchema, { number: 3n, digest: new Uint8Array(32) });
 const key = fc.uint8Array({ maxLength: 40 });
 
-describe("the size of a message", () => {
-  test("of configuration is that of its encoding, however often its entries were measured", () => {
+describe("the computed size of a response", () => {
+  test("equals the encoded size for a configuration delta, also when measured again", () => {
     fc.assert(
       fc.property(resources, uids, key, (changed, removed, announcementKey) => {
         const value = create(ConfigDeltaSchema, {
@@ -48,7 +48,7 @@ describe("the size of a message", () => {
     );
   });
 
-  test("of peers is that of its encoding", () => {
+  test("equals the encoded size for a peers delta", () => {
     fc.assert(
       fc.property(peers, uids, (all, removed) => {
         const value = create(PeersDeltaSchema, { base: version, version, peers: all, removed });
@@ -64,12 +64,12 @@ describe("the size of a message", () => {
       case: "descriptorSet",
       value: create(DescriptorSetSchema, { hash: "x", content: new Uint8Array(70_000) }),
     },
-  ] as const)("of any other is that of its encoding", (kind) => {
+  ] as const)("equals the encoded size for any other message", (kind) => {
     expect(responseBytes(kind)).toBe(encoded(kind));
   });
 });
 
-test("a delta without a base is a snapshot", () => {
+test("a delta without a base is labelled as a snapshot", () => {
   const kindOf = (base: typeof version | undefined) => [
     responseLabel({
       case: "configDelta",

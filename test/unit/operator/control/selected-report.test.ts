@@ -10,7 +10,7 @@ import { HubRig } from "../../../support/hub-rig.ts";
 const resource = { uid: "u", generation: 1n };
 const latency = { count: 3n, p50Us: 4n, p99Us: 5n };
 
-test("latencies and bounds of queues are not kept", () => {
+test("unused fields of a report, such as latencies, are dropped", () => {
   const counts = { ready: 3n };
   const queue = { resource, counts, connectedProviders: ["a", "b"] };
   const pool = { resource, running: 1, joinedNodes: ["a"], notDelivering: "no" };
@@ -25,7 +25,7 @@ test("latencies and bounds of queues are not kept", () => {
   expect(usedReport(report)).toEqual(create(ReportSchema, used));
 });
 
-test("a report that names more nodes than a sidecar is told of ends its stream", () => {
+test("a report that names more nodes than the peer limit closes its stream", () => {
   const demand = testDemand();
   const namesNodes = (count: number) => {
     const rig = HubRig.leading();

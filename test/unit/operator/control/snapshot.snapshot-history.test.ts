@@ -3,7 +3,7 @@ import { SnapshotHistory, snapshotOf } from "../../../../operator/control/snapsh
 
 const at = (...keys: string[]) => snapshotOf(keys.map((key) => ({ key, digest: "1", value: key })));
 
-test("remembers the latest four", () => {
+test("the history retains the latest four snapshots", () => {
   const sets = [at(), at("a"), at("b"), at("c"), at("d")];
   const history = new SnapshotHistory(at());
   for (const set of sets.slice(1)) expect(history.push(set)).toBe(true);
@@ -16,19 +16,19 @@ test("remembers the latest four", () => {
   ]);
 });
 
-test("the same set again is no change", () => {
+test("pushing the same snapshot again is not a change", () => {
   const history = new SnapshotHistory(at("a"));
   expect(history.push(at("a"))).toBe(false);
 });
 
-test("a set that comes back stays remembered as the latest", () => {
+test("a snapshot that is pushed again later counts as the most recent", () => {
   const history = new SnapshotHistory(at("a"));
   for (const set of [at("b"), at("a"), at("c"), at("d"), at("e")]) history.push(set);
   expect(history.find(at("a").digest)).toBeDefined();
   expect(history.find(at("b").digest)).toBeUndefined();
 });
 
-test("a difference that many ask for is made once, and anew after a change", () => {
+test("a delta is computed once and cached until the next change", () => {
   const history = new SnapshotHistory(at("a"));
   const from = history.latest;
   history.push(at("a", "b"));
@@ -39,7 +39,7 @@ test("a difference that many ask for is made once, and anew after a change", () 
   expect(history.toLatest(undefined)).toEqual({ changed: ["c"], removed: [] });
 });
 
-test("a difference from a set that is not remembered is right and is not kept", () => {
+test("a delta from a snapshot outside the history is correct, and is not cached", () => {
   const history = new SnapshotHistory(at("a"));
   const foreign = at("x");
   const made = history.toLatest(foreign);

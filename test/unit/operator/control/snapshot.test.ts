@@ -10,7 +10,7 @@ const part = fc
   .map(({ key, digest }): Part<string> => ({ key, digest, value: `${key}=${digest}` }));
 const parts = fc.uniqueArray(part, { selector: (it) => it.key });
 
-test("the digest is that of the set: no order of parts and no way there counts", () => {
+test("the digest does not depend on the order of the parts", () => {
   fc.assert(
     fc.property(parts, (all) => {
       expect(snapshotOf(all.toReversed()).digest).toBe(snapshotOf(all).digest);
@@ -32,7 +32,7 @@ test("two sets share a digest only when they are the same", () => {
   );
 });
 
-test("a difference, applied to what it begins at, gives what it leads to", () => {
+test("applying a delta to its base gives the target snapshot", () => {
   fc.assert(
     fc.property(fc.option(parts, { nil: undefined }), parts, (before, after) => {
       const from = before === undefined ? undefined : snapshotOf(before);
@@ -47,7 +47,7 @@ test("a difference, applied to what it begins at, gives what it leads to", () =>
   );
 });
 
-test("a difference names nothing that both hold", () => {
+test("a delta omits parts that both snapshots have", () => {
   const both = snapshotOf([{ key: "a", digest: "1", value: "a" }]);
   expect(difference(both, both)).toEqual({ changed: [], removed: [] });
 });

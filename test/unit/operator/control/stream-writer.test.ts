@@ -3,7 +3,7 @@ import { refusal } from "../../../../operator/control/refusal.ts";
 import { StreamWriter } from "../../../../operator/control/stream-writer.ts";
 import { RefusalCode } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 
-test("an ended stream is told of at once, though its sidecar reads no more, and once", async () => {
+test("the end of a stream is reported immediately and once, even if its sidecar stops reading", async () => {
   let endings = 0;
   const line = new StreamWriter(() => (endings += 1));
   const replaced = refusal(RefusalCode.REPLACED, "a newer stream came");

@@ -27,7 +27,7 @@ function token(over: Readonly<Record<string, unknown>> = {}): string {
 
 const part = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString("base64url");
 
-test("a pod's token is read up to its end", () => {
+test("a pod's token yields the pod's uid and the expiry time", () => {
   expect(parseToken(token(), nowMs)).toEqual({
     ok: true,
     podUid: "5f3a7b1e",
@@ -38,7 +38,7 @@ test("a pod's token is read up to its end", () => {
   expect(parseToken(tokenOf(pod, nowMs + 1_000), nowMs).ok).toBe(true);
 });
 
-test("one that has just ended may be good by the API server's clock", () => {
+test("a token that has just expired is accepted, to allow for clock skew", () => {
   expect(parseToken(tokenOf(pod, nowMs - 299_000), nowMs).ok).toBe(true);
 });
 
@@ -65,11 +65,11 @@ test.each([
   ["no pod", token({ "kubernetes.io": { namespace: "shop" } }), "not bound"],
   ["a pod without uid", token({ "kubernetes.io": { ...bound, pod: { name: "a" } } }), "not bound"],
   ["a uid that is none", token({ "kubernetes.io": { ...bound, pod: { uid: 7 } } }), "not bound"],
-])("%s: there is nothing to ask the API server", (_, shown, reason) => {
+])("a token is refused without a TokenReview: %s", (_, shown, reason) => {
   expect(parseToken(shown, nowMs)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
 
-test("whatever is shown, it is read", () => {
+test("arbitrary input is refused without an exception", () => {
   const claims = fc.json().map((json) => `a.${Buffer.from(json).toString("base64url")}.b`);
   fc.assert(
     fc.property(fc.oneof(fc.string(), claims), (shown) => {

@@ -12,7 +12,7 @@ function atOnce(turns: ReviewLimiter, address: () => string, nowMs = 0): number 
   }
 }
 
-test("of one address 20 at once, of all together 50", () => {
+test("the burst is 20 reviews for one address and 50 in total", () => {
   const turns = new ReviewLimiter(ofAddress);
   expect(atOnce(turns, () => "a")).toBe(20);
   let index = 0;
@@ -20,13 +20,13 @@ test("of one address 20 at once, of all together 50", () => {
   expect(atOnce(turns, () => `b-${index++}`)).toBe(29);
 });
 
-test("the addresses that one machine may use for itself are one", () => {
+test("addresses in one IPv6 /64 share a rate limit", () => {
   const turns = new ReviewLimiter(ofAddress);
   let index = 0;
   expect(atOnce(turns, () => `fd00:0:0:1::${(index++).toString(16)}`)).toBe(20);
 });
 
-test("an address has 10 a second, for those who wait 5 s at most", () => {
+test("an address gets 10 reviews a second, and a request waits at most 5 s", () => {
   const turns = new ReviewLimiter(ofAddress);
   const taken = Array.from({ length: 100 }, () => turns.take("a", 0));
   const waits = taken.flatMap((turn) => (turn.ok ? [turn.waitMs] : []));
@@ -36,7 +36,7 @@ test("an address has 10 a second, for those who wait 5 s at most", () => {
   expect(turns.take("a", 100)).toEqual({ ok: true, waitMs: 5_000 });
 });
 
-test("beyond the bound of addresses the one that asked longest ago is counted anew", () => {
+test("the least recently used address is forgotten when too many are tracked", () => {
   // Of one address a turn in 100 s; those of all are whole again after 10 s.
   const turns = new ReviewLimiter({ perSecond: 0.01, burst: 1 });
   expect(turns.take("a", 0).ok).toBe(true);

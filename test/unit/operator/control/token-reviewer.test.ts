@@ -49,7 +49,7 @@ const forged = (index: number): string => tokenOf(testPod(`f-${index}`), epochMs
 
 const refused = { authenticated: false, audiences: [], username: "", extra: {} };
 
-test("a token is asked about once until it ends, then again", async () => {
+test("a token's review is cached until the token expires", async () => {
   const { time, asked, review } = reviewerOf(() => reviewedAs(pod));
   const token = tokenOf(pod, epochMs + 60_000);
   expect(await review(token)).toMatchObject({ ok: true, expiresInMs: 60_000 });
@@ -61,7 +61,7 @@ test("a token is asked about once until it ends, then again", async () => {
   expect(asked).toHaveLength(2);
 });
 
-test("several who ask at once share one question", async () => {
+test("concurrent requests with one token share one review", async () => {
   const { asked, review } = reviewerOf(() => reviewedAs(pod));
   const token = tokenOf(pod, epochMs + 60_000);
   await Promise.all(Array.from({ length: 20 }, () => review(token)));
@@ -75,7 +75,7 @@ test("of a thousand requests with one forged token, four wait for its review", a
   expect(results.filter((it) => it !== "limited")).toHaveLength(4);
 });
 
-test("each token that is judged counts once, by how", async () => {
+test("each token is counted once, by the result of its review", async () => {
   let isUp = false;
   const { time, results, review } = reviewerOf((token) => {
     if (!isUp) throw new Error("away");
@@ -99,7 +99,7 @@ test("each token that is judged counts once, by how", async () => {
   expect(results.filter((it) => it === "limited").length).toBeGreaterThan(90);
 });
 
-test("a refusal is remembered for 10 s and names no token", async () => {
+test("a refusal is cached for 10 s and does not contain the token", async () => {
   const { time, asked, review } = reviewerOf(() => refused);
   const token = forged(0);
   const first = await review(token);
@@ -113,7 +113,7 @@ test("a refusal is remembered for 10 s and names no token", async () => {
   expect(asked).toHaveLength(2);
 });
 
-test("a token that is longer than 16 KiB is not asked about", async () => {
+test("a token longer than 16 KiB is refused without a review", async () => {
   const { asked, review } = reviewerOf(() => reviewedAs(pod));
   // The last part is the signature.
   const longest = tokenOf(pod, epochMs + 60_000).padEnd(16_384, "x");
@@ -125,7 +125,7 @@ test("a token that is longer than 16 KiB is not asked about", async () => {
   expect(await review(longest)).toMatchObject({ ok: true });
 });
 
-test("50 at once, 50 a second for those who wait 4 s at most, the others come back later", async () => {
+test("reviews have a burst of 50, then 50 a second; a wait above 4 s is refused", async () => {
   const { time, asked, review } = reviewerOf(() => reviewedAs(pod));
   const answers = sidecars(400).map((shown) => review(...shown));
   await time.elapse(0);
@@ -141,7 +141,7 @@ test("50 at once, 50 a second for those who wait 4 s at most, the others come ba
   });
 });
 
-test("an API server that does not answer is told as such, and not remembered", async () => {
+test("an unreachable API server gives REVIEW_UNAVAILABLE, which is not cached", async () => {
   let isUp = false;
   const { review } = reviewerOf(() => {
     if (!isUp) throw new Error("ECONNREFUSED 10.0.0.1");
@@ -155,7 +155,7 @@ test("an API server that does not answer is told as such, and not remembered", a
   expect(await review(token)).toMatchObject({ ok: true });
 });
 
-test("the tokens of a deleted pod are forgotten, those of others are not", async () => {
+test("only the tokens of a deleted pod are removed from the cache", async () => {
   const other = testPod("other");
   const [a, b] = [tokenOf(pod, epochMs + 60_000), tokenOf(other, epochMs + 60_000)];
   const { asked, review, reviewer } = reviewerOf((token) => reviewedAs(token === a ? pod : other));
@@ -167,12 +167,12 @@ test("the tokens of a deleted pod are forgotten, those of others are not", async
   expect(asked).toEqual([a, b, a]);
 });
 
-test("a token that seems past and is accepted is good for a second", async () => {
+test("a token that looks expired but passes the review is valid for one second", async () => {
   const { review } = reviewerOf(() => reviewedAs(pod));
   expect(await review(tokenOf(pod, epochMs - 5_000))).toMatchObject({ expiresInMs: 1_000 });
 });
 
-describe("tokens that nobody issued", () => {
+describe("forged tokens", () => {
   /** What is said of 40 sidecars, one each 25 ms, while 2 junk tokens come in each ms. */
   async function attacked(junk: (index: number) => readonly [token: string, address: string]) {
     const good = new Map(sidecars(40));
@@ -190,13 +190,13 @@ describe("tokens that nobody issued", () => {
     return { ...rig, accepted: (await Promise.all(answers)).filter(({ ok }) => ok).length };
   }
 
-  test("that are none of a pod's are not asked about, however many, from wherever", async () => {
+  test("that are malformed cause no review, from any number of addresses", async () => {
     const { asked, accepted } = await attacked((index) => [`junk-${index}`, `10.2.0.${index}`]);
     expect(accepted).toBe(40);
     expect(asked).toHaveLength(40);
   });
 
-  test("that look like a pod's take the turns of their own address alone", async () => {
+  test("that look like a pod's use up only the rate limit of their own address", async () => {
     const { asked, accepted } = await attacked((index) => [forged(index), "10.2.0.1"]);
     expect(accepted).toBe(40);
     // 20 at once and 10 a second, in one second and the 5 s that are waited for.
@@ -206,20 +206,23 @@ describe("tokens that nobody issued", () => {
   test.each([
     ["many addresses", "::ffff:10.1.0.1", (index: number) => `10.2.0.${index % 100}`],
     ["the same IPv6 /64", "fd00::1", () => "fd00::2"],
-  ])("from %s keep no pod out that asks from its own address", async (_, own, addressOf) => {
-    const { review, time, podAddresses } = reviewerOf(() => reviewedAs(pod));
-    podAddresses.set(pod.uid, ["10.1.0.1", "fd00::1"]);
-    // They name that pod too.
-    const junk = Array.from({ length: 1_000 }, (_, at) =>
-      review(tokenOf(pod, epochMs + 1e6 + at * 1_000), addressOf(at)),
-    );
-    const answer = review(tokenOf(pod, epochMs + 60_000), own);
-    await time.elapse(5_000);
-    expect(await junk.at(-1)).toMatchObject({ refusal: { code: RefusalCode.REVIEW_LIMIT } });
-    expect(await answer).toMatchObject({ ok: true });
-  });
+  ])(
+    "from %s do not lock out a pod that connects from its own address",
+    async (_, own, addressOf) => {
+      const { review, time, podAddresses } = reviewerOf(() => reviewedAs(pod));
+      podAddresses.set(pod.uid, ["10.1.0.1", "fd00::1"]);
+      // They name that pod too.
+      const junk = Array.from({ length: 1_000 }, (_, at) =>
+        review(tokenOf(pod, epochMs + 1e6 + at * 1_000), addressOf(at)),
+      );
+      const answer = review(tokenOf(pod, epochMs + 60_000), own);
+      await time.elapse(5_000);
+      expect(await junk.at(-1)).toMatchObject({ refusal: { code: RefusalCode.REVIEW_LIMIT } });
+      expect(await answer).toMatchObject({ ok: true });
+    },
+  );
 
-  test("of a known pod go first only a few times", async () => {
+  test("for a known pod get priority only a few times", async () => {
     const { review, time, asked, podAddresses } = reviewerOf(() => refused);
     podAddresses.set(pod.uid, [address]);
     for (let at = 0; at < 1_000; at += 1) void review(tokenOf(pod, epochMs + 1e6 + at * 1_000));
@@ -227,7 +230,7 @@ describe("tokens that nobody issued", () => {
     expect(asked.length).toBeLessThan(80);
   });
 
-  test("leave those who share their address a turn later", async () => {
+  test("only delay a valid token from the same address", async () => {
     const { review, time } = reviewerOf(() => reviewedAs(pod));
     const answers = Array.from({ length: 80 }, (_, index) => review(forged(index)));
     const late = await review(tokenOf(pod, epochMs + 60_000));

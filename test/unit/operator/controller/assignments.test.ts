@@ -41,7 +41,7 @@ function names(told: readonly PodAssignment[]): string[][] {
   );
 }
 
-test("a pod is told of nothing before everything that selects it was looked at", () => {
+test("a pod gets no assignment until all resources that select it are reconciled", () => {
   const { assignments, told } = rig();
   assignments.assign(pod);
   assignments.demands.update(demand, descriptorSet);
@@ -52,7 +52,7 @@ test("a pod is told of nothing before everything that selects it was looked at",
   expect(names(told)).toEqual([["Demand thumbnails", "Capability thumbnailer"]]);
 });
 
-test("a SessionTier has no contract, and is waited for like the others", () => {
+test("an assignment also waits for a SessionTier, which has no contract", () => {
   const tier = cachedTier();
   const { assignments, told } = rig([tier]);
   assignments.demands.update(demand, descriptorSet);
@@ -65,7 +65,7 @@ test("a SessionTier has no contract, and is waited for like the others", () => {
   expect(names(told)).toEqual([all]);
 });
 
-test("who uses tiers that share sessions costs no look at all pods for each, nor a copy", () => {
+test("assigning a front of a shared tier neither scans all pods nor copies the tier", () => {
   const tier = cachedTier((it) => (it.spec.relief = {}));
   const { assignments, told, podsSelectedBy } = rig([tier]);
   assignments.demands.update(demand, descriptorSet);
@@ -78,7 +78,7 @@ test("who uses tiers that share sessions costs no look at all pods for each, nor
   expect(podsSelectedBy).not.toHaveBeenCalled();
 });
 
-test("a pod that thousands of tiers select costs no look at all of them for each", () => {
+test("assigning a pod that thousands of tiers select takes linear time", () => {
   let looks = 0;
   const count = 2_000;
   const tiers = Array.from({ length: count }, (_, index) => {
@@ -100,7 +100,7 @@ test("a pod that thousands of tiers select costs no look at all of them for each
   expect(looks).toBeLessThan(10 * count);
 });
 
-test("who shares the sessions of a tier is worked out once for all pods that only use it", () => {
+test("a tier's sharing is computed once for all its fronts", () => {
   const tier = cachedTier((it) => (it.spec.relief = {}));
   const keepers = (uid: string) => [{ pod: "carts-relief-0", uid }];
   const toldWith = (all: ReturnType<typeof keepers>) =>
@@ -129,7 +129,7 @@ test("a Demand whose contract is lost is served as before", () => {
   expect(names(told)).toEqual([["Demand thumbnails", "Capability thumbnailer, kept"]]);
 });
 
-test("only what differs is worth telling", () => {
+test("an update counts as a change only if the generation or the descriptor set differs", () => {
   const { assignments } = rig();
   expect(assignments.demands.update(demand, descriptorSet)).toBe(true);
   expect(assignments.demands.update(demand, descriptorSet)).toBe(false);
@@ -139,7 +139,7 @@ test("only what differs is worth telling", () => {
   expect(assignments.demands.update(edited, { ...descriptorSet, hash: "other" })).toBe(true);
 });
 
-test("what was decided is what a later pod gets, though the object has another spec by now", () => {
+test("a later pod gets the last resolved spec, even if the object has a newer one", () => {
   const { assignments, told } = rig();
   assignments.capabilities.update(capability, descriptorSet);
   assignments.demands.update(demand, descriptorSet);
@@ -154,7 +154,7 @@ test("what was decided is what a later pod gets, though the object has another s
   expect(told.map(({ demands }) => demands[0]?.maxProviders)).toEqual([10, 7]);
 });
 
-test("every pod is told of the same thing, made once", () => {
+test("all pods share one object for each assigned resource", () => {
   const { assignments, told } = rig();
   assignments.demands.update(demand, descriptorSet);
   assignments.capabilities.update(capability, descriptorSet);

@@ -30,17 +30,17 @@ test.each([
   ["one that cannot be read", (it: Json) => (it.spec.maxProviders = "many")],
   ["one that is paused", (it: Json) => (it.metadata.annotations = paused)],
   ["one that ends", (it: Json) => (it.metadata.deletionTimestamp = "2026-01-01T00:00:00Z")],
-])("a Demand is read as it came: %s", (_, change: (it: Json) => void) => {
+])("a Demand is read back from the cache unchanged: %s", (_, change: (it: Json) => void) => {
   expect(readCached(cachedDemand(change))).toEqual(storedDemand(change));
 });
 
 const paused = { "spillway.dev/reconcile": "paused" };
 
-test("a Capability is read as it came", () => {
+test("a Capability is read back from the cache unchanged", () => {
   expect(readCached(cachedCapability(scaled))).toEqual(storedCapability(scaled));
 });
 
-test("what is asked of all at once is there without reading", () => {
+test("a cached resource has a summary that needs no decoding", () => {
   const contractMap = "shop/images";
   const route = "shop/images.v1.ThumbnailRequest/images.v1.Thumbnail";
   expect(cachedDemand().cachedSpec?.summary).toEqual({
@@ -58,7 +58,7 @@ test("what is asked of all at once is there without reading", () => {
   expect(cachedDemand((it) => (it.spec.maxProviders = "many")).cachedSpec?.summary).toBeUndefined();
 });
 
-test("a version with another status shares the rest with the one before", () => {
+test("a new version shares its unchanged spec or status with the previous one", () => {
   const before = cachedDemand();
   const after = cachedDemand((it) => {
     it.metadata.resourceVersion = "8";
@@ -75,7 +75,7 @@ test("a version with another status shares the rest with the one before", () => 
   expect(again.cachedStatus).toBe(after.cachedStatus);
 });
 
-test("a version of the same generation is what it came as, whatever else changed", () => {
+test("a version with the same generation keeps its changed metadata and status", () => {
   const change = (it: Json) => {
     it.metadata.resourceVersion = "8";
     it.metadata.annotations = paused;
@@ -92,17 +92,17 @@ test("a version of the same generation is what it came as, whatever else changed
   expect(readCached(cachedCapability(later, scaling))).toEqual(storedCapability(later));
 });
 
-test("an object made anew under the name of another has its own metadata", () => {
+test("a recreated object does not inherit the metadata of its predecessor", () => {
   const change = (it: Json) => (it.metadata.uid = "new");
   expect(cachedDemand(change, cachedDemand()).metadata).toEqual(cachedDemand(change).metadata);
 });
 
-test("what no cache took in cannot be read", () => {
+test("reading an object that was never cached throws", () => {
   const { kind, metadata } = cachedDemand();
   expect(() => readCached({ kind, metadata })).toThrow(/thumbnails was not read/);
 });
 
-test("a large contract or annotation in a resource is not kept", () => {
+test("a large contract or annotation of a resource is not cached", () => {
   const descriptorSet = randomBytes(256 * 1_024).toString("base64");
   const change = (it: Json) => {
     it.metadata.annotations = { "spillway.dev/reconcile": "x".repeat(200_000) };

@@ -29,7 +29,7 @@ function scaling(name: string) {
   });
 }
 
-test("a change of one pod costs no product of Demands, Capabilities and pods", async () => {
+test("the work for a pod change does not grow with Demands × Capabilities × pods", async () => {
   const each = 30;
   for (let index = 0; index < each; index += 1) {
     rig.server.put(demands, shopDemand(`demand-${index}`));
@@ -52,7 +52,7 @@ test("a change of one pod costs no product of Demands, Capabilities and pods", a
   expect(looks.mock.calls.length).toBeLessThan(2.5 * each ** 2);
 });
 
-test("the work of a route costs no product of its Demands and pods", async () => {
+test("the work for a route does not grow with Demands × pods", async () => {
   const each = 30;
   for (let index = 0; index < each; index += 1) {
     rig.server.put(demands, shopDemand(`demand-${index}`));
@@ -69,7 +69,7 @@ test("the work of a route costs no product of its Demands and pods", async () =>
   expect(looks.mock.calls.length).toBeLessThan(10 * each);
 });
 
-test("a pod costs no product of its Demands and the Capabilities that scale", async () => {
+test("the work for a new pod does not grow with Demands × scaling Capabilities", async () => {
   const each = 30;
   for (let index = 0; index < each; index += 1) {
     rig.server.put(demands, shopDemand(`demand-${index}`));
@@ -85,7 +85,7 @@ test("a pod costs no product of its Demands and the Capabilities that scale", as
   expect(enqueued.mock.calls.length).toBeLessThan(10 * each);
 });
 
-test("what comes before the operator leads touches nothing else", async () => {
+test("objects that arrive before the operator leads enqueue no related objects", async () => {
   const each = 30;
   for (let index = 0; index < each; index += 1) {
     rig.server.put(demands, shopDemand(`demand-${index}`));
@@ -101,7 +101,7 @@ test("what comes before the operator leads touches nothing else", async () => {
   expect(enqueued).not.toHaveBeenCalled();
 });
 
-test("what Capabilities offer is found anew when a sidecar says something else", async () => {
+test("the supply of a route is recomputed when a sidecar's report changes", async () => {
   const demand = rig.server.put(demands, shopDemand("thumbnails")).metadata.uid ?? "";
   const { uid = "" } = rig.server.put(capabilities, shopCapability("thumbnailer")).metadata;
   const web = rig.server.put(pods, shopPod("web-0")).metadata.uid ?? "";

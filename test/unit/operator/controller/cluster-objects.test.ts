@@ -7,7 +7,7 @@ const manyLabels = Object.fromEntries(
   Array.from({ length: 100_000 }, (_, at) => [`l${at.toString(36)}`, ""]),
 );
 
-test("labels of a megabyte are not kept, usual ones are", () => {
+test("a megabyte of labels is not cached, and ordinary labels are", () => {
   const labels = { app: "web", tier: "x".repeat(63) };
   expect(slimPod(shopPod("a", labels))).toMatchObject({ metadata: { labels } });
   const kept = slimPod(shopPod("a", { app: "web", ...manyLabels }));
@@ -15,7 +15,7 @@ test("labels of a megabyte are not kept, usual ones are", () => {
   expect(kept.hasTooManyLabels).toBe(true);
 });
 
-test("a pod with too many labels holds what it held, and is selected by nothing", async () => {
+test("a pod with too many labels keeps its assignment, and nothing selects it", async () => {
   const rig = await controllerRig();
   try {
     const { demands, pods } = shopPaths;

@@ -120,7 +120,7 @@ const bomb = create(FileDescriptorSetSchema, {
 });
 
 describe("a contract", () => {
-  test("of a package whose name would fill the operator is refused", async () => {
+  test("with a package name that would exhaust the operator's memory is refused", async () => {
     const descriptors = toBinary(FileDescriptorSetSchema, bomb);
     const it = rig();
     it.inline = Buffer.from(descriptors).toString("base64");
@@ -132,7 +132,7 @@ describe("a contract", () => {
     expect(it.resolver.cachedBytes).toBeLessThan(200_000);
   });
 
-  test("in a watched ConfigMap is read once for each version that the watch tells", async () => {
+  test("in a watched ConfigMap is read once for each version", async () => {
     const it = rig();
     it.watched = mapOf({ "images.binpb": base64 });
     const found = await it.resolver.resolve(owner, contract(), look);
@@ -149,7 +149,7 @@ describe("a contract", () => {
     });
   });
 
-  test("in a changed ConfigMap is read once for all that name a key of it", async () => {
+  test("in a changed ConfigMap is read once for all resources that use its keys", async () => {
     const it = rig();
     const keys = Array.from({ length: 100 }, (_, index) => `${String(index)}.binpb`);
     const data = Object.fromEntries(keys.map((key) => [key, base64]));
@@ -166,7 +166,7 @@ describe("a contract", () => {
     expect(it.reads).toHaveLength(2);
   });
 
-  test("in a watched ConfigMap leaves nothing of it in the operator's copy", () => {
+  test("in a watched ConfigMap is not stored in the watch cache", () => {
     const { metadata } = mapOf({});
     const large = { large: "x".repeat(1_000_000) };
     const annotations = { other: "x".repeat(200_000) };
@@ -198,7 +198,7 @@ describe("a contract", () => {
     expect(it.reads).toHaveLength(2);
   });
 
-  test("in a missing ConfigMap says so, and is looked for again after half a minute", async () => {
+  test("in a missing ConfigMap is refused, and is looked up again after 30 s", async () => {
     const it = rig();
     const found = await it.resolver.resolve(owner, contract(), look);
     expect(found).toMatchObject({
@@ -237,14 +237,14 @@ describe("a contract", () => {
       { response: "images.v1.Thumbnails" },
       "does not have the message images.v1.Thumbnails. Write images.v1.Thumbnail.",
     ],
-  ])("that is wrong is refused in words: %#", async (data, change, words) => {
+  ])("that is invalid is refused with an explanation: %#", async (data, change, words) => {
     const it = rig();
     it.watched = mapOf(data);
     const found = await it.resolver.resolve(owner, contract(change), look);
     expect(found.ok ? "" : found.problem).toContain(words);
   });
 
-  test("that could not be asked for is no refusal", async () => {
+  test("that cannot be fetched causes an error, not a refusal", async () => {
     const clock = new FakeClock();
     const resolver = resolverOf({
       watched: () => undefined,
@@ -255,7 +255,7 @@ describe("a contract", () => {
     await expect(resolver.resolve(owner, contract(), look)).rejects.toThrow("gone");
   });
 
-  test("is remembered without the other keys of its ConfigMap, and not when it is too large", async () => {
+  test("is cached without the other keys of its ConfigMap, and not if it is too large", async () => {
     const it = rig();
     const large = Buffer.alloc(600_000).toString("base64");
     it.stored = mapOf({ "images.binpb": base64, large });
@@ -274,7 +274,7 @@ describe("a contract", () => {
     expect(first.ok && second.ok && first.descriptorSet === second.descriptorSet).toBe(true);
   });
 
-  test("that changes again and again leaves little behind", async () => {
+  test("that changes repeatedly does not grow the cache without limit", async () => {
     const it = rig();
     for (let index = 0; index < 100; index += 1) {
       const descriptors = setOfSize(200_000, index);
@@ -309,7 +309,7 @@ describe("a contract", () => {
     expect(it.reads).toHaveLength(300);
   });
 
-  test("is judged by what it says, not by what another namespace put in its place", async () => {
+  test("cannot be poisoned in the cache by another namespace", async () => {
     const it = rig();
     it.inline = Buffer.from("junk").toString("base64");
     const evil = { ...owner, namespace: "evil" };
@@ -319,7 +319,7 @@ describe("a contract", () => {
   });
 });
 
-test("200 Demands that name no key of a ConfigMap of 60,000 are refused soon", async () => {
+test("200 Demands that name a missing key of a 60,000-key ConfigMap are refused quickly", async () => {
   const it = rig();
   const names = Array.from({ length: 60_000 }, (_, index) => [`k${String(index)}`, ""]);
   let listings = 0;
@@ -337,7 +337,7 @@ test("200 Demands that name no key of a ConfigMap of 60,000 are refused soon", a
   expect(listings).toBe(1);
 });
 
-test("who changes dear contracts again and again gets a tenth of the operator's time", async () => {
+test("a namespace that keeps changing expensive contracts gets a tenth of the operator's time", async () => {
   // Each look at the clock is 25 ms later than the one before: so long it takes to decode a set.
   let nowMs = 0;
   let text = base64;

@@ -31,7 +31,7 @@ const dedicatedPod = (name: string, demand: string) =>
 const lastWrite = (text: string): Json =>
   rig.server.requests.findLast(({ method, url }) => method === "PATCH" && url.includes(text))?.body;
 
-test("without storage the pods are a Deployment that starts the new one first", async () => {
+test("dedicated pods without storage are a Deployment that starts the new pod first", async () => {
   rig.server.put(shopPaths.demands, dedicated("mails"));
   await rig.lead();
   await rig.until(() => lastWrite("/deployments/mails-queue") !== undefined, "a Deployment");
@@ -52,7 +52,7 @@ test("without storage the pods are a Deployment that starts the new one first", 
   expect(lastWrite("/poddisruptionbudgets/mails-queue")).toMatchObject(budget);
 });
 
-test("with storage they are a StatefulSet whose sidecars write to their claims", async () => {
+test("dedicated pods with storage are a StatefulSet whose sidecars write to their claims", async () => {
   rig.server.put(shopPaths.demands, dedicated("mails", { storage: "2Gi" }));
   await rig.lead();
   await rig.until(() => lastWrite("/statefulsets/mails-queue") !== undefined, "a StatefulSet");
@@ -64,7 +64,7 @@ test("with storage they are a StatefulSet whose sidecars write to their claims",
   expect(args).toContain(`--queue-folder=${mountPath}`);
 });
 
-test("a dedicated pod gets its Demand and no other, whatever the selectors say", async () => {
+test("a dedicated pod gets only its own Demand, whatever other selectors match", async () => {
   rig.server.put(shopPaths.demands, dedicated("mails"));
   const matchExpressions = [{ key: "spillway.dev/injected", operator: "Exists" }];
   const all = shopDemand("all", (it) => (it.spec.selector = { matchExpressions }));
@@ -77,7 +77,7 @@ test("a dedicated pod gets its Demand and no other, whatever the selectors say",
   expect([namesAt("mails-queue-0"), namesAt("all-queue-0")]).toEqual([["mails"], []]);
 });
 
-test("only the dedicated pods may keep the queue", () => {
+test("only the dedicated pods are eligible to host the queue", () => {
   const stored: Json = dedicated("mails");
   const metadata = { ...stored.metadata, uid: "uid", resourceVersion: "1" };
   const demand = transformDemand({ ...stored, metadata });
@@ -85,7 +85,7 @@ test("only the dedicated pods may keep the queue", () => {
   expect(pods.map((it) => isEligiblePod(demand, it))).toEqual([true, false]);
 });
 
-test("the conditions say why the dedicated pods cannot be made", async () => {
+test("the conditions report why the dedicated pods cannot be created", async () => {
   rig.server.put(shopPaths.demands, dedicated("mails"));
   rig.server.fail({
     matching: /^PATCH .*\/deployments\//,

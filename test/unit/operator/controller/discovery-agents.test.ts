@@ -36,8 +36,8 @@ function agent(
   };
 }
 
-describe("a pod is a discovery agent", () => {
-  test("by its ServiceAccount and its owner, and has the role then", () => {
+describe("the discovery-agent role", () => {
+  test("is given to a pod with the agent's ServiceAccount and owner", () => {
     expect(agentPodOf(slimAgentPod(agent()))).toEqual({
       uid: "u1",
       namespace,
@@ -67,12 +67,12 @@ describe("a pod is a discovery agent", () => {
       agent({ metadata: { labels: { ...labels, "spillway.dev/injected": "true" } } }),
     ],
     ["that failed", agent({ phase: "Failed" })],
-  ])("and not one %s", (_, pod) => {
+  ])("is not given to a pod %s", (_, pod) => {
     expect(agentPodOf(slimAgentPod(pod))).toBeUndefined();
   });
 });
 
-test("the control stream is told of agents once this process leads, and when one is gone", async () => {
+test("agents are assigned once this process leads, and released when they are deleted", async () => {
   const server = await FakeApiServer.start();
   const { dependencies, metrics, time, ...rig } = runtimeRig();
   const client = rig.client(server);

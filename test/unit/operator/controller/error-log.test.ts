@@ -24,7 +24,7 @@ const said = (name: string, count: number) => [
   { kind: "Demand", code: "FORBIDDEN", count, name },
 ];
 
-test("of 10,000 refusals alike the first is said at once, the others in one line a minute", async () => {
+test("the first of 10,000 similar errors is logged at once, the rest in one line a minute", async () => {
   const { time, lines, refusals } = rig();
   for (let index = 0; index < 10_000; index += 1) refusals.report(refusal(`demand-${index}`));
   expect(lines).toEqual([said("demand-0", 1)]);
@@ -37,7 +37,7 @@ test("of 10,000 refusals alike the first is said at once, the others in one line
   expect(lines.slice(2)).toEqual([said("later", 1)]);
 });
 
-test("after a minute without any the next is said at once, and no timer is left", async () => {
+test("after a minute without errors no timer is left, and the next is logged at once", async () => {
   const { time, lines, refusals } = rig();
   refusals.report(refusal("a"));
   await time.elapse(60_000);
@@ -46,7 +46,7 @@ test("after a minute without any the next is said at once, and no timer is left"
   expect(lines).toEqual([said("a", 1), said("b", 1)]);
 });
 
-test("another kind, code or sentence is another matter", () => {
+test("errors with a different kind, code or message are logged separately", () => {
   const { lines, refusals } = rig();
   refusals.report(refusal("a"));
   refusals.report(refusal("a", { kind: "Capability" }));
@@ -55,7 +55,7 @@ test("another kind, code or sentence is another matter", () => {
   expect(lines).toHaveLength(4);
 });
 
-test("the end says what is not said yet, and leaves no timer", () => {
+test("flush logs the pending errors and leaves no timer", () => {
   const { time, lines, refusals } = rig();
   for (const name of ["a", "b", "c"]) refusals.report(refusal(name));
   refusals.flush();

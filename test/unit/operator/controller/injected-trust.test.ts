@@ -11,12 +11,12 @@ const certificate = (body: string): string =>
   `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;
 const [first, second] = [certificate("Zmlyc3Q="), certificate("c2Vjb25k")];
 
-test("what injection gave to a pod is found in it, authority by authority", () => {
+test("the fingerprint of each injected CA is read from the pod", () => {
   const settings = { ...injectionSettings, trustBundle: first + second };
   const pod = injectedPod(plainPod(), settings) as unknown as InjectedPod;
   expect(injectedTrust(pod)?.cas).toEqual([...caFingerprints(first), ...caFingerprints(second)]);
 });
 
-test("a pod without a sidecar was given none", () => {
+test("a pod without a sidecar has no injected CAs", () => {
   expect(injectedTrust(plainPod() as unknown as InjectedPod)).toBeUndefined();
 });

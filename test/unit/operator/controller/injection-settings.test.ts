@@ -6,7 +6,7 @@ import { runtimeRig } from "../../../support/runtime-rig.ts";
 
 const collection = "/api/v1/namespaces/spillway-system/configmaps";
 
-test("the settings are those of the one ConfigMap, as they are now", async () => {
+test("the injection settings follow the current content of their ConfigMap", async () => {
   const server = await FakeApiServer.start();
   const { dependencies, metrics, time, ...rig } = runtimeRig();
   const client = rig.client(server);

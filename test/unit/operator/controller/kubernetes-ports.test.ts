@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { parseReviewStatus } from "../../../../operator/controller/kubernetes-ports.ts";
 
 describe("the status of a TokenReview", () => {
-  test("is taken over", () => {
+  test("is parsed into the user, the audiences and the extra fields", () => {
     const status = {
       authenticated: true,
       audiences: ["spillway.dev"],
@@ -20,13 +20,13 @@ describe("the status of a TokenReview", () => {
   });
 
   test.each([undefined, null, 7, {}, { status: null }, { status: { authenticated: "true" } }])(
-    "of %j is a refusal",
+    "counts as not authenticated for the response %j",
     (answer) => {
       expect(parseReviewStatus(answer)).toMatchObject({ authenticated: false, username: "" });
     },
   );
 
-  test("says why", () => {
+  test("includes the error message", () => {
     const status = { authenticated: false, error: "expired" };
     expect(parseReviewStatus({ status }).error).toBe("expired");
   });

@@ -56,7 +56,7 @@ function rig(watchNamespaces: readonly string[] = []) {
   return { loop, time, lines, told, counts, until, end };
 }
 
-test("pods of namespaces that opted in, and those that did so themselves, are told of", async () => {
+test("a pod without a sidecar is reported if it or its namespace opted in", async () => {
   putNamespace("shop", inject);
   putNamespace("bank");
   putPod("shop", "web");
@@ -80,7 +80,7 @@ test("pods of namespaces that opted in, and those that did so themselves, are to
   await end();
 });
 
-test("they are looked at again every minute; what is no more is not counted", async () => {
+test("the scan repeats every minute, and deleted pods are no longer counted", async () => {
   putNamespace("shop", inject);
   putPod("shop", "web");
   const { loop, time, told, counts, until, end } = rig();
@@ -95,7 +95,7 @@ test("they are looked at again every minute; what is no more is not counted", as
   await end();
 });
 
-test("lists are read in pages, without a selector left out", async () => {
+test("pods are listed in pages, each with the label and field selectors", async () => {
   putNamespace("shop", inject);
   for (let n = 0; n < 600; n++) putPod("shop", `web-${n}`);
   const { loop, counts, until, end } = rig();
@@ -112,7 +112,7 @@ test("lists are read in pages, without a selector left out", async () => {
   await end();
 });
 
-test("with a few namespaces only those are read", async () => {
+test("only the watched namespaces are scanned", async () => {
   putNamespace("shop", inject);
   putNamespace("bank");
   putPod("shop", "web");
@@ -132,7 +132,7 @@ test("with a few namespaces only those are read", async () => {
   await end();
 });
 
-test("a look that fails changes no figure and tells nobody again", async () => {
+test("a failed scan changes no metric and repeats no event", async () => {
   putNamespace("shop", inject);
   putPod("shop", "web");
   const { loop, time, lines, told, counts, until, end } = rig();
@@ -148,7 +148,7 @@ test("a look that fails changes no figure and tells nobody again", async () => {
   await end();
 });
 
-test("a stop ends a look and the ones to come", async () => {
+test("stop cancels the current scan and all later ones", async () => {
   putNamespace("shop", inject);
   const { loop, time, end } = rig();
   loop.start();
@@ -160,7 +160,7 @@ test("a stop ends a look and the ones to come", async () => {
   await end();
 });
 
-test("pods as large as can be stored do not hide others", async () => {
+test("pods of the maximum size do not hide other pods from the scan", async () => {
   putNamespace("shop", inject);
   const annotations = { large: "x".repeat(1_500_000) };
   for (let at = 0; at < 7; at++) {

@@ -18,7 +18,7 @@ afterEach(async () => {
 
 const sets = "/apis/apps/v1/namespaces/shop/statefulsets";
 
-test("pods that use hundreds of tiers cost no look at all that keep sessions for each of them", async () => {
+test("the fronts of many tiers do not cause a scan of all relief pods for each tier", async () => {
   const each = 20;
   const putRing = (tier: string, ring: string) => {
     const marks = {
@@ -49,7 +49,7 @@ test("pods that use hundreds of tiers cost no look at all that keep sessions for
   expect(looks.mock.calls.length).toBeLessThan(5 * each ** 2);
 });
 
-test("pods that keep the sessions of many tiers cost few looks at all pods for each tier", async () => {
+test("the relief pods of many tiers cause only a few scans of all pods for each tier", async () => {
   const [tiers, each] = [10, 15];
   for (let index = 0; index < tiers; index += 1) {
     const name = `tier-${String(index)}`;

@@ -24,7 +24,7 @@ async function started() {
   return { ...rig, cached };
 }
 
-test("a pod that gets too many labels does not keep old contracts in the operator", async () => {
+test("a pod that gets too many labels is released, so the operator frees its old contracts", async () => {
   const { server, sidecars, lead, until } = await started();
   server.put(shopPaths.demands, shopDemand("thumbnails"));
   const { uid } = server.put(shopPaths.pods, shopPod("web-0")).metadata;
@@ -60,15 +60,18 @@ test.each([
 test.each([
   ["pod", shopPaths.pods, shopPod],
   ["sessiontier", shopPaths.tiers, shopTier],
-] as const)("an operator that does not lead keeps no deleted %s", async (kind, path, of) => {
-  const { server, loops, metrics, cached } = await started();
-  server.put(path, of("brief"));
-  loops.watch();
-  await cached(`${kind}s`, 1);
-  server.remove(`${path}/brief`);
-  await cached(`${kind}s`, 0);
-  expect(await seriesOf(metrics, "workqueue_depth", kind)).toBe(0);
-});
+] as const)(
+  "an operator that is not the leader queues no work for a deleted %s",
+  async (kind, path, of) => {
+    const { server, loops, metrics, cached } = await started();
+    server.put(path, of("brief"));
+    loops.watch();
+    await cached(`${kind}s`, 1);
+    server.remove(`${path}/brief`);
+    await cached(`${kind}s`, 0);
+    expect(await seriesOf(metrics, "workqueue_depth", kind)).toBe(0);
+  },
+);
 
 test.each([
   ["Pending", false],

@@ -51,7 +51,7 @@ function sharingAt(pod: string): Sharing | undefined {
 }
 
 describe("pods of a SessionTier with relief", () => {
-  test("are told who keeps their sessions, and these who uses them", async () => {
+  test("learn of each other: fronts get the relief pods, and relief pods get the fronts", async () => {
     rig.server.put(tiers, shared());
     putSet();
     const web = put(shopPod("web-0"));
@@ -74,7 +74,7 @@ describe("pods of a SessionTier with relief", () => {
     await rig.until(() => !fronts().includes(second), "it is gone");
   });
 
-  test("are told of those to come before these are asked, and of a change at once", async () => {
+  test("get the next owners in advance, and a new epoch at once", async () => {
     rig.server.put(tiers, shared());
     putSet("7 3 4 4");
     put(shopPod("web-0"));
@@ -92,7 +92,7 @@ describe("pods of a SessionTier with relief", () => {
     await rig.until(() => sharingAt("carts-relief-3") === undefined, "one that keeps none");
   });
 
-  test("are told the zones of the epoch, and not those of the pods", async () => {
+  test("get the zones of the epoch, not the current zones of the pods", async () => {
     rig.server.put(tiers, shared());
     putSet("7 4 4 4 a,b,,a a,b,c,a");
     put(shopPod("web-0"));
@@ -104,7 +104,7 @@ describe("pods of a SessionTier with relief", () => {
     expect(zones).toEqual(["a,b,,a", "a,b,c,a"]);
   });
 
-  test("are kept apart: what keeps sessions is selected by its own tier alone", async () => {
+  test("are isolated: a relief pod is selected only by its own tier", async () => {
     rig.server.put(tiers, shared());
     putSet();
     const everything = shopDemand("any", (it) => {
@@ -153,7 +153,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     expect(written().length, "nothing is written at rest").toBeLessThanOrEqual(settled);
   });
 
-  test("does not grow and shrink in turns, as two pods say that they are full, and then empty", async () => {
+  test("does not flap when two pods alternately report full and empty", async () => {
     rig.server.put(settingsMap, {
       ...{ metadata: { name: "spillway-injection" } },
       ...{ data: injectionSettings },
@@ -185,7 +185,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     expect(changes).toEqual(['3"', '9"']);
   });
 
-  test("records the zone in which a member's pod is, in a new epoch", async () => {
+  test("records the zone of a member's pod in a new epoch", async () => {
     const settings = { metadata: { name: "spillway-injection" }, data: injectionSettings };
     rig.server.put(settingsMap, settings);
     const four = shopTier("carts", (it) => (it.spec.relief = { expansion: { minReplicas: 4 } }));
@@ -203,7 +203,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     await rig.until(isWritten, "the next epoch");
   });
 
-  test("is written again when somebody deletes it, and left alone while reconciling is paused", async () => {
+  test("is recreated when it is deleted, and left alone while reconciling is paused", async () => {
     rig.server.put(settingsMap, {
       ...{ metadata: { name: "spillway-injection" } },
       ...{ data: injectionSettings },
@@ -258,7 +258,7 @@ describe("the relay pods of a SessionTier", () => {
     return web;
   }
 
-  test("are known to relief pods before fronts use them, and until they have ended", async () => {
+  test("are known to relief pods before fronts use them, and until they have terminated", async () => {
     await lead();
     const relay = putRelay("carts-relay-a", "starting");
     await relaysAt("carts-relief-0", relay);
@@ -274,7 +274,7 @@ describe("the relay pods of a SessionTier", () => {
     await relaysAt("carts-relief-0");
   });
 
-  test("get the fronts and the relief pods, are no fronts, and can be dialled", async () => {
+  test("get the fronts and the relief pods, do not count as fronts, and can be dialled", async () => {
     const web = await lead();
     const relay = putRelay("carts-relay-a", "ready");
     await relaysAt("carts-relay-a", relay);
@@ -285,7 +285,7 @@ describe("the relay pods of a SessionTier", () => {
     await rig.until(() => sharingAt("carts-relay-a")?.fronts[1] === second, "a second front");
   });
 
-  test("are taken from the fronts when `relay` is removed, and can still drain", async () => {
+  test("are withdrawn from the fronts when `relay` is removed, and can still drain", async () => {
     await lead();
     const relay = putRelay("carts-relay-a", "ready");
     await relaysAt("web-0", relay);

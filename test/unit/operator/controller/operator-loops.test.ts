@@ -40,7 +40,7 @@ const isTold = (pod: string, ...what: readonly string[]) => {
   return rig.until(() => rig.sidecars.told(pod)?.join() === wanted, `${pod} told ${wanted}`);
 };
 
-describe("a Demand that cannot be read any more", () => {
+describe("a Demand that has become unreadable", () => {
   test("is served as before, to the pods that it selected", async () => {
     rig.server.put(demands, shopDemand("thumbnails"));
     rig.server.put(pods, shopPod("web-0"));
@@ -57,7 +57,7 @@ describe("a Demand that cannot be read any more", () => {
     await isTold("web-0", "second");
   });
 
-  test("is left to a new leader's pods as they hold it, until it is gone or readable", async () => {
+  test("is retained by the pods under a new leader, until it is readable again", async () => {
     const { uid = "" } = rig.server.put(demands, unreadable("thumbnails")).metadata;
     rig.server.put(pods, shopPod("web-0"));
     rig.server.put(pods, shopPod("other-0", { app: "other" }));
@@ -74,7 +74,7 @@ describe("a Demand that cannot be read any more", () => {
     await isTold("other-0");
   });
 
-  test("that is deleted is left to nobody", async () => {
+  test("is removed from the pods when it is deleted", async () => {
     const { uid = "" } = rig.server.put(demands, unreadable("thumbnails")).metadata;
     rig.server.put(pods, shopPod("web-0"));
     await rig.lead();
@@ -94,7 +94,7 @@ test("a Demand with a JSON contract is served without any ConfigMap", async () =
 });
 
 describe("a Demand whose contract is gone", () => {
-  test("is left to a new leader's pods as they hold it; what else selects them is told", async () => {
+  test("is retained by the pods under a new leader, and their other resources are sent", async () => {
     rig.server.put(demands, withoutContract("thumbnails"));
     rig.server.put(demands, shopDemand("second"));
     rig.server.put(pods, shopPod("web-0"));
@@ -110,19 +110,22 @@ describe("a Demand whose contract is gone", () => {
   });
 });
 
-describe("a Demand whose contract cannot be asked for", () => {
-  test.each([500, 403])("(%i) does not hold up what else selects its pods", async (answer) => {
-    rig.server.fail({ answer, matching: /configmaps\/gone/, times: 1_000 });
-    rig.server.put(demands, withoutContract("thumbnails"));
-    rig.server.put(demands, shopDemand("second"));
-    rig.server.put(pods, shopPod("web-0"));
-    await rig.lead();
-    await isTold("web-0", "thumbnails (kept)", "second");
-    if (answer !== 403) return;
-    const status = () => JSON.stringify(rig.server.get(`${demands}/thumbnails`));
-    await rig.until(() => status().includes("ContractUnresolved"), "the refusal");
-    expect(status()).toContain("may not read ConfigMap gone");
-  });
+describe("a Demand whose contract cannot be fetched", () => {
+  test.each([500, 403])(
+    "(HTTP %i) does not delay the other resources of its pods",
+    async (answer) => {
+      rig.server.fail({ answer, matching: /configmaps\/gone/, times: 1_000 });
+      rig.server.put(demands, withoutContract("thumbnails"));
+      rig.server.put(demands, shopDemand("second"));
+      rig.server.put(pods, shopPod("web-0"));
+      await rig.lead();
+      await isTold("web-0", "thumbnails (kept)", "second");
+      if (answer !== 403) return;
+      const status = () => JSON.stringify(rig.server.get(`${demands}/thumbnails`));
+      await rig.until(() => status().includes("ContractUnresolved"), "the refusal");
+      expect(status()).toContain("may not read ConfigMap gone");
+    },
+  );
 });
 
 describe("a Demand whose only provider takes no items", () => {
@@ -144,7 +147,7 @@ describe("a Demand whose only provider takes no items", () => {
   });
 });
 
-describe("a pod whose sidecar does not come to a new leader", () => {
+describe("a pod whose sidecar does not attach to a new leader", () => {
   const authority = (body: string): string =>
     `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;
   const given = (bundle: string) => {
@@ -155,7 +158,7 @@ describe("a pod whose sidecar does not come to a new leader", () => {
   test.each([
     ["was given no authority that the operator has", authority("b2xk"), "AuthorityReplaced"],
     ["was given one of them", authority("b2xk") + authority("bmV3"), "ReportsStale"],
-  ])("and %s", async (_, bundle, reason) => {
+  ])("gives its Demand the matching condition reason if it %s", async (_, bundle, reason) => {
     rig.trust.bundlePem = authority("bmV3");
     rig.server.put(demands, shopDemand("thumbnails"));
     rig.server.put(pods, given(bundle));
@@ -240,7 +243,7 @@ describe("a Capability that scales", () => {
     expect(written()?.body).toMatchObject({ spec: { replicas: 3 } });
   });
 
-  test("leaves no pod marked to be removed first when it goes, also when a first try fails", async () => {
+  test("removes its pod deletion costs when it is deleted, even if the first attempt fails", async () => {
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();
@@ -250,7 +253,7 @@ describe("a Capability that scales", () => {
     await rig.until(() => costOf("worker-0") === null, "no mark");
   });
 
-  test("does not ask again what is refused for good until its spec changes", async () => {
+  test("does not retry a permanently rejected request until its spec changes", async () => {
     rig.server.fail({ answer: 422, matching: /^PATCH .*worker-0/ });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
@@ -268,7 +271,7 @@ describe("a Capability that scales", () => {
     await rig.until(() => marks() > 1, "another try");
   });
 
-  test("reads a target again that went meanwhile, without a failure in the log", async () => {
+  test("retries after a 404 from its target, without logging a failure", async () => {
     rig.server.fail({ answer: 404, matching: /^PATCH .*worker\/scale/, times: 1 });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
@@ -281,7 +284,7 @@ describe("a Capability that scales", () => {
     expect(rig.lines.filter((it) => it.includes("reconcile failed"))).toEqual([]);
   });
 
-  test("asks a minute later what is refused with 403", async () => {
+  test("retries a minute after a 403", async () => {
     rig.server.fail({ answer: 403, matching: /^PATCH .*worker-0/ });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
@@ -297,7 +300,7 @@ describe("a Capability that scales", () => {
 describe("a SessionTier", () => {
   const status = () => JSON.stringify(rig.server.get(`${shopPaths.tiers}/carts`));
 
-  test("is told to the pods that its front selects, and gets its status", async () => {
+  test("is sent to the pods that its front selects, and gets a status", async () => {
     rig.server.put(shopPaths.tiers, shopTier("carts"));
     rig.server.put(pods, shopPod("web-0"));
     rig.server.put(pods, shopPod("other-0", { app: "other" }));

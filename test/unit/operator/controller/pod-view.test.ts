@@ -6,7 +6,7 @@ test.each([
   [removedFirst, true],
   ["-999", false],
   [undefined, false],
-])("a deletion cost of %s is the operator's mark: %s", (cost, expected) => {
+])("a deletion cost of %s counts as set by the operator: %s", (cost, expected) => {
   const annotations: Record<string, string> = cost === undefined ? {} : { [podDeletionCost]: cost };
   const { removedFirst: marked } = observedPod({ metadata: { name: "a", annotations } });
   expect(marked).toBe(expected);

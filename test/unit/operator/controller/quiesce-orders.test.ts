@@ -16,14 +16,14 @@ function rig() {
   return { clock, orders, quiesce };
 }
 
-test("a pod is quiet as a whole, and is told once", () => {
+test("a pod is quiesced for all its Capabilities, with one order", () => {
   const { orders, quiesce } = rig();
   quiesce.setQuiesced("c1", ["p"]);
   quiesce.setQuiesced("c1", ["p"]);
   expect(orders).toEqual(["p: c1 c2"]);
 });
 
-test("a pod works again when no Capability wants it to go", () => {
+test("a pod resumes when no Capability wants it removed", () => {
   const { orders, quiesce } = rig();
   quiesce.setQuiesced("c1", ["p"]);
   quiesce.setQuiesced("c2", ["p"]);
@@ -33,7 +33,7 @@ test("a pod works again when no Capability wants it to go", () => {
   expect(orders).toEqual(["p: c1 c2", "p: "]);
 });
 
-test("an order that stands is given anew before it runs out", () => {
+test("an active order is renewed before it expires", () => {
   const { clock, orders, quiesce } = rig();
   quiesce.setQuiesced("c1", ["p"]);
   clock.advance(59_999);
@@ -44,7 +44,7 @@ test("an order that stands is given anew before it runs out", () => {
   expect(orders).toHaveLength(2);
 });
 
-test("a pod that is gone is told nothing", () => {
+test("a deleted pod gets no order", () => {
   const { orders, quiesce } = rig();
   quiesce.setQuiesced("c1", ["gone"]);
   quiesce.setQuiesced("c1", []);

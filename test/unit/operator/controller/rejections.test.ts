@@ -18,7 +18,7 @@ function rig(code: ApiErrorCode) {
 }
 
 test.each(["FORBIDDEN", "INVALID", "BAD_REQUEST", "REFUSED"] as const)(
-  "after %s a key comes again after a minute, and it is said once for all keys",
+  "after %s a key is requeued in a minute, and one line is logged for all keys",
   async (code) => {
     const { reconcile, lines } = rig(code);
     expect(await reconcile("shop/a", context)).toEqual({ requeueAfterMs: rejectedRetryMs });
@@ -28,14 +28,14 @@ test.each(["FORBIDDEN", "INVALID", "BAD_REQUEST", "REFUSED"] as const)(
 );
 
 test.each(["SERVER_ERROR", "UNREACHABLE", "CONFLICT", "TIMEOUT", "WRITE_REFUSED"] as const)(
-  "%s is a failure like any other",
+  "%s is rethrown as an ordinary failure",
   async (code) => {
     const { reconcile } = rig(code);
     await expect(reconcile("shop/a", context)).rejects.toThrow("no");
   },
 );
 
-test("only what no permission can change is terminal", () => {
+test("only INVALID and BAD_REQUEST are terminal errors", () => {
   const codes = ["INVALID", "BAD_REQUEST", "FORBIDDEN", "REFUSED", "SERVER_ERROR"] as const;
   expect(codes.filter((code) => isTerminal(new ApiError(code, "no")))).toEqual([
     "INVALID",

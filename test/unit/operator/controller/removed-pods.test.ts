@@ -6,7 +6,7 @@ function gone(namespace: string, uid: string, removedAtMs = 0): RemovedPod {
   return { cached: { metadata: { namespace, name: uid, uid } }, state: undefined, removedAtMs };
 }
 
-test("a namespace that removes pods without end pushes out only its own", () => {
+test("a namespace that removes many pods evicts only its own entries", () => {
   const pods = new RemovedPods();
   pods.add(gone("shop", "web-0"));
   const count = 20_000;
@@ -17,7 +17,7 @@ test("a namespace that removes pods without end pushes out only its own", () => 
   expect(pods.get(`flood-${count - 1}`)).toBeDefined();
 });
 
-test("pods are forgotten after their time, in every namespace", () => {
+test("removed pods are forgotten after the grace period, in every namespace", () => {
   const pods = new RemovedPods();
   pods.add(gone("shop", "old"));
   pods.add(gone("shop", "young", 1));

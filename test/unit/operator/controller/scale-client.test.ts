@@ -12,7 +12,7 @@ function read(found: object) {
   return scales.read(place, selected, new AbortController().signal);
 }
 
-test("a target is read with the pods that it has, those without a sidecar included", async () => {
+test("a target's pod count includes pods without a sidecar", async () => {
   const found = { spec: { replicas: 4 }, status: { replicas: 3, selector: "app=web" } };
   expect(await read(found)).toEqual({
     found: true,
@@ -23,12 +23,12 @@ test("a target is read with the pods that it has, those without a sidecar includ
   });
 });
 
-test("a target that has told of no pods yet misses none", async () => {
+test("a target without a status is assumed to have all its replicas", async () => {
   expect(await read({ spec: { replicas: 4 } })).toMatchObject({ replicas: 4, pods: 4 });
 });
 
 test.each(["kube-system", "spillway-system"])(
-  "a target in %s is not asked for, the operator scales nothing there",
+  "a target in %s is not read, because the operator scales nothing there",
   async (namespace) => {
     const get = () => Promise.reject(new Error("asked"));
     const scales = new ScaleClient({ get } as never, "spillway-system");

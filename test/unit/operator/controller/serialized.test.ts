@@ -18,18 +18,18 @@ function heldBytes(keep: (text: string) => string): number {
   return held;
 }
 
-test("a text that comes again is held once", () => {
+test("a repeated string is stored once", () => {
   const pool = new StringPool();
   expect(heldBytes((text) => pool.intern(text))).toBeLessThan(10 * mebibyte);
 });
 
-test("a flat text does not hold the text that it was cut from", () => {
+test("an interned substring does not retain its parent string", () => {
   expect(heldBytes((text) => new StringPool().intern(text.slice(0, 100)))).toBeLessThan(
     10 * mebibyte,
   );
 });
 
-test("a text is what it was, however many came before it", () => {
+test("interning returns an equal string, however many came before it", () => {
   const pool = new StringPool();
   for (let at = 0; at < 10_000; at += 1) expect(pool.intern(`shop/${at}`)).toBe(`shop/${at}`);
   expect(pool.intern("shop/1")).toBe("shop/1");

@@ -37,7 +37,7 @@ function acknowledged(applied: Applied, message = ""): SidecarState["acknowledge
   return new Map([[uid, create(AcknowledgedResourceSchema, { resource, applied, message })]]);
 }
 
-describe("what a sidecar says", () => {
+describe("a sidecar's report", () => {
   test("of a queue becomes counts and providers", () => {
     const report = create(ReportSchema, {
       demands: [
@@ -81,13 +81,16 @@ describe("what a sidecar says", () => {
     ["one that ends", {}, { draining: true }, undefined],
     ["one without any queue", { joinedNodes: [] }, {}, undefined],
     ["one that takes them", { notDelivering: "" }, {}, undefined],
-  ])("of %s becomes what hinders it, if anything does", (_what, change, pod, notDelivering) => {
-    const usual = { resource: { uid }, joinedNodes: ["n1"], notDelivering: "not listening" };
-    const report = create(ReportSchema, { capabilities: [{ ...usual, ...change }], ...pod });
-    expect(poolReport(state({ report }), of).part?.notDelivering).toBe(notDelivering);
-  });
+  ])(
+    "of %s gives a not-delivering reason only if that is a problem",
+    (_what, change, pod, notDelivering) => {
+      const usual = { resource: { uid }, joinedNodes: ["n1"], notDelivering: "not listening" };
+      const report = create(ReportSchema, { capabilities: [{ ...usual, ...change }], ...pod });
+      expect(poolReport(state({ report }), of).part?.notDelivering).toBe(notDelivering);
+    },
+  );
 
-  test("of another object is not said of this one", () => {
+  test("of another resource is ignored for this one", () => {
     const report = create(ReportSchema, { demands: [{ resource: { uid: "u2" } }] });
     expect(queueReport(state({ report }), of, 1).part).toBeUndefined();
   });
@@ -97,7 +100,7 @@ describe("what a sidecar says", () => {
     [Applied.REFUSED, "No room.", "No room."],
     [Applied.RESTART_NEEDED, "", "this needs a restart of the sidecar"],
     [Applied.UNSPECIFIED, "", "the sidecar does not use it, and gave no reason"],
-  ])("of a generation: applied %i, %j", (applied, message, refusal) => {
+  ])("of a generation gives the refusal message: applied %i, %j", (applied, message, refusal) => {
     const known = poolReport(state({ acknowledged: acknowledged(applied, message) }), of);
     expect(known.acknowledged?.refusal).toBe(refusal);
     expect(known.acknowledged?.generation).toBe(3);
@@ -108,12 +111,12 @@ describe("what a sidecar says", () => {
     [Applied.REFUSED, undefined],
     [Applied.VOLUME_TOO_SMALL, "VolumeTooSmall"],
     [Applied.RESTART_NEEDED, "RestartNeeded"],
-  ])("of what stands in the way of a generation: applied %i", (applied, blocker) => {
+  ])("of a generation gives the blocking reason: applied %i", (applied, blocker) => {
     const known = frontReport(state({ acknowledged: acknowledged(applied, "No room.") }), of);
     expect(known.acknowledged?.blocker).toBe(blocker);
   });
 
-  test("of a table becomes its figures", () => {
+  test("of a table becomes its statistics", () => {
     const figures = { entries: 3n, capacity: 10n, hits: 5n, misses: 2n, evictions: 1n };
     const report = create(ReportSchema, { tiers: [{ resource: { uid }, ...figures }] });
     expect(frontReport(state({ report }), of).part).toEqual({
@@ -126,7 +129,7 @@ describe("what a sidecar says", () => {
     });
   });
 
-  test("counts from when its stream closed once it is closed", () => {
+  test("is dated to the close of its stream once it is disconnected", () => {
     const gone = poolReport(state({ attached: false, sinceMs: 800 }), of);
     expect(gone).toMatchObject({ connected: false, receivedAtMs: 1_000_800 });
   });
@@ -144,28 +147,28 @@ describe("what a sidecar says", () => {
     });
   });
 
-  test("is nothing before it attached for the first time", () => {
+  test("does not exist before the sidecar first attaches", () => {
     expect(hasReported(state({ attached: false }))).toBe(false);
     expect(hasReported(state())).toBe(true);
     expect(hasReported(state({ attached: false, acknowledged: new Map() }))).toBe(true);
   });
 });
 
-describe("multicast", () => {
+describe("a sidecar's multicast report", () => {
   const seen = (multicast: object) =>
     poolReport(state({ report: create(ReportSchema, { multicast }) }), of).multicast;
 
   test.each([
     ["NONE_HEARD", "none"],
     ["MEASURING", undefined],
-  ] as const)("that was found %s counts as %s", (finding, known) => {
+  ] as const)("with the finding %s counts as %s", (finding, known) => {
     expect(seen({ finding: MulticastFinding[finding] })?.finding).toBe(known);
   });
 
   test.each([
     ["UNREACHABLE", "none"],
     ["UNKNOWN", undefined],
-  ] as const)("of a sidecar that tells no finding but %s counts as %s", (reachability, known) => {
+  ] as const)("with no finding and the reachability %s counts as %s", (reachability, known) => {
     expect(seen({ reachability: MulticastReachability[reachability] })?.finding).toBe(known);
   });
 });

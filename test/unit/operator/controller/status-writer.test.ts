@@ -57,7 +57,7 @@ function rig() {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("nothing is written before the start, and what waits is written then", () => {
+test("nothing is written before the start, and pending statuses are written then", () => {
   const { sent, writes } = rig();
   writes.setDesired(metadata, status(1), undefined);
   expect(sent).toEqual([]);
@@ -67,7 +67,7 @@ test("nothing is written before the start, and what waits is written then", () =
   ]);
 });
 
-test("the own write that comes back is not taken for somebody else's", async () => {
+test("the writer's own write is not mistaken for another client's when it is observed", async () => {
   const { sent, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -78,7 +78,7 @@ test("the own write that comes back is not taken for somebody else's", async () 
   expect(sent).toHaveLength(1);
 });
 
-test("what somebody else writes over it is written again", async () => {
+test("a status that another client overwrites is written again", async () => {
   const { clock, sent, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -89,7 +89,7 @@ test("what somebody else writes over it is written again", async () => {
   expect(sent).toHaveLength(2);
 });
 
-test("what somebody else writes while a write is under way is written over all the same", async () => {
+test("a status that another client writes during an in-flight write is overwritten", async () => {
   const { clock, sent, timers, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -102,17 +102,20 @@ test("what somebody else writes while a write is under way is written over all t
   expect(objects).toMatchObject([{ status: status(1) }, { status: status(1) }]);
 });
 
-test.each(["100", "101"])("version %s, seen before the own 101 is answered, is not", async (it) => {
-  const { sent, writes } = rig();
-  writes.start();
-  writes.setDesired(metadata, status(1), undefined);
-  writes.observe({ ...metadata, resourceVersion: it }, shown(0));
-  sent[0]?.answer();
-  await turn();
-  expect([sent.length, writes.dirtyCount]).toEqual([1, 0]);
-});
+test.each(["100", "101"])(
+  "version %s, observed before the writer's own write returns 101, causes no rewrite",
+  async (it) => {
+    const { sent, writes } = rig();
+    writes.start();
+    writes.setDesired(metadata, status(1), undefined);
+    writes.observe({ ...metadata, resourceVersion: it }, shown(0));
+    sent[0]?.answer();
+    await turn();
+    expect([sent.length, writes.dirtyCount]).toEqual([1, 0]);
+  },
+);
 
-test("a write that failed but stands, as the cache shows, is not tried again", async () => {
+test("a failed write is not retried if the cache shows that it was applied", async () => {
   const { sent, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -122,7 +125,7 @@ test("a write that failed but stands, as the cache shows, is not tried again", a
   expect(writes.dirtyCount).toBe(0);
 });
 
-test("the answer for an object that is gone says nothing of its successor", async () => {
+test("a response for a deleted object does not affect its successor", async () => {
   const { sent, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -133,7 +136,7 @@ test("the answer for an object that is gone says nothing of its successor", asyn
   expect(writes.desired(successor)).toEqual(status(2));
 });
 
-test("a failure is tried again later, an object that is gone is not", async () => {
+test("a failed write is retried later, unless the object is gone", async () => {
   const { clock, sent, timers, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -148,7 +151,7 @@ test("a failure is tried again later, an object that is gone is not", async () =
 });
 
 test.each(["INVALID", "BAD_REQUEST"] as const)(
-  "what is refused with %s is not tried again until the spec changes",
+  "a write rejected with %s is not retried until the spec changes",
   async (code) => {
     const { clock, said, sent, timers, writes } = rig();
     writes.start();
@@ -167,7 +170,7 @@ test.each(["INVALID", "BAD_REQUEST"] as const)(
   },
 );
 
-test("a spec that changes while its status is refused has its own tried", async () => {
+test("the status of a new spec is written although the previous write is rejected", async () => {
   const { clock, sent, timers, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -179,7 +182,7 @@ test("a spec that changes while its status is refused has its own tried", async 
   expect(sent[1]?.object).toMatchObject({ status: status(2) });
 });
 
-test("what a missing permission refuses is tried again, in the end once a minute", async () => {
+test("a forbidden write is retried, eventually once a minute", async () => {
   const { clock, sent, timers, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -192,7 +195,7 @@ test("what a missing permission refuses is tried again, in the end once a minute
   expect(sent).toHaveLength(11);
 });
 
-test("the end waits for what is on its way, and begins nothing", async () => {
+test("stop waits for in-flight writes, and starts no new ones", async () => {
   const { sent, writes } = rig();
   writes.start();
   writes.setDesired(metadata, status(1), undefined);
@@ -206,7 +209,7 @@ test("the end waits for what is on its way, and begins nothing", async () => {
   expect(sent).toHaveLength(1);
 });
 
-test("an object made anew under the same name has no status yet", () => {
+test("an object recreated under the same name has no desired status yet", () => {
   const { writes } = rig();
   writes.setDesired(metadata, status(1), undefined);
   expect(writes.desired({ ...metadata, uid: "new" })).toBeUndefined();
@@ -225,21 +228,21 @@ async function standing() {
   return { ...parts, stands };
 }
 
-test("of a status that stands nothing is kept but the cache's own", async () => {
+test("a confirmed status is read from the cache, not stored twice", async () => {
   const { stands, writes } = await standing();
   const read = vi.spyOn(stands, "read");
   expect(writes.desired(metadata)).toEqual(status(1));
   expect(read).toHaveBeenCalledOnce();
 });
 
-test("a status that stands is not written again", async () => {
+test("a confirmed status is not written again", async () => {
   const { sent, stands, writes } = await standing();
   writes.setDesired(metadata, status(1), stands);
   writes.observe({ ...metadata, resourceVersion: "102" }, stands);
   expect([sent.length, writes.dirtyCount]).toEqual([1, 0]);
 });
 
-test("what somebody else writes over one that stands is written again", async () => {
+test("a confirmed status that another client overwrites is written again", async () => {
   const { clock, sent, writes } = await standing();
   clock.advance(500);
   writes.observe({ ...metadata, resourceVersion: "102" }, shown(0));
@@ -249,13 +252,13 @@ test("what somebody else writes over one that stands is written again", async ()
   ]);
 });
 
-test("a reconcile that began before the write came back does not write again", async () => {
+test("a reconcile that began before the write was observed does not write again", async () => {
   const { sent, writes } = await standing();
   writes.setDesired(metadata, status(1), undefined);
   expect(sent).toHaveLength(1);
 });
 
-test("counts of one that stands change no sooner than 30 s after its last write", async () => {
+test("the counts of a confirmed status are updated no sooner than 30 s after the last write", async () => {
   const { clock, sent, stands, timers, writes } = await standing();
   writes.setDesired(metadata, status(2), stands);
   expect([sent.length, writes.dirtyCount]).toEqual([1, 1]);
@@ -271,7 +274,7 @@ test("a status that the cache shows already is not written", () => {
   expect([sent.length, writes.desired(metadata)]).toEqual([0, status(1)]);
 });
 
-test("one that stands says nothing of the successor of its object", async () => {
+test("a confirmed status does not apply to a recreated object", async () => {
   const { writes } = await standing();
   const successor = { ...metadata, uid: "new" };
   expect(writes.desired(successor)).toBeUndefined();
@@ -285,6 +288,6 @@ test.each<[string, Partial<StoredMetadata>, boolean]>([
   ["the annotation", { annotations: { "spillway.dev/reconcile": "paused" } }, true],
   ["the end", { deletionTimestamp: "2026-01-01T00:00:00Z" }, true],
   ["the object", { uid: "other" }, true],
-])("a change of %s alone wakes a reconcile: %j %j", (_, change, expected) => {
+])("a change of %s alone triggers a reconcile: %j %j", (_, change, expected) => {
   expect(differsBesidesStatus(metadata, { ...metadata, ...change })).toBe(expected);
 });

@@ -85,7 +85,7 @@ test("the pod of a Job never gets the queue", async () => {
   expect(lastNotice()?.pods.map(({ isEligible }) => isEligible)).toEqual([true, false]);
 });
 
-test("pods do not hear of a term that was not stored, and a takeover has an event", async () => {
+test("a term is sent to pods only after it is stored, and a takeover emits an event", async () => {
   const { b, term } = threePods();
   await rig.lead();
   await noticed(7);
@@ -106,7 +106,7 @@ test("pods do not hear of a term that was not stored, and a takeover has an even
   expect(JSON.stringify(ordinary.map(({ body }) => body))).not.toContain('"term"');
 });
 
-test("members that have not attached to a new leader have not ended, and deleted ones have", async () => {
+test("a member counts as ended when it is deleted, not when it has yet to attach to a new leader", async () => {
   const { a, b, c, term } = threePods();
   await rig.lead();
   says(c, { term });
@@ -119,7 +119,7 @@ test("members that have not attached to a new leader have not ended, and deleted
   await rig.until(() => stateOf(a.uid) === "ended" && stateOf(b.uid) === "stopping", "the states");
 });
 
-test("a member that only the cache lacks has not ended", async () => {
+test("a member that is only missing from the cache does not count as ended", async () => {
   const { a } = threePods();
   await rig.lead();
   await noticed(7);
@@ -165,7 +165,7 @@ function relabel(app: string): void {
     putPod(name, { labels: shopPod(name, { app }).metadata.labels });
 }
 
-test("a queue whose pods are no longer selected waits, says why, and continues", async () => {
+test("a queue whose pods are no longer selected waits, reports why, and can resume", async () => {
   const { a, b, c, term } = threePods();
   await rig.lead();
   says(a, { term, primaryTerm: 7n });
@@ -183,7 +183,7 @@ test("a queue whose pods are no longer selected waits, says why, and continues",
   expect(written("PairEnded")).toEqual([]);
 });
 
-test("the loss is recorded when members that are no longer selected end", async () => {
+test("the loss is recorded when members that are no longer selected terminate", async () => {
   const { a, term } = threePods();
   await rig.lead();
   says(a, { term, primaryTerm: 7n });
@@ -195,7 +195,7 @@ test("the loss is recorded when members that are no longer selected end", async 
   await rig.until(() => written('"cause":"PairEnded","items":9').length > 0, "the record");
 });
 
-test("a new leader serves a Demand without its invalid schedules, and says so", async () => {
+test("a new leader serves a Demand without its invalid schedules, and reports them", async () => {
   putPod("a");
   const crons = { typo: "61 2 * * *", nightly: "@daily", nonsense: "often" };
   const schedules = Object.entries(crons).map(([name, cron]) => ({ name, cron }));
@@ -223,7 +223,7 @@ test("a backup takes over while the namespace is full", async () => {
   expect(lastNotice()?.term.primary).toEqual(primary);
 });
 
-test("scaling counts the primary's items that can run, and no other pod", async () => {
+test("scaling counts only the primary's runnable items", async () => {
   const { a, b } = threePods();
   const { client, dependencies, metrics, sidecars } = rig;
   const scope = { watchNamespaces: [], namespaceQuotaBytes: 2 ** 26, bundlePem: () => "" };

@@ -39,23 +39,26 @@ function toldAfter(
   return told;
 }
 
-test("a deleted pod has terminated half a minute later, because it may run on for a while", () => {
+test("a deleted pod counts as terminated after 30 s, because it may still be running", () => {
   expect(toldAfter(29_999, undefined)).toEqual([]);
   expect(toldAfter(30_000, undefined)).toEqual(["web-1"]);
 });
 
-test("a pod that failed has terminated at once", () => {
+test("a failed pod counts as terminated at once", () => {
   expect(toldAfter(0, { phase: "Failed" })).toEqual(["web-1"]);
 });
 
-test("a pod on an unreachable node has not terminated, because it may come back", () => {
+test("a pod on an unreachable node does not count as terminated, because it may return", () => {
   expect(toldAfter(3_600_000, { phase: "Running" })).toEqual([]);
 });
 
-test("an unknown pod of a full namespace has not terminated: it may have been left out", () => {
+test("an unknown pod of a full namespace does not count as terminated: it may be uncached", () => {
   expect(toldAfter(3_600_000, undefined, { isFull: true })).toEqual([]);
 });
 
-test.each([undefined, { phase: "Failed" }])("nothing is told of another namespace", (status) => {
-  expect(toldAfter(60_000, status, { namespace: "bank" })).toEqual([]);
-});
+test.each([undefined, { phase: "Failed" }])(
+  "pods of another namespace are not reported",
+  (status) => {
+    expect(toldAfter(60_000, status, { namespace: "bank" })).toEqual([]);
+  },
+);

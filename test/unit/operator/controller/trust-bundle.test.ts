@@ -33,7 +33,7 @@ function rig() {
   return { time, lines, bundle, places: targets, trust, until };
 }
 
-test("it is kept in each place from the start on, and looked at every minute", async () => {
+test("the trust bundle is published to each target at the start, and then every minute", async () => {
   const { trust, places, time } = rig();
   trust.start();
   trust.start();
@@ -44,7 +44,7 @@ test("it is kept in each place from the start on, and looked at every minute", a
   await trust.stop();
 });
 
-test("a changed one is kept at once", async () => {
+test("a changed bundle is published at once", async () => {
   const { trust, bundle, places, until } = rig();
   trust.start();
   await until(() => places[1].kept.length === 1);
@@ -54,7 +54,7 @@ test("a changed one is kept at once", async () => {
   await trust.stop();
 });
 
-test("a place that fails keeps no other one waiting, and is tried again", async () => {
+test("a failing target does not delay the others, and is retried", async () => {
   const { trust, places, lines, until } = rig();
   places[0].failures = 3;
   trust.start();
@@ -67,7 +67,7 @@ test("a place that fails keeps no other one waiting, and is tried again", async 
   await trust.stop();
 });
 
-test("nothing is kept before the start or after the stop", async () => {
+test("nothing is published before the start or after the stop", async () => {
   const { trust, places, time } = rig();
   trust.changed();
   await time.elapse(120_000);

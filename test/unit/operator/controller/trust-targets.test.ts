@@ -25,21 +25,21 @@ afterEach(async () => {
 
 const writes = () => server.requests.filter(({ method }) => method !== "GET").length;
 
-describe("the settings of injection", () => {
+describe("the injection settings", () => {
   const namespace = "spillway-system";
   const collection = `/api/v1/namespaces/${namespace}/configmaps`;
   const path = `${collection}/spillway-injection`;
   const metadata = { name: "spillway-injection" };
   const place = () => injectionTarget(client, { namespace, operatorVersion: "1.2.3" });
 
-  test("have the bundle and the version, where there was nothing", async () => {
+  test("are created with the trust bundle and the operator's version", async () => {
     await place().publish("PEM");
     expect(server.get(path)).toMatchObject({
       data: { trustBundle: "PEM", operatorVersion: "1.2.3" },
     });
   });
 
-  test("are not written when both stand there", async () => {
+  test("are not written if both values are current", async () => {
     const data = { trustBundle: "PEM", operatorVersion: "1.2.3", image: "ours" };
     server.put(collection, { metadata, ...{ data } });
     await place().publish("PEM");
@@ -49,7 +49,7 @@ describe("the settings of injection", () => {
   test.each([
     ["bundle", { trustBundle: "old", operatorVersion: "1.2.3" }],
     ["version", { trustBundle: "PEM", operatorVersion: "1.0.0" }],
-  ])("get this leader's %s in the place of another's", async (_, data) => {
+  ])("get this leader's %s in place of an outdated one", async (_, data) => {
     server.put(collection, { metadata, ...{ data } });
     await place().publish("PEM");
     expect(server.get(path)).toMatchObject({
@@ -57,25 +57,25 @@ describe("the settings of injection", () => {
     });
   });
 
-  test("that cannot be read are a failure", async () => {
+  test("fail the publication if they cannot be read", async () => {
     server.fail({ answer: 403, reason: "Forbidden", times: 1 });
     await expect(place().publish("PEM")).rejects.toMatchObject({ code: "FORBIDDEN" });
   });
 });
 
-describe("what discovery agents are given", () => {
+describe("the trust bundle of discovery agents", () => {
   const collection = "/api/v1/namespaces/spillway-discovery/configmaps";
   const path = `${collection}/spillway-trust-bundle`;
   const place = () => discoveryAgentTarget(client, "spillway-discovery");
 
-  test("is the bundle in a ConfigMap of their namespace, put right when it differs", async () => {
+  test("is written to a ConfigMap in their namespace, and updated when it differs", async () => {
     await place().publish("PEM");
     expect(server.get(path)).toMatchObject({ data: { trustBundle: "PEM" } });
     await place().publish("PEM of later");
     expect(server.get(path)).toMatchObject({ data: { trustBundle: "PEM of later" } });
   });
 
-  test("is not written when it stands there", async () => {
+  test("is not written if it is current", async () => {
     const metadata = { name: "spillway-trust-bundle" };
     server.put(collection, { metadata, ...{ data: { trustBundle: "PEM" } } });
     await place().publish("PEM");
@@ -104,26 +104,26 @@ describe("the webhook's configuration", () => {
     server.put(collection, { ...manifest, webhooks } as ApiObject);
   }
 
-  test("gets the bundle in each of its webhooks, and nothing else of ours", async () => {
+  test("gets the trust bundle in each webhook, and no other field", async () => {
     put([caBundle, undefined]);
     await webhookTarget(client).publish("PEM");
     const names = (manifest["webhooks"] as { readonly name: string }[]).map(({ name }) => name);
     expect(bundles()).toEqual(names.map((name) => ({ name, clientConfig: { caBundle } })));
   });
 
-  test("is not written when each has it", async () => {
+  test("is not written if each webhook has the bundle", async () => {
     put([caBundle, caBundle]);
     await webhookTarget(client).publish("PEM");
     expect(writes()).toBe(0);
   });
 
-  test("is not made where there is none", async () => {
+  test("is not created if it is missing", async () => {
     await expect(webhookTarget(client).publish("PEM")).rejects.toMatchObject({ code: "NOT_FOUND" });
     expect(writes()).toBe(0);
   });
 });
 
-test("injection has a bundle to give once any leader has written one", async () => {
+test("the trust bundle counts as published once any leader has written one", async () => {
   const namespace = "spillway-system";
   const put = (data: Readonly<Record<string, string>>): void => {
     const metadata = { name: "spillway-injection" };

@@ -6,7 +6,7 @@ import { shopTier } from "../../../support/controller-rig.ts";
 import { injectionSettings } from "../../../support/injection-settings.ts";
 import type { Json } from "../../../support/manifests.ts";
 
-test("little is remembered of a StatefulSet that was written", async () => {
+test("less than 1 kB is retained for each StatefulSet that was written", async () => {
   let writes = 0;
   const apply = async () => ({ metadata: { generation: (writes += 1) } });
   const cluster = {

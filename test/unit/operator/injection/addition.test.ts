@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { applyAddition, toPatchOperation } from "../../../../operator/injection/addition.ts";
 import { stringsAt } from "../../../../operator/injection/json.ts";
 
-test("an addition puts a field, a member at the end, or one in front of another", () => {
+test("an addition sets a field, appends to a list, or inserts before an element", () => {
   expect(applyAddition({}, { at: ["a"], value: 1 })).toEqual({ a: 1 });
   expect(applyAddition({ a: [1] }, { at: ["a", "-"], value: 2 })).toEqual({ a: [1, 2] });
   expect(applyAddition({ a: [1] }, { at: ["a", 0], value: 2 })).toEqual({ a: [2, 1] });
@@ -13,7 +13,7 @@ test("an addition puts a field, a member at the end, or one in front of another"
   expect(list).toEqual({ a: [{ b: 1 }, { b: 2 }] });
 });
 
-test("an object is copied by the first addition to it, not by each: it may have 100,000 names", () => {
+test("an object is copied only by the first addition to it", () => {
   const own = new WeakSet<object>();
   const before = { a: { b: 1 } };
   const first = applyAddition(before, { at: ["a", "c"], value: 2 }, own);
@@ -21,14 +21,14 @@ test("an object is copied by the first addition to it, not by each: it may have 
   expect([first, before]).toEqual([{ a: { b: 1, c: 2, d: 3 } }, { a: { b: 1 } }]);
 });
 
-test("a map of texts is read once, however many rules ask for it", () => {
+test("a map of strings is read once, however many rules use it", () => {
   const pod = { metadata: { annotations: { a: "b", c: 1 } } };
   const texts = stringsAt(pod, ["metadata", "annotations"]);
   expect([...texts]).toEqual([["a", "b"]]);
   expect(stringsAt(pod, ["metadata", "annotations"])).toBe(texts);
 });
 
-test("a path is written as RFC 6901 has it", () => {
+test("a path is encoded as an RFC 6901 JSON Pointer", () => {
   expect(toPatchOperation({ at: ["metadata", "labels", "a/b~c"], value: "" }).path).toBe(
     "/metadata/labels/a~1b~0c",
   );

@@ -3,14 +3,14 @@ import { bytes, cpu, level, oneOf, port } from "../../../../operator/injection/f
 
 const memory = bytes("1Mi", "64Gi");
 
-describe("what people write is", () => {
+describe("the value formats", () => {
   test.each([
     ["memory", memory, ["1Mi", "1024Ki", "1048576", "64Gi", "65536Mi"]],
     ["port", port, ["1024", "8080", "65535"]],
     ["cpu", cpu, ["1", "10m", "0.5", "999", "1.25"]],
     ["level", level, ["trace", "fatal"]],
     ["flag", oneOf("true", "false"), ["true", "false"]],
-  ])("a %s", (_, form, texts) => {
+  ])("accept a valid %s", (_, form, texts) => {
     for (const text of texts) expect(form.matches(text), text).toBe(true);
   });
 
@@ -24,7 +24,7 @@ describe("what people write is", () => {
     ["cpu", cpu, ["", "1000", ".5", "1.", "1u", "-1", "1.2345"]],
     ["level", level, ["", "INFO", "verbose", "infos"]],
     ["flag", oneOf("true", "false"), ["", "True", "yes", "1"]],
-  ])("no %s", (_, form, texts) => {
+  ])("reject an invalid %s", (_, form, texts) => {
     for (const text of texts) expect(form.matches(text), text).toBe(false);
   });
 });

@@ -53,7 +53,7 @@ const pods = fc
   .map((pod) => JSON.parse(JSON.stringify(pod)) as Json);
 
 describe("injection", () => {
-  test("done again changes nothing, whatever the pod", () => {
+  test("is idempotent for any pod", () => {
     fc.assert(
       fc.property(pods, (pod) => {
         const once = injectedPod(pod, settings);
@@ -63,7 +63,7 @@ describe("injection", () => {
     );
   });
 
-  test("adds, and takes nothing away", () => {
+  test("only adds to a pod, and removes nothing", () => {
     fc.assert(
       fc.property(pods, (pod) => {
         expect(contains(injectedPod(pod, settings), pod)).toBe(true);
@@ -71,7 +71,7 @@ describe("injection", () => {
     );
   });
 
-  test("leaves the pod that it is given as it is", () => {
+  test("does not mutate its input", () => {
     for (const { pod } of podShapes) {
       const before = JSON.stringify(pod);
       injectedPod(pod, settings);
@@ -79,7 +79,7 @@ describe("injection", () => {
     }
   });
 
-  test("is refused for no pod that it can be done to", () => {
+  test("refuses none of the supported pod shapes", () => {
     for (const { name, pod } of podShapes) expect(refusalsOf(pod, settings), name).toEqual([]);
   });
 
@@ -101,21 +101,21 @@ function contains(whole: Json | undefined, part: Json): boolean {
   return Object.entries(part).every(([key, value]) => contains(at(whole, [key]), value));
 }
 
-describe("a pod with its sidecar", () => {
+describe("an injected pod", () => {
   const sidecarOf = (pod: Json, more: object = {}): Json =>
     at(injectedPod(pod, { ...settings, ...more }), ["spec", "initContainers", 0]) ?? {};
   const argsOf = (pod: Json, more: object = {}): readonly Json[] =>
     listAt(sidecarOf(pod, more), ["args"]);
   const annotated = (annotations: object): Json => plainPod({}, { annotations });
 
-  test("has it in front, a container that runs beside the others", () => {
+  test("has the sidecar as its first init container, with restartPolicy Always", () => {
     const pod = plainPod({ initContainers: [{ name: "first" }] });
     const list = listAt(injectedPod(pod, settings), ["spec", "initContainers"]);
     expect(list.map((it) => at(it, ["name"]))).toEqual(["spillway-sidecar", "first"]);
     expect(at(list[0], ["restartPolicy"])).toBe("Always");
   });
 
-  test("gives it the memory of its volume besides its own", () => {
+  test("adds the size of the shared-memory volume to the sidecar's memory", () => {
     const memoryOf = (pod: Json): unknown[] => {
       const resources = at(sidecarOf(pod), ["resources"]);
       return ["requests", "limits"].map((it) => at(resources, [it, "memory"]));
@@ -128,7 +128,7 @@ describe("a pod with its sidecar", () => {
     expect(memoryOf(limited)).toEqual(["192Mi", "1Gi"]);
   });
 
-  test("starts by an answer that it gives without an operator too", () => {
+  test("has a startup probe that passes without an operator", () => {
     const probed = ["startupProbe", "httpGet", "path"];
     expect(at(sidecarOf(plainPod()), probed)).toBe("/healthz");
   });
@@ -138,7 +138,7 @@ describe("a pod with its sidecar", () => {
     expect(at(sidecarOf(plainPod()), probed)).toBe("/readyz?configured");
   });
 
-  test("opens a port for the application with the annotation alone", () => {
+  test("opens an HTTP port for the application only with the annotation", () => {
     expect(JSON.stringify(argsOf(plainPod()))).not.toContain("--http");
     expect(argsOf(annotated({ "spillway.dev/http-port": "8099" }))).toEqual(
       expect.arrayContaining(["--http-port=8099", "--http-token-file=/run/spillway/token"]),
@@ -154,7 +154,7 @@ describe("a pod with its sidecar", () => {
     expect(mounts).toContainEqual({ name: "data", mountPath: folder });
   });
 
-  test("is told of multicast and of the node's agent as the settings say", () => {
+  test("gets the multicast and discovery agent flags from the settings", () => {
     expect(JSON.stringify(argsOf(plainPod()))).not.toMatch(/multicast|discovery/);
     const more = { multicast: "false", discoveryAgentPort: "17081" };
     expect(argsOf(plainPod(), more)).toEqual(
@@ -163,14 +163,14 @@ describe("a pod with its sidecar", () => {
     expect(JSON.stringify(sidecarOf(plainPod(), more))).toContain("status.hostIP");
   });
 
-  test("lets the application's processes into the sidecar's group", () => {
+  test("adds the sidecar's group to the application's supplemental groups", () => {
     const groups = ["spec", "securityContext", "supplementalGroups"];
     const pod = plainPod({ securityContext: { supplementalGroups: [7] } });
     expect(at(injectedPod(pod, settings), groups)).toEqual([7, 65_532]);
     expect(at(injectedPod(pod, settings), ["spec", "securityContext", "fsGroup"])).toBeUndefined();
   });
 
-  test("opens kubectl's commands to the application, unless it says so itself", () => {
+  test("makes the application kubectl's default container, unless one is already set", () => {
     const key = "kubectl.kubernetes.io/default-container";
     const chosen = (pod: Json): unknown =>
       stringsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key);
@@ -178,7 +178,7 @@ describe("a pod with its sidecar", () => {
     expect(chosen(annotated({ [key]: "other" }))).toBe("other");
   });
 
-  describe("for the cluster autoscaler", () => {
+  describe("the annotation for the cluster autoscaler", () => {
     const key = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
     const safeOf = (pod: Json): string[] | undefined =>
       stringsAt(injectedPod(pod, settings), ["metadata", "annotations"]).get(key)?.split(",");
@@ -202,7 +202,7 @@ describe("a pod with its sidecar", () => {
     });
   });
 
-  test("mounts volumes that are there alone", () => {
+  test("mounts only volumes that exist", () => {
     for (const { pod } of podShapes) {
       const injected = injectedPod(pod, settings);
       const volumes = listAt(injected, ["spec", "volumes"]).map((it) => at(it, ["name"]));

@@ -26,8 +26,8 @@ const isOnPods = ({ metadata }: (typeof manifests)[number]): boolean =>
 
 const ofKind = (kind: string) => manifests.filter((it) => it.kind === kind);
 
-describe("the policies", () => {
-  test("look at pods that are made, and at no change of one", () => {
+describe("the admission policies", () => {
+  test("match the creation of pods, and no updates", () => {
     for (const { metadata, spec } of policies) {
       const rules = JSON.stringify((spec as { readonly matchConstraints: Json }).matchConstraints);
       if (rules.includes('"pods"')) expect(rules, metadata.name).not.toContain("UPDATE");
@@ -42,7 +42,7 @@ describe("the policies", () => {
     }
   });
 
-  test("say nothing outside of the namespaces that the operator watches", () => {
+  test("match only the namespaces that the operator watches", () => {
     const watchNamespaces = ["shop", "bakery"];
     for (const way of ["policy", "webhook"] as const) {
       const bound = looking(way, { ...scope, watchNamespaces });
@@ -56,7 +56,7 @@ describe("the policies", () => {
     expect(text).not.toContain('"operator":"In"');
   });
 
-  test("let no pod that opted in pass without its sidecar, where anything injects", () => {
+  test("reject an opted-in pod without its sidecar, unless injection is off", () => {
     const names = (way: "policy" | "webhook" | "none"): string[] =>
       looking(way, scope).map(({ kind, metadata }) => `${kind} ${metadata.name}`);
     const guard = "ValidatingAdmissionPolicy injection-settings.spillway.dev";
@@ -69,7 +69,7 @@ describe("the policies", () => {
     expect(validations.at(-1)).toMatchObject({ expression: "variables.isRefused" });
   });
 
-  test("that need the settings are bound to pods that opted in alone", () => {
+  test("that need the settings are bound only to pods that opted in", () => {
     const bindings = [
       ...ofKind("MutatingAdmissionPolicyBinding"),
       ...ofKind("ValidatingAdmissionPolicyBinding"),
@@ -85,19 +85,19 @@ describe("the policies", () => {
     }
   });
 
-  test("refuse when they fail, and are bound", () => {
+  test("fail closed, and each have a binding", () => {
     for (const { metadata, spec } of policies) {
       expect(spec).toMatchObject({ failurePolicy: "Fail" });
       expect(text).toContain(`"policyName":"${metadata.name}"`);
     }
   });
 
-  test("hold nothing that a template of Helm would take for its own", () => {
+  test("contain nothing that Helm would read as a template", () => {
     expect(textsIn(manifests).filter((it) => it.includes("{{"))).toEqual([]);
   });
 });
 
-describe("the patches", () => {
+describe("the injection policy's patches", () => {
   const [policy] = ofKind("MutatingAdmissionPolicy");
   const patches = textsIn(policy).find((it) => it.includes("JSONPatch{")) ?? "";
 
@@ -106,7 +106,7 @@ describe("the patches", () => {
     expect(patches).toMatch(/value: \[\]/);
   });
 
-  test("make each list before they add to it", () => {
+  test("create each list before they add to it", () => {
     const paths = [...patches.matchAll(/path: ([^,]*'), value: (\[\]|\{\})?/g)];
     const made = paths.filter(([, , empty]) => empty !== undefined).map(([, path]) => path);
     expect(new Set(made).size).toBe(made.length);
@@ -116,7 +116,7 @@ describe("the patches", () => {
     }
   });
 
-  test("are none for a pod that is refused", () => {
+  test("are empty for a pod that is refused", () => {
     expect(patches).toMatch(/^\(size\(.*\) > 0\) \? \[\] :$/ms);
     for (const { cel, name } of [...formatRules, ...podSpecRules, ...settingRules]) {
       expect(

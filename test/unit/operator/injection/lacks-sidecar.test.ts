@@ -31,7 +31,7 @@ function lacks(seen: Seen): boolean {
   );
 }
 
-describe("a pod lacks its sidecar", () => {
+describe("a pod is reported as lacking its sidecar", () => {
   test.each<[string, Seen]>([
     ["when its namespace opted in", {}],
     ["when it opted in itself", { labels: inject("true"), namespaceOptedIn: false }],
@@ -46,7 +46,7 @@ describe("a pod lacks its sidecar", () => {
   });
 });
 
-describe("a pod lacks nothing", () => {
+describe("a pod is not reported as lacking its sidecar", () => {
   test.each<[string, Seen]>([
     ["when it has one", { spec: injectedSpec }],
     ["when nobody opted in", { namespaceOptedIn: false }],

@@ -5,7 +5,7 @@ import { admissionManifests, installedPolicies } from "../../../../operator/inje
 const idsOf = (manifests: readonly { kind: string; metadata: { name: string } }[]) =>
   manifests.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
 
-test("there is one of each kind of policy that has parameters, with its binding", () => {
+test("each policy kind that has parameters gets one keeper policy with a binding", () => {
   for (const way of ["policy", "webhook", "none"] as const) {
     const manifests = [
       ...installedPolicies({ namespace: "spillway-system", serviceAccount: "spillway-operator" }),
@@ -23,7 +23,7 @@ test("there is one of each kind of policy that has parameters, with its binding"
   }
 });
 
-test("they look at nothing, and a missing parameter refuses nothing", () => {
+test("keeper policies match no resource, and allow a missing parameter", () => {
   for (const { spec } of paramKeepers("policy", "spillway-system")) {
     const { matchConstraints, paramRef } = spec as {
       readonly matchConstraints?: { readonly resourceRules: readonly { resources: object }[] };

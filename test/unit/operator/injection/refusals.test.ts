@@ -16,7 +16,7 @@ import {
 } from "../../../support/injection-refusals.ts";
 import { injectionSettings as settings, plainPod } from "../../../support/injection-settings.ts";
 
-describe("a pod is refused, in the API server's words and with the name that was meant", () => {
+describe("a pod is refused with the policy's message, or with a suggested name", () => {
   test.each([...markRefusals, ...shapeRefusals, ...settingRefusals])("$name", (row) => {
     expect(refusalsOf(row.pod, settings)).toEqual([row.meant ?? row.says]);
   });
@@ -29,35 +29,35 @@ describe("a pod is refused, in the API server's words and with the name that was
 describe("no pod is refused", () => {
   const optedOut = { labels: { "spillway.dev/inject": "false" } };
 
-  test("for what it is, when it opted out", () => {
+  test("for its spec if it opted out", () => {
     for (const { pod } of shapeRefusals) {
       expect(refusalsOf({ ...(pod as object), metadata: optedOut }, settings)).toEqual([]);
     }
     expect(refusalsOf(plainPod({}, optedOut), {})).toEqual([]);
   });
 
-  test("for want of settings, when it has its sidecar", () => {
+  test("for missing settings if it already has its sidecar", () => {
     expect(refusalsOf(injectedPod(plainPod(), settings), {})).toEqual([]);
   });
 
-  test("for labels and annotations of others", () => {
+  test("for labels and annotations outside spillway.dev/", () => {
     const marks = { "spillway.devil/x": "1", "example.com/spillway.dev": "2", "spillway.dev": "3" };
     expect(refusalsOf(plainPod({}, { labels: marks, annotations: marks }), settings)).toEqual([]);
   });
 });
 
-describe("a pod that a controller made", () => {
+describe("a pod that a controller created", () => {
   const owned = (metadata: object): Json =>
     plainPod({}, { ...metadata, ownerReferences: [{ name: "web", controller: true }] });
   const optedOut = { labels: { "spillway.dev/inject": "false" } };
 
-  test("is not refused for a name of ours that is not known", () => {
+  test("is not refused for an unknown spillway.dev name", () => {
     const annotations = { "spillway.dev/newer": "1" };
     expect(refusalsOf(owned({ annotations }), settings)).toEqual([]);
     expect(refusalsOf(owned({ annotations, ...optedOut }), settings)).toEqual([]);
   });
 
-  test("is refused for a value that its sidecar would be made of", () => {
+  test("is refused for an invalid value that configures its sidecar", () => {
     const annotations = { "spillway.dev/shm-size": "64 MB" };
     expect(refusalsOf(owned({ annotations }), settings)).toHaveLength(1);
     expect(refusalsOf(owned({ annotations, ...optedOut }), settings)).toEqual([]);
@@ -74,7 +74,7 @@ test("every rule is in the table of refused pods", () => {
   }
 });
 
-test("each word of a refusal is one that a policy tells on its own", () => {
+test("each refusal message has one placeholder, and its remedy appears in the policies", () => {
   const text = JSON.stringify(metadataPolicies({ operatorNamespace: "spillway-system" }));
   for (const { message } of [...metadataRules, ...podSpecRules]) {
     expect(message.problem.split("{}")).toHaveLength(2);

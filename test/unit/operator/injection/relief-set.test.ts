@@ -21,13 +21,13 @@ const room = {
 const tier = { namespace: "shop", name: "carts", uid: "a", ...room };
 const [set, budget] = reliefObjects(tier, injectionSettings);
 
-test("a pod that keeps sessions is not ended by those who write many: Node fits beside them", () => {
+test("a relief pod's memory limit covers its heap, Node, LMDB and the sessions", () => {
   const [, limit = ""] = /"limits":{"memory":"(\w+)"/.exec(JSON.stringify(set)) ?? [];
   // Its heap, what Node and LMDB take beside it, and the sessions.
   expect(quantityBytes(limit)).toBeGreaterThanOrEqual(quantityBytes(`${259 + 60 + 160}Mi`));
 });
 
-test("pods that keep sessions start together, and are drained one by one", () => {
+test("relief pods start in parallel, and are drained one at a time", () => {
   const selector = { matchLabels: { "spillway.dev/relief": "carts" } };
   expect(set).toMatchObject({
     spec: {
@@ -55,7 +55,7 @@ test.each([{}, { storage: "1Gi" }, { isExternal: true }])(
   },
 );
 
-test("a default gives way to what the tier says, so that no request is above its limit", () => {
+test("default resources adapt to the tier's values, so that no request exceeds its limit", () => {
   const resourcesOf = (resources: ReliefPodOptions["resources"]): unknown => {
     const [{ spec }] = reliefObjects({ ...tier, podOptions: { resources } }, injectionSettings);
     return at(spec, ["template", "spec", "containers", 0, "resources"]);
@@ -77,7 +77,7 @@ test("relay pods run where relief pods may, and reserve no memory for sessions",
   });
 });
 
-test("relay pods have their own budget, and do not count for that of the relief pods", () => {
+test("relay pods have their own disruption budget, separate from that of the relief pods", () => {
   const relayed = { ...tier, replicas: 2 };
   const { spec } = relayDeployment(relayed, injectionSettings);
   const podLabels = stringsAt(spec, ["template", "metadata", "labels"]);

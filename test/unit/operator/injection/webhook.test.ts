@@ -10,7 +10,7 @@ const { webhooks } = mutatingWebhook({ operatorNamespace: "spillway-system" }) a
   readonly webhooks: readonly Webhook[];
 };
 
-test("no pod that did not opt in waits for the webhook", () => {
+test("the webhook is called only for pods that opted in", () => {
   expect(webhooks.map(({ name }) => name)).toEqual([
     "namespace.inject.spillway.dev",
     "pod.inject.spillway.dev",

@@ -21,8 +21,8 @@ afterEach(async () => {
   await server.stop();
 });
 
-describe("the verbs", () => {
-  it("send what the API expects of each", async () => {
+describe("the API client's methods", () => {
+  it("send the requests that the Kubernetes API expects", async () => {
     await client.create(widgets, widget("a"), { fieldManager: "me", dryRun: true });
     const stored = await client.get(widgets, place);
     await client.update(widgets, stored, { subresource: undefined });
@@ -50,13 +50,13 @@ describe("the verbs", () => {
     expect(server.requests[5]?.body).toMatchObject({ preconditions: { uid: "uid-1" } });
   });
 
-  it("work over connections that are kept", async () => {
+  it("reuse connections", async () => {
     for (let at = 0; at < 20; at++) await client.list(widgets);
     // One may be opened while another is being given back; a connection for each would be 20.
     expect(server.connectionCount).toBeLessThanOrEqual(2);
   });
 
-  it("read no page that would take more than a small heap has, and any one object", async () => {
+  it("refuse a page above the byte limit, unless it is a single object", async () => {
     const large = { namespace: "default", annotations: { large: "x".repeat(1_500_000) } };
     for (let at = 0; at < 6; at++) {
       server.put(widgetsPath, { metadata: { ...large, name: `w${at}` } });
@@ -68,7 +68,7 @@ describe("the verbs", () => {
     expect((await listed(1, 1_000)).items).toHaveLength(1);
   });
 
-  it("send another manager's wish to a subresource", async () => {
+  it("pass on the subresource, field manager and force options of an apply", async () => {
     server.put(widgetsPath, widget("a"));
     const options = { fieldManager: "me", force: false, subresource: "status" };
     await client.apply(widgets, widget("a"), options);
@@ -80,7 +80,7 @@ describe("the verbs", () => {
   });
 });
 
-describe("a refusal", () => {
+describe("a failed request", () => {
   it.each([
     [400, "BAD_REQUEST"],
     [403, "FORBIDDEN"],
@@ -89,7 +89,7 @@ describe("a refusal", () => {
     [410, "GONE"],
     [422, "INVALID"],
     [418, "REFUSED"],
-  ])("of status %i is %s, with the server's reason and words", async (answer, code) => {
+  ])("with status %i gives %s, with the server's reason and message", async (answer, code) => {
     server.fail({ answer, reason: "Because" });
     const refused = await client.get(widgets, place).catch((error: unknown) => error);
     expect(refused).toBeInstanceOf(ApiError);
@@ -97,7 +97,7 @@ describe("a refusal", () => {
     expect(String(refused)).toContain("refused: Because");
   });
 
-  it("by an address where nobody listens is UNREACHABLE, after some attempts", async () => {
+  it("to an address without a listener gives UNREACHABLE after several attempts", async () => {
     const stopped = await FakeApiServer.start(await reservePort());
     await client.close();
     client = rig.client(stopped);
@@ -114,7 +114,7 @@ describe("a refusal", () => {
   });
 });
 
-describe("a repetition", () => {
+describe("a retry", () => {
   async function afterPause(waitMs: number): Promise<void> {
     const before = server.requests.length;
     await eventually(() => server.requests.length >= 1 && rig.time.timerCount === 1);
@@ -123,7 +123,7 @@ describe("a repetition", () => {
     await rig.time.elapse(200);
   }
 
-  it("waits as long as the server asked, also for a create", async () => {
+  it("waits for the server's Retry-After, also for a create", async () => {
     server.fail({ answer: 429, retryAfter: 1, reason: "TooManyRequests" });
     const created = client.create(widgets, widget("a"));
     await afterPause(1_000);
@@ -131,7 +131,7 @@ describe("a repetition", () => {
     expect(server.requests.length).toBe(2);
   });
 
-  it("of a read follows a broken connection; a create that broke is not sent again", async () => {
+  it("follows a broken connection for a read, but not for a create", async () => {
     server.put(widgetsPath, widget("b"));
     server.fail({ answer: "reset" });
     const read = client.get(widgets, { ...place, name: "b" });
@@ -155,7 +155,7 @@ describe("a repetition", () => {
     expect(server.requests.length).toBe(2);
   });
 
-  it("ends when its caller says so", async () => {
+  it("is cancelled when the caller aborts", async () => {
     server.fail({ answer: 429, retryAfter: 5, times: 9 });
     const ending = new AbortController();
     const read = client.get(widgets, place, { signal: ending.signal });
@@ -166,7 +166,7 @@ describe("a repetition", () => {
     expect(rig.time.timerCount).toBe(0);
   });
 
-  it("does not go on beyond the time of the request", async () => {
+  it("does not continue beyond the request's timeout", async () => {
     server.fail({ answer: "silence" });
     const read = client.get(widgets, place, { timeoutMs: 500 });
     const outcome = read.catch((error: unknown) => error);
@@ -176,8 +176,8 @@ describe("a repetition", () => {
   });
 });
 
-describe("a guard of writes", () => {
-  it("refuses every write and no read while it says no", async () => {
+describe("a write guard", () => {
+  it("refuses every write and no read while it returns false", async () => {
     let leads = false;
     const guarded = client.guardedBy(() => leads);
     server.put(widgetsPath, widget("a"));
@@ -198,7 +198,7 @@ describe("a guard of writes", () => {
     expect(server.get(`${widgetsPath}/a`)).toBeUndefined();
   });
 
-  it("is asked again when the connection is there: what waited for it is not written", async () => {
+  it("is checked again after connecting, so a write that waited is not sent", async () => {
     let asked = 0;
     const guarded = client.guardedBy(() => ++asked === 1);
     const write = guarded.create(widgets, widget("b"));

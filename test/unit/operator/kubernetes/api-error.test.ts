@@ -6,8 +6,8 @@ import {
   parseRetryAfter,
 } from "../../../../operator/kubernetes/api-error.ts";
 
-describe("an error", () => {
-  it("has a code by its status, and by its reason where two share a status", () => {
+describe("an API error", () => {
+  it("gets its code from the status, and from the reason if two codes share a status", () => {
     expect(codeOfStatus(409)).toBe("CONFLICT");
     expect(codeOfStatus(409, "AlreadyExists")).toBe("ALREADY_EXISTS");
     expect(codeOfStatus(400, "Expired")).toBe("GONE");
@@ -22,7 +22,7 @@ describe("an error", () => {
     ["UND_ERR_SOCKET", "UNREACHABLE", false],
     ["ECONNRESET", "UNREACHABLE", false],
     ["UND_ERR_ABORTED", "ABORTED", false],
-  ])("%s of a connection is %s, unsent %s", (code, expected, unsent) => {
+  ])("for the connection error %s is %s, unsent: %s", (code, expected, unsent) => {
     const error = Object.assign(new Error("broke"), { code });
     const wrapped = new TypeError("fetch failed", { cause: error });
     for (const thrown of [error, wrapped, new AggregateError([error])]) {
@@ -30,15 +30,15 @@ describe("an error", () => {
     }
   });
 
-  it("that is one already stays what it is; what is no error gets words", () => {
+  it("is not wrapped twice, and a thrown value that is not an Error gets a message", () => {
     const known = new ApiError("GONE", "too old");
     expect(connectionError(known, "GET /x")).toBe(known);
     expect(connectionError("odd", "GET /x").message).toBe("GET /x: odd");
   });
 });
 
-describe("a wish to wait", () => {
-  it("is seconds within an hour, or none", () => {
+describe("a Retry-After header", () => {
+  it("is parsed as whole seconds, capped at an hour, and ignored if invalid", () => {
     expect(["0", "7", "9999"].map(parseRetryAfter)).toEqual([0, 7_000, 3_600_000]);
     const none = [undefined, "", "-1", "1.5", "soon", "99999", "Wed, 21 Oct 2026 07:28:00 GMT"];
     expect(none.map(parseRetryAfter)).toEqual(none.map(() => undefined));

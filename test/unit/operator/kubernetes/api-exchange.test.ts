@@ -8,7 +8,7 @@ function controller() {
   return { reasons, abort, aborted: false, paused: false, reason: null, pause() {}, resume() {} };
 }
 
-test("what is ended before it has a connection fails at once, and is not sent later", async () => {
+test("a request aborted before it has a connection fails at once and is not sent later", async () => {
   const exchange = new ApiExchange({});
   const reason = new Error("over");
   exchange.abort(reason);
@@ -18,13 +18,13 @@ test("what is ended before it has a connection fails at once, and is not sent la
   expect(late.reasons).toEqual([reason]);
 });
 
-test("what may not be written any more is ended where it would be", () => {
+test("a write that is no longer allowed is aborted with WRITE_REFUSED before it is sent", () => {
   const guarded = controller();
   new ApiExchange({ mayWrite: () => false }).onRequestStart(guarded);
   expect(guarded.reasons).toMatchObject([{ code: "WRITE_REFUSED", unsent: true }]);
 });
 
-test("an answer is whole, though characters are cut in two and others come before it", async () => {
+test("a response is read intact after a 1xx response and with characters split across chunks", async () => {
   const exchange = new ApiExchange({});
   const at = controller();
   exchange.onRequestStart(at);
@@ -41,7 +41,7 @@ test("an answer is whole, though characters are cut in two and others come befor
   });
 });
 
-test("an answer is read as soon as it is whole, and fails as its reader does", async () => {
+test("a response is parsed once it is complete, and fails if its reader throws", async () => {
   for (const read of [JSON.parse, () => fail()]) {
     const exchange = new ApiExchange({ read });
     const at = controller();
@@ -59,7 +59,7 @@ function fail(): never {
   throw new Error("unread");
 }
 
-test("a sink gets what is in an answer of 200, and nothing of another", async () => {
+test("a sink receives the body of a 200 response, but not of an error response", async () => {
   const told: unknown[] = [];
   const sink = { onStatus: (it: number) => told.push(it), onChunk: () => told.push("bytes") };
   for (const status of [200, 500]) {
@@ -74,7 +74,7 @@ test("a sink gets what is in an answer of 200, and nothing of another", async ()
   expect(told).toEqual([200, "bytes", 500]);
 });
 
-test("an answer that is too long is refused before it is held", () => {
+test("a response over the size limit is refused while it arrives", () => {
   const exchange = new ApiExchange({});
   const at = controller();
   exchange.onRequestStart(at);

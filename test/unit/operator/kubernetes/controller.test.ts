@@ -36,7 +36,7 @@ function held() {
 }
 
 describe("a controller", () => {
-  it("works on nothing before it is started, then on every key", async () => {
+  it("reconciles nothing before it starts, then every queued key", async () => {
     const seen: string[] = [];
     const { controller, time } = controllerOf(async (key) => {
       seen.push(key);
@@ -52,7 +52,7 @@ describe("a controller", () => {
     expect(seen).toEqual(["a", "b"]);
   });
 
-  it("works on as many keys at once as it has workers", async () => {
+  it("reconciles as many keys at once as it has workers", async () => {
     const { running, reconcile } = held();
     const { controller, time } = controllerOf(reconcile, { concurrency: 2 });
     controller.start();
@@ -65,7 +65,7 @@ describe("a controller", () => {
     expect([...running.keys()]).toEqual(["b", "c"]);
   });
 
-  it("comes again after a failure, later each time", async () => {
+  it("retries a failed reconcile with exponential backoff", async () => {
     const atMs: number[] = [];
     const { controller, time, metrics } = controllerOf(async () => {
       atMs.push(time.nowMs() - 1_000);
@@ -80,7 +80,7 @@ describe("a controller", () => {
     expect(await seriesOf(metrics, "workqueue_retries_total")).toBe(4);
   });
 
-  it("does not come again after a terminal error before the key is added again", async () => {
+  it("does not retry after a terminal error until the key is added again", async () => {
     let runs = 0;
     const { controller, time, metrics, lines } = controllerOf(async () => {
       runs += 1;
@@ -98,7 +98,7 @@ describe("a controller", () => {
     expect(runs).toBe(2);
   });
 
-  it("comes again when a run asked for it", async () => {
+  it("requeues a key after the requeueAfterMs that its reconcile returned", async () => {
     let runs = 0;
     const { controller, time, metrics } = controllerOf(async () => {
       runs += 1;
@@ -115,7 +115,7 @@ describe("a controller", () => {
     expect(await seriesOf(metrics, total, 'result="success"')).toBe(1);
   });
 
-  it("tells a run to end when it lasts too long", async () => {
+  it("aborts a reconcile that exceeds its timeout", async () => {
     const why: unknown[] = [];
     const { controller, time } = controllerOf(
       (_key, signal) =>
@@ -135,7 +135,7 @@ describe("a controller", () => {
     expect(why).toMatchObject([{ code: "TIMEOUT" }]);
   });
 
-  it("lets others have a turn among many runs that wait for nothing", async () => {
+  it("yields to the event loop during many reconciles that never wait", async () => {
     const { metrics } = runtimeRig();
     const dependencies = realDependencies();
     const { clock, timers } = dependencies;
@@ -159,7 +159,7 @@ describe("a controller", () => {
     await controller.stop();
   });
 
-  it("lets others have a turn after each long run, and keeps the order", async () => {
+  it("yields to the event loop after each long reconcile, and keeps the order", async () => {
     const { metrics } = runtimeRig();
     let nowMs = 0;
     const dependencies = { ...realDependencies(), clock: { nowMs: () => nowMs } };
@@ -182,7 +182,7 @@ describe("a controller", () => {
     await controller.stop();
   });
 
-  it("stops when what runs has ended, and begins nothing more", async () => {
+  it("waits for running reconciles when it stops, and starts no new ones", async () => {
     const { running, reconcile } = held();
     const { controller, time, metrics } = controllerOf(reconcile);
     controller.start();
@@ -203,7 +203,7 @@ describe("a controller", () => {
     expect(await seriesOf(metrics, "workqueue_depth")).toBeUndefined();
   });
 
-  it("does not wait for ever for a run that hears its signal", async () => {
+  it("aborts running reconciles when the timeout of stop() expires", async () => {
     const { controller, time } = controllerOf(
       (_key, signal) =>
         new Promise((resolve) => {
@@ -220,7 +220,7 @@ describe("a controller", () => {
     await stopping;
   });
 
-  it("shows its queue and its workers", async () => {
+  it("reports metrics for its queue and its workers", async () => {
     const { running, reconcile } = held();
     const { controller, time, metrics } = controllerOf(reconcile);
     controller.start();

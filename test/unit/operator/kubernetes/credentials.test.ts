@@ -12,25 +12,25 @@ function serviceAccount(): string {
   return folder;
 }
 
-describe("the uid of the account", () => {
+describe("the uid of the service account", () => {
   const uidIn = (authorization: string) => accountUidOf({ headers: { authorization }, tls: {} });
 
-  it("stands in the token of a pod", () => {
+  it("is read from a pod's token", () => {
     const claims = { "kubernetes.io": { serviceaccount: { name: "a", uid: "7d0c" } } };
     const payload = Buffer.from(JSON.stringify(claims)).toString("base64url");
     expect(uidIn(`Bearer e30.${payload}.x`)).toBe("7d0c");
   });
 
   it.each(["", "Bearer opaque", "Bearer e30.e30.x", "Bearer e30.bnVsbA.x"])(
-    "is not known of %j",
+    "is undefined for the header %j",
     (authorization) => {
       expect(uidIn(authorization)).toBeUndefined();
     },
   );
 });
 
-describe("credentials of a pod", () => {
-  it("are its service account's files, read again each time", async () => {
+describe("in-cluster credentials", () => {
+  it("are read from the service account's files each time", async () => {
     const folder = serviceAccount();
     const credentials = await inClusterCredentials({ host: "10.0.0.1", port: "443", folder });
     expect(credentials).toMatchObject({ server: "https://10.0.0.1:443", namespace: "home" });
@@ -42,7 +42,7 @@ describe("credentials of a pod", () => {
     expect((await credentials.resolve()).headers.authorization).toBe("Bearer second");
   });
 
-  it("know addresses of IPv6", async () => {
+  it("support an IPv6 server address", async () => {
     const folder = serviceAccount();
     const { server } = await inClusterCredentials({ host: "fd00::1", port: "6443", folder });
     expect(server).toBe("https://[fd00::1]:6443");

@@ -46,8 +46,8 @@ function event(changes: Partial<RecordedEvent> = {}): RecordedEvent {
   };
 }
 
-describe("a recorder", () => {
-  it("writes an event beside its object", async () => {
+describe("an event recorder", () => {
+  it("writes an event in the namespace of its object", async () => {
     recorder.record(event());
     await recorder.stop();
     expect(server.requests.map(({ method, url }) => `${method} ${url}`)).toEqual([
@@ -62,7 +62,7 @@ describe("a recorder", () => {
     });
   });
 
-  it("counts what is said again in the same event", async () => {
+  it("records repeats as a count on the same event", async () => {
     for (let at = 0; at < 3; at++) recorder.record(event());
     await eventually(() => server.requests.length === 2 && rig.time.timerCount === 1);
     await rig.time.elapse(61_000);
@@ -75,13 +75,13 @@ describe("a recorder", () => {
     expect(more).toEqual([]);
   });
 
-  it("puts events of objects without a namespace into the default one", async () => {
+  it("writes events of cluster-scoped objects to the default namespace", async () => {
     recorder.record(event({ regarding: { apiVersion: "v1", kind: "Node", name: "n" } }));
     await recorder.stop();
     expect(server.requests[0]?.url).toBe("/apis/events.k8s.io/v1/namespaces/default/events");
   });
 
-  it("cuts texts to the API's bounds, at whole characters", async () => {
+  it("truncates strings to the API's limits at character boundaries", async () => {
     recorder.record(event({ note: "ä".repeat(2_000), reason: "R".repeat(500) }));
     await recorder.stop();
     const { note, reason } = server.requests[0]?.body as { note: string; reason: string };
@@ -90,7 +90,7 @@ describe("a recorder", () => {
     expect(reason.length).toBe(128);
   });
 
-  it("never fails: what cannot be written is counted", async () => {
+  it("counts events that it cannot write, and does not throw", async () => {
     server.fail({ answer: 403, reason: "Forbidden" });
     recorder.record(event());
     recorder.record(event());
@@ -99,7 +99,7 @@ describe("a recorder", () => {
     expect(server.requests.length).toBe(1);
   });
 
-  it("logs what failed, and not that a namespace is gone with its objects", async () => {
+  it("logs a failed write, unless the namespace no longer exists", async () => {
     server.fail({ answer: 404, reason: "NotFound" });
     recorder.record(event());
     await eventually(() => server.requests.length === 1);
@@ -109,7 +109,7 @@ describe("a recorder", () => {
     expect(rig.lines).toEqual(["cannot write an event"]);
   });
 
-  it("drops what one object says too often, and what is in line beyond its bound", async () => {
+  it("drops events over an object's rate limit or over the queue limit", async () => {
     for (let at = 0; at < 30; at++) recorder.record(event({ note: `${at}` }));
     expect(await seriesOf(rig.metrics, "events_dropped_total", 'reason="rate"')).toBe(5);
     const regarding = event().regarding;
@@ -121,7 +121,7 @@ describe("a recorder", () => {
     expect(server.requests.length).toBe(256);
   });
 
-  it("records nothing after its end", async () => {
+  it("records nothing after it stops", async () => {
     await recorder.stop();
     recorder.record(event());
     expect(server.requests).toEqual([]);

@@ -5,7 +5,7 @@ import { HealthServer } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { SilentCrowd } from "../../../support/silent-crowd.ts";
 
-test("connections that say nothing do not keep the kubelet's probes out", async () => {
+test("idle connections do not block the kubelet's probes", async () => {
   const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
   const port = await health.listen();
   onTestFinished(() => health.close());
@@ -14,7 +14,7 @@ test("connections that say nothing do not keep the kubelet's probes out", async 
   expect(crowd.openCount).toBeLessThan(crowd.size);
 });
 
-test("who asks for metrics without waiting for answers has them made once, and is cut off", async () => {
+test("a client that pipelines metrics requests causes one collection and is disconnected", async () => {
   const expose = vi.fn(() => Promise.resolve("spillway_up 1"));
   const metrics = [{ contentType: "text/plain", expose }];
   const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics });

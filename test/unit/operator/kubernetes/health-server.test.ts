@@ -20,14 +20,14 @@ async function serve(readiness: Readonly<Record<string, () => string | undefined
 }
 
 describe("a health server", () => {
-  it("answers ok while every check does", async () => {
+  it("returns ok while every check passes", async () => {
     const { ask } = await serve({ caches: () => undefined });
     expect(await ask("/healthz")).toMatchObject({ status: 200, text: "ok" });
     expect(await ask("/readyz")).toMatchObject({ status: 200, text: "ok" });
     expect((await ask("/readyz?verbose")).text).toBe("[+]caches ok\n");
   });
 
-  it("says which check fails and why, also when a check throws", async () => {
+  it("reports which check fails and why, even if a check throws", async () => {
     const { ask } = await serve({
       caches: () => "pods are not listed yet",
       other: () => {
@@ -40,7 +40,7 @@ describe("a health server", () => {
     expect((await ask("/healthz")).status).toBe(200);
   });
 
-  it("shows metrics in the form of Prometheus", async () => {
+  it("serves metrics in the Prometheus format", async () => {
     const { ask, metrics } = await serve();
     metrics.leader.set({ name: "lock" }, 1);
     const { status, headers, text } = await ask("/metrics");
@@ -49,13 +49,13 @@ describe("a health server", () => {
     expect(text).toContain('leader_election_master_status{name="lock"} 1');
   });
 
-  it("refuses everything else", async () => {
+  it("refuses other paths and methods", async () => {
     const { ask } = await serve();
     expect((await ask("/debug")).status).toBe(404);
     expect((await ask("/healthz", "POST")).status).toBe(405);
   });
 
-  it("says when its port is taken", async () => {
+  it("fails with EADDRINUSE when its port is in use", async () => {
     const { port } = await serve();
     const second = new HealthServer({ host: "127.0.0.1", port, metrics: [] });
     await expect(second.listen()).rejects.toMatchObject({ code: "EADDRINUSE" });

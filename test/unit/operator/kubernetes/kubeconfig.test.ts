@@ -23,8 +23,8 @@ function kubeconfig(user: object, cluster: object = {}): string {
   return path;
 }
 
-describe("credentials of a kubeconfig", () => {
-  it("are its current context's certificates and authority", async () => {
+describe("kubeconfig credentials", () => {
+  it("use the client certificate and CA of the current context", async () => {
     const user = {
       "client-certificate-data": base64("certificate"),
       "client-key-data": base64("key"),
@@ -39,7 +39,7 @@ describe("credentials of a kubeconfig", () => {
     expect([...texts, servername]).toEqual(["authority", "certificate", "key", "api"]);
   });
 
-  it("are a token, a password, or whom to act for", async () => {
+  it("support a token, a password and impersonation", async () => {
     const resolve = async (user: object) =>
       (await (await kubeconfigCredentials({ path: kubeconfig(user) })).resolve()).headers;
     expect(await resolve({ token: "t" })).toEqual({ authorization: "Bearer t" });
@@ -50,7 +50,7 @@ describe("credentials of a kubeconfig", () => {
     });
   });
 
-  it("come from a plug-in, and tell when it fails", async () => {
+  it("support an exec plug-in, and report its failure", async () => {
     const status = { token: "from-plug-in" };
     const answer = JSON.stringify({ kind: "ExecCredential", status });
     const exec = { command: "/bin/echo", args: [answer] };
@@ -61,7 +61,7 @@ describe("credentials of a kubeconfig", () => {
     await expect(failing.resolve()).rejects.toMatchObject({ code: "CREDENTIALS_INVALID" });
   });
 
-  it("refuse a file that is none, and a context without a cluster", async () => {
+  it("refuse a missing file, an unknown context and a context without a cluster", async () => {
     const nowhere = kubeconfigCredentials({ path: "/nowhere" });
     await expect(nowhere).rejects.toMatchObject({ code: "CREDENTIALS_INVALID" });
     const path = kubeconfig({ token: "t" });
@@ -75,7 +75,7 @@ describe("credentials of a kubeconfig", () => {
     ["http://ann:secret%ff@proxy:3128", /proxy-url has a % in its user or password/],
     ["http://ann:secret@proxy:none", /proxy-url is no address/],
     ["socks5://ann:secret@proxy:1080", /SOCKS is not supported/],
-  ])("refuse the proxy-url %s, and do not tell its password", async (address, words) => {
+  ])("refuse the proxy-url %s without revealing its password", async (address, words) => {
     const path = kubeconfig({ token: "t" }, { "proxy-url": address });
     const refused: unknown = await kubeconfigCredentials({ path }).catch((error: unknown) => error);
     expect(refused).toMatchObject({

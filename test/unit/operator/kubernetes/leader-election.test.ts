@@ -45,8 +45,8 @@ function spec(): Record<string, unknown> {
   return { ...server.get(`${leasePath}/lock`)?.spec };
 }
 
-describe("a candidate", () => {
-  it("refuses a lease duration that the API has no value for", () => {
+describe("a leader election candidate", () => {
+  it("refuses a lease duration that is not in whole seconds", () => {
     const { client, dependencies, metrics } = candidate("one:1");
     const none = (): void => {};
     const options = { namespace: "default", name: "lock", identity: "one:1" };
@@ -57,7 +57,7 @@ describe("a candidate", () => {
     expect(make).toThrow("give whole seconds");
   });
 
-  it("writes its name on a new lease and leads", async () => {
+  it("creates the lease in its own name and becomes leader", async () => {
     const { election, until, told, metrics, client } = candidate("one:1");
     expect(election.isLeader()).toBe(false);
     expect(await seriesOf(metrics, "leader_election_master_status")).toBe(0);
@@ -75,7 +75,7 @@ describe("a candidate", () => {
     await client.close();
   });
 
-  it("follows while another renews, and takes over when that one has stopped", async () => {
+  it("follows while the leader renews, and takes over when it stops", async () => {
     const one = candidate("one:1");
     one.election.start();
     await one.until(() => one.election.isLeader());
@@ -114,7 +114,7 @@ describe("a candidate", () => {
     await next.client.close();
   });
 
-  it("leaves at once when it finds another's name on its lease", async () => {
+  it("steps down when it finds another holder on its lease", async () => {
     const { election, until, told, client } = candidate("one:1");
     election.start();
     await until(() => election.isLeader());
@@ -126,7 +126,7 @@ describe("a candidate", () => {
     await client.close();
   });
 
-  it("leads through failures that are shorter than its deadline, and no longer", async () => {
+  it("stays leader through failures until its renew deadline, then steps down", async () => {
     const { election, until, told, time, client } = candidate("one:1");
     election.start();
     await until(() => election.isLeader());
@@ -140,7 +140,7 @@ describe("a candidate", () => {
     await client.close();
   });
 
-  it("does not lead after its machine slept, before anything else happens", async () => {
+  it("loses leadership at once after its host was suspended", async () => {
     const { election, until, told, wall, client } = candidate("one:1");
     election.start();
     await until(() => election.isLeader());
@@ -150,7 +150,7 @@ describe("a candidate", () => {
     await client.close();
   });
 
-  it("gives the lease back: its name is taken off, and nothing is renewed any more", async () => {
+  it("clears the holder and stops renewing when it releases the lease", async () => {
     const { election, until, told, time, client } = candidate("one:1");
     election.start();
     await until(() => election.isLeader());
@@ -161,7 +161,7 @@ describe("a candidate", () => {
     await client.close();
   });
 
-  it("refuses times that could let two lead", () => {
+  it("refuses options that could allow two leaders", () => {
     const { client, dependencies, metrics } = candidate("one:1");
     const options = {
       namespace: "default",

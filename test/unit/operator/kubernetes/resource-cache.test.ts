@@ -50,7 +50,7 @@ async function synced(options: Partial<ResourceCacheOptions<Widget>> = {}) {
   return built;
 }
 
-it("asks for smaller pages when one would fill the heap of the operator", async () => {
+it("a cache requests smaller pages when one would fill the operator's heap", async () => {
   const annotations = { large: "x".repeat(1_500_000) };
   for (let at = 0; at < 7; at++) {
     const metadata = { namespace: "default", name: `w${at}`, annotations };
@@ -65,7 +65,7 @@ it("asks for smaller pages when one would fill the heap of the operator", async 
 describe.each([{ streamedList: true }, { streamedList: false, pageSize: 2 }])(
   "a cache (streamedList $streamedList)",
   (options) => {
-    it("is whole when it says so, and follows every change", async () => {
+    it("has every object once it is synced, and follows every change", async () => {
       for (const name of ["a", "b", "c", "d", "e"]) server.put(widgetsPath, widget(name));
       const { cache, changes } = await synced(options);
       expect(cache.size).toBe(5);
@@ -77,7 +77,7 @@ describe.each([{ streamedList: true }, { streamedList: false, pageSize: 2 }])(
       expect(cache.get("default/c")).toBeUndefined();
     });
 
-    it("lists again when its version is too old, telling only what changed meanwhile", async () => {
+    it("relists when its resource version is too old, and reports only the changes", async () => {
       for (const name of ["a", "b", "c"]) server.put(widgetsPath, widget(name));
       const { cache, changes } = await synced(options);
       await eventually(() => server.watchCount === 1);
@@ -98,7 +98,7 @@ describe.each([{ streamedList: true }, { streamedList: false, pageSize: 2 }])(
 );
 
 describe("a cache", () => {
-  it("goes on where it was after its watch ended, without a list", async () => {
+  it("resumes a closed watch without relisting", async () => {
     server.put(widgetsPath, widget("a"));
     const { changes } = await synced();
     await eventually(() => server.watchCount === 1);
@@ -112,7 +112,7 @@ describe("a cache", () => {
     expect(lists.length).toBe(1);
   });
 
-  it("gives up a watch that is silent for too long", async () => {
+  it("restarts a watch after the idle timeout", async () => {
     await synced({ idleTimeoutMs: 30_000 });
     await eventually(() => server.watchCount === 1);
     await rig.time.elapse(29_000);
@@ -127,7 +127,7 @@ describe("a cache", () => {
     });
   });
 
-  it("goes on when a handler throws, and tells the others", async () => {
+  it("continues when a handler throws, and still calls the other handlers", async () => {
     const { cache } = cacheOf();
     const seen: string[] = [];
     cache.onChange(() => {
@@ -143,7 +143,7 @@ describe("a cache", () => {
     expect(rig.lines).toContain("an error in a change handler. The cache continues");
   });
 
-  it("tells a late handler of what is there", async () => {
+  it("replays existing objects to a handler that is added late", async () => {
     server.put(widgetsPath, widget("a"));
     const { cache } = await synced();
     const seen: StoreChange<Widget>[] = [];
@@ -151,7 +151,7 @@ describe("a cache", () => {
     expect(seen).toMatchObject([{ type: "upserted", object: { metadata: { name: "a" } } }]);
   });
 
-  it("stops for good: no request is left, no handler is called, none can begin", async () => {
+  it("closes its watch when stopped, calls no more handlers and cannot restart", async () => {
     const { cache, changes } = await synced();
     await eventually(() => server.watchCount === 1);
     await cache.stop();
@@ -164,7 +164,7 @@ describe("a cache", () => {
     expect(rig.time.timerCount).toBe(0);
   });
 
-  it("that is stopped before it is whole lets nobody wait", async () => {
+  it("rejects synced() with ABORTED if it is stopped before it has synced", async () => {
     server.fail({ answer: "silence" });
     const { cache } = cacheOf();
     cache.start();
@@ -174,7 +174,7 @@ describe("a cache", () => {
     expect(await waiting).toMatchObject({ code: "ABORTED" });
   });
 
-  it("reads in pages where the server does not stream lists", async () => {
+  it("falls back to pagination if the server does not stream lists", async () => {
     server.fail({ answer: 422, matching: /sendInitialEvents/, reason: "Invalid" });
     server.put(widgetsPath, widget("a"));
     const { cache } = await synced();
@@ -183,7 +183,7 @@ describe("a cache", () => {
   });
 
   it.each([false, true])(
-    "reads in pages where every streamed list fails with 500 (as an ERROR event: %s)",
+    "falls back to pagination if streamed lists fail with 500 (as an ERROR event: %s)",
     async (asEvent) => {
       server.fail({ answer: 500, asEvent, matching: /sendInitialEvents/, times: Infinity });
       server.put(widgetsPath, widget("a"));
@@ -199,7 +199,7 @@ describe("a cache", () => {
     },
   );
 
-  it("waits as long as the server asks before it lists again", async () => {
+  it("honours Retry-After before it lists again", async () => {
     server.fail({ answer: 429, retryAfter: 7 });
     const { cache } = cacheOf();
     cache.start();
@@ -211,7 +211,7 @@ describe("a cache", () => {
   });
 
   it.each(["no json\n", '{"type":"ADDED"}\n', "[]\n", '{"type":"ODD","object":{}}\n'])(
-    "outlives what is no event: %j",
+    "recovers from a malformed watch event: %j",
     async (text) => {
       const { changes } = await synced();
       await eventually(() => server.watchCount === 1);
@@ -224,7 +224,7 @@ describe("a cache", () => {
     },
   );
 
-  it("shows what it keeps of an object to who takes in the next version", async () => {
+  it("passes the cached version of an object to the transform of the next version", async () => {
     const seen: (string | undefined)[] = [];
     const transform = (object: Widget, known: Widget | undefined): Widget => {
       seen.push(known?.metadata.resourceVersion);
@@ -237,7 +237,7 @@ describe("a cache", () => {
     expect(seen).toEqual([undefined, first]);
   });
 
-  it("keeps no bookkeeping of the API, and finds by index", async () => {
+  it("strips managedFields and the last-applied annotation, and finds by index", async () => {
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": "{}", own: "1" };
     const metadata = { name: "a", managedFields: [{ manager: "x" }], annotations };
     server.put(widgetsPath, { metadata, spec: { size: 5 } });

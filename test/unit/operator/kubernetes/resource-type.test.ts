@@ -6,8 +6,8 @@ const pods = { group: "", version: "v1", plural: "pods", kind: "Pod", namespaced
 const nodes = { ...pods, plural: "nodes", kind: "Node", namespaced: false };
 const apps = { ...pods, group: "apps", plural: "deployments", kind: "Deployment" };
 
-describe("paths", () => {
-  it("name collections, objects and subresources of every group", () => {
+describe("resource paths", () => {
+  it("address collections, objects and subresources of every group", () => {
     expect(resourcePath(pods, {})).toBe("/api/v1/pods");
     expect(resourcePath(pods, { namespace: "a" })).toBe("/api/v1/namespaces/a/pods");
     expect(resourcePath(nodes, { name: "n" })).toBe("/api/v1/nodes/n");
@@ -24,23 +24,23 @@ describe("paths", () => {
     [pods, { namespace: "a", name: "" }],
     [pods, { namespace: "" }],
     [pods, { namespace: "a", subresource: "status" }],
-  ])("that would name something else are refused: %o %o", (type, place) => {
+  ])("that would address something else are refused: %o %o", (type, place) => {
     expect(() => resourcePath(type, place)).toThrow(
       expect.objectContaining({ code: "OPTION_INVALID" }),
     );
   });
 });
 
-describe("keys", () => {
-  it("are taken apart as they were made", () => {
+describe("object keys", () => {
+  it("split back into namespace and name", () => {
     for (const metadata of [{ namespace: "a", name: "b" }, { name: "b" }]) {
       expect(splitKey(keyOf({ metadata }))).toEqual(metadata);
     }
   });
 });
 
-describe("objects", () => {
-  it("have metadata with a name", () => {
+describe("API objects", () => {
+  it("must have metadata with a name", () => {
     expect(isApiObject({ metadata: { name: "a" } })).toBe(true);
     for (const value of [undefined, null, 7, [], {}, { metadata: {} }, { metadata: { name: 7 } }]) {
       expect(isApiObject(value)).toBe(false);

@@ -56,7 +56,7 @@ describe.each([
     }
   });
 
-  test("holds what is there, under the same questions", async () => {
+  test("serves the objects in its scope through list, get and byIndex", async () => {
     const { cache, changes } = cacheOf(namespaces);
     expect(cache.hasSynced).toBe(false);
     cache.start();
@@ -71,7 +71,7 @@ describe.each([
     expect(() => cache.byIndex("colour", "red")).toThrow(RangeError);
   });
 
-  test("follows what changes there, and nothing elsewhere", async () => {
+  test("follows changes in its scope only", async () => {
     const { cache, changes } = cacheOf(namespaces);
     cache.start();
     await cache.synced();
@@ -85,7 +85,7 @@ describe.each([
   });
 });
 
-test("it is not whole before each namespace is, and says which is not", async () => {
+test("a scoped cache is not synced until every namespace is, and names those that are not", async () => {
   put("a", "one");
   server.fail({ answer: 403, reason: "Forbidden", times: 1, matching: /namespaces\/b\// });
   const { cache } = cacheOf(["a", "b"]);
@@ -99,7 +99,7 @@ test("it is not whole before each namespace is, and says which is not", async ()
   });
 });
 
-test("each namespace has figures of its own", async () => {
+test("a scoped cache has separate metrics for each namespace", async () => {
   put("a", "one");
   put("b", "one");
   put("b", "two");

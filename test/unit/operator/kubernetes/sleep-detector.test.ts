@@ -14,20 +14,20 @@ function detector() {
 }
 
 describe("a sleep detector", () => {
-  it("sees nothing while both clocks run", () => {
+  it("reports no sleep while both clocks advance together", () => {
     const { clock, sleep } = detector();
     clock.advance(3_600_000);
     expect(sleep.sleptMs()).toBe(0);
   });
 
-  it("tells once what only the wall clock counted", () => {
+  it("reports a forward jump of the wall clock once", () => {
     const { sleep, shift } = detector();
     shift(20_000);
     expect(sleep.sleptMs()).toBe(20_000);
     expect(sleep.sleptMs()).toBe(0);
   });
 
-  it("takes small corrections and a clock that was set back for nothing", () => {
+  it("ignores small corrections and a clock that is set back", () => {
     const { sleep, shift } = detector();
     shift(900);
     expect(sleep.sleptMs()).toBe(0);

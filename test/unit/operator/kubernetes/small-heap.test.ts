@@ -7,15 +7,15 @@ const looks = (...busyMs: readonly number[]): boolean[] => {
   return busyMs.map((it) => watch.sample(it));
 };
 
-test("rest after work is told once", () => {
+test("the idle detector fires once when the process becomes idle after work", () => {
   expect(looks(1_900, 400, 50, 40, 1)).toEqual([false, false, true, false, false]);
 });
 
-test("a process that is busy without an end is never at rest", () => {
+test("the idle detector never fires while the process stays busy", () => {
   expect(looks(...Array.from({ length: 50 }, () => 150))).not.toContain(true);
 });
 
-test("little work is not worth a collection, much little work is", () => {
+test("the idle detector fires after light work only once enough has accumulated", () => {
   expect(looks(20, 20, 20, 20)).not.toContain(true);
   const told = looks(...Array.from({ length: 60 }, () => 20));
   expect(told.filter((it) => it)).toHaveLength(2);

@@ -23,8 +23,8 @@ function thrown(text: string): unknown {
   return undefined;
 }
 
-describe("lines of a watch", () => {
-  it("are the same events however the bytes are cut", () => {
+describe("the lines of a watch stream", () => {
+  it("give the same events however the bytes are split", () => {
     const text = Buffer.from(["ä", "b", "日本"].map(added).join(""));
     fc.assert(
       fc.property(fc.array(fc.nat(text.length)), (cuts) => {
@@ -46,7 +46,7 @@ describe("lines of a watch", () => {
     );
   });
 
-  it("tell changes, removals and bookmarks", () => {
+  it("are parsed as changes, removals and bookmarks", () => {
     const { events, push } = reader();
     push(added("a").replace("ADDED", "MODIFIED"));
     push(added("a").replace("ADDED", "DELETED"));
@@ -59,7 +59,7 @@ describe("lines of a watch", () => {
     ]);
   });
 
-  it("that report an error throw it with its code and wait", () => {
+  it("throw an ERROR event as an ApiError with its code and retry delay", () => {
     const object = {
       code: 410,
       reason: "Expired",
@@ -80,11 +80,11 @@ describe("lines of a watch", () => {
     '{"type":"DELETED","object":[]}\n',
     '{"type":"BOOKMARK","object":{"metadata":{}}}\n',
     '{"type":"OTHER","object":{"metadata":{"name":"a"}}}\n',
-  ])("that are none are refused: %j", (text) => {
+  ])("are refused if they are malformed: %j", (text) => {
     expect(thrown(text)).toMatchObject({ code: "MALFORMED_ANSWER" });
   });
 
-  it("are read as long as the largest object that etcd takes makes them", () => {
+  it("may be long enough for the largest object that etcd accepts", () => {
     const { events, push } = reader();
     const line = added("a").replace('"a"', `"a","annotations":{"a":"${"<".repeat(1_572_864)}"}`);
     push(line.replaceAll("<", "\\u003c").slice(0, -1));
@@ -92,7 +92,7 @@ describe("lines of a watch", () => {
     expect(events).toMatchObject([{ type: "upserted", object: { metadata: { name: "a" } } }]);
   });
 
-  it("that are longer are left out, and hide none of the others", () => {
+  it("are skipped if they are too long, without losing other lines", () => {
     const { events, push } = reader();
     push(added("before"));
     const piece = "A".repeat(maxLineBytes / 4);

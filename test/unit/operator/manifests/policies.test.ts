@@ -33,7 +33,7 @@ const operator = { namespace: "spillway-system", serviceAccount: "spillway-opera
 
 const isPolicy = ({ kind }: { kind: string }) => kind === "ValidatingAdmissionPolicy";
 
-describe("the policies", () => {
+describe("the admission policies", () => {
   test.each([
     ["deputy", deputyPolicy()],
     ["operator's pods", operatorPodPolicy(operator)],
@@ -45,7 +45,7 @@ describe("the policies", () => {
     ["operator's NetworkPolicies", operatorRelayPolicy(operator).slice(4)],
     ["operator's budgets", operatorBudgetPolicy(operator)],
     ["operator's deletions", operatorDeletionPolicy(operator)],
-  ])("%s: refuses when it fails, and is bound", (_, manifests) => {
+  ])("%s: fails closed, and has a binding that denies", (_, manifests) => {
     const [policy, binding] = manifests;
     expect(policy).toMatchObject({ spec: { failurePolicy: "Fail" } });
     expect(binding).toMatchObject({
@@ -62,14 +62,14 @@ describe("the policies", () => {
     operatorRelayPolicy,
     operatorBudgetPolicy,
     operatorDeletionPolicy,
-  ])("%o is the operator's alone", (policy) => {
+  ])("%o applies only to the operator's service account", (policy) => {
     expect(JSON.stringify(policy(operator))).toContain(
       "request.userInfo.username == 'system:serviceaccount:spillway-system:spillway-operator'",
     );
   });
 });
 
-describe("the table of refusals", () => {
+describe("the table of policy refusals", () => {
   const [deputy] = deputyPolicy();
   const [pods] = operatorPodPolicy(operator);
   const [configMaps] = operatorConfigMapPolicy(operator);
@@ -80,7 +80,7 @@ describe("the table of refusals", () => {
   const [budgets] = operatorBudgetPolicy(operator);
   const [deletions] = operatorDeletionPolicy(operator);
 
-  test("names the policies that refuse", () => {
+  test("names every installed validating policy", () => {
     expect(refusingPolicies).toEqual({
       deputy: deputy?.metadata.name,
       pods: pods?.metadata.name,
@@ -121,7 +121,7 @@ describe("the table of refusals", () => {
     for (const name of unscaledNamespaces) expect(scaleRefusal(name).says).toContain(name);
   });
 
-  test("has the words of the deputy's policy", () => {
+  test("matches the message of the deputy policy", () => {
     const { validations } = deputy?.["spec"] as { validations: { messageExpression: string }[] };
     const [{ messageExpression } = { messageExpression: "" }, ...others] = validations;
     expect(others).toEqual([]);

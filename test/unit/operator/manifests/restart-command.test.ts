@@ -7,7 +7,7 @@ function commandFor(kind: string, owner: string): string {
   return restartCommand({ name: "web-0", namespace: "shop", labels, ownerReferences });
 }
 
-test("names the owner's rollout", () => {
+test("the restart command is a rollout restart of the pod's owner", () => {
   expect(commandFor("StatefulSet", "web")).toBe("kubectl rollout restart statefulset/web -n shop");
   expect(commandFor("ReplicaSet", "web.v1-5d9f")).toBe(
     "kubectl rollout restart deployment/web.v1 -n shop",
@@ -20,6 +20,6 @@ test.each([
   ["DaemonSet", "web\ntouch /tmp/PWNED"],
   ["StatefulSet", "--kubeconfig=mine"],
   ["ReplicaSet", "`touch /tmp/PWNED`-5d9f"],
-])("no command holds what the pod's author wrote as its owner: %s %s", (kind, owner) => {
+])("the restart command never contains an unsafe owner name: %s %s", (kind, owner) => {
   expect(commandFor(kind, owner)).toBe("create pod shop/web-0 again");
 });

@@ -22,13 +22,13 @@ describe.each(duties)("the roles of an operator %s", (_, duty) => {
 
   const every = [...rulesOf("ClusterRole"), ...rulesOf("Role")];
 
-  test("hold no wildcard", () => {
+  test("contain no wildcard", () => {
     for (const { apiGroups, resources, verbs } of every) {
       for (const word of [...apiGroups, ...resources, ...verbs]) expect(word).not.toContain("*");
     }
   });
 
-  test("reach no Secret outside its own namespace, and read one by name only", () => {
+  test("grant no Secret access across the cluster, and read only one Secret by name", () => {
     const touching = (rule: PolicyRule): boolean => rule.resources.includes("secrets");
     expect(rulesOf("ClusterRole").filter(touching)).toEqual([]);
     for (const { verbs, resourceNames } of rulesOf("Role").filter(touching)) {
@@ -36,7 +36,7 @@ describe.each(duties)("the roles of an operator %s", (_, duty) => {
     }
   });
 
-  test("let it delete nothing but pods and Deployments, and bind nothing", () => {
+  test("allow deleting only pods and Deployments, and no bind, escalate or impersonate", () => {
     const forbidden = ["delete", "deletecollection", "bind", "escalate", "impersonate"];
     const granted = every.flatMap(({ verbs, resources }) =>
       verbs.filter((it) => forbidden.includes(it)).map((it) => `${it} ${resources.join()}`),
@@ -55,10 +55,10 @@ function verbsOn(duty: AccessOptions, kind: "ClusterRole" | "Role", resource: st
   );
 }
 
-describe("an operator of some namespaces", () => {
+describe("an operator that watches only some namespaces", () => {
   const duty: AccessOptions = { watchNamespaces: ["a", "b"] };
 
-  test("has what is in namespaces by Roles in each of them and its own", () => {
+  test("gets namespaced permissions from Roles in those namespaces and its own", () => {
     expect(verbsOn(duty, "Role", "pods")).toEqual([
       "a: list watch patch delete",
       "b: list watch patch delete",
@@ -70,7 +70,7 @@ describe("an operator of some namespaces", () => {
     ]);
   });
 
-  test("may review tokens in the cluster, and nothing else", () => {
+  test("has no cluster-wide permission except to review tokens", () => {
     const [role, ...others] = installation(operator, duty).filter(
       ({ kind }) => kind === "ClusterRole",
     );
@@ -81,7 +81,7 @@ describe("an operator of some namespaces", () => {
   });
 });
 
-test("only the webhook reads and changes a configuration of admission, and one by name", () => {
+test("the operator may get and patch one named webhook configuration, in webhook mode only", () => {
   const configurations = "mutatingwebhookconfigurations";
   for (const injection of ["policy", "none"] as const) {
     expect(verbsOn({ injection }, "ClusterRole", configurations)).toEqual([]);
@@ -95,7 +95,7 @@ test("only the webhook reads and changes a configuration of admission, and one b
   expect(touching.map(({ resourceNames }) => resourceNames)).toEqual([["inject.spillway.dev"]]);
 });
 
-test("in the agents' namespace it keeps one ConfigMap, and sees the pods if nothing else lets it", () => {
+test("in the agents' namespace the operator may write ConfigMaps, and watch pods if it is scoped", () => {
   const of = (duty: AccessOptions, resource: string) =>
     verbsOn({ ...duty, discoveryAgentNamespace: "agents" }, "Role", resource).filter((it) =>
       it.startsWith("agents:"),

@@ -79,7 +79,7 @@ function scaled(scaling: ObservedCapability["scaling"], more: Partial<ObservedCa
 }
 
 describe("the conditions of a Capability", () => {
-  test("one selected sidecar that works by the generation makes it ready", () => {
+  test("are Ready once one selected sidecar has applied the generation", () => {
     const young = { pod: pod("b", { createdAtMs: startMs + 1 }) };
     const pods = [reporting("a", pool({ connections: 2, running: 1 })), young];
     const { status } = reconcileCapability(storedCapability(), observed({ pods }), nowMs);
@@ -93,7 +93,7 @@ describe("the conditions of a Capability", () => {
     });
   });
 
-  test("a pod whose application takes no items does not make it ready", () => {
+  test("are not Ready if the only pod's application takes no items", () => {
     const crashed = reporting("a", pool({ notDelivering: "the application does not pull" }));
     const judged = (pods: ObservedCapability["pods"]) =>
       reconcileCapability(storedCapability(), observed({ pods }), nowMs).status;
@@ -109,7 +109,7 @@ describe("the conditions of a Capability", () => {
     });
   });
 
-  test("multicast as the sidecars saw it stands in condition and counts", () => {
+  test("include the sidecars' multicast findings, along with their counts", () => {
     const seen: MulticastReport[] = [
       { finding: "sameNode", heard: 1, known: 3 },
       { finding: "none", heard: 0, known: 3 },
@@ -121,7 +121,7 @@ describe("the conditions of a Capability", () => {
     expect(status.multicast).toEqual(counts);
   });
 
-  test("what nobody knows is left out of the status; without pods it is known to be nothing", () => {
+  test("come without counts if all reports are stale, and with zeros if there are no pods", () => {
     const counted = (pods: ObservedCapability["pods"]) => {
       const { status } = reconcileCapability(storedCapability(), observed({ pods }), nowMs);
       return [status.connections, status.running];
@@ -132,7 +132,7 @@ describe("the conditions of a Capability", () => {
     expect(counted([stale, reporting("b", pool({ running: 2 }))])).toEqual([1, 2]);
   });
 
-  test("a paused one is left alone and keeps what scaling remembers", () => {
+  test("show Paused, with no actions taken and the scaling state retained", () => {
     const { state } = scaled({ work: idle, target: target(1, []) });
     const shown = observed({ reconcilePaused: true, ...(state === undefined ? {} : { state }) });
     const outcome = reconcileCapability(storedCapability(withScale), shown, nowMs);
@@ -140,7 +140,7 @@ describe("the conditions of a Capability", () => {
     expect(verdicts(outcome.status)["Progressing"]).toBe("Unknown/Paused");
   });
 
-  test("a paused one says nothing of a generation that nobody looked at", () => {
+  test("are not updated for a new generation while reconciliation is paused", () => {
     const before = reconcileCapability(storedCapability(), observed(), nowMs).status;
     const edited = storedCapability((it) => {
       it.status = before;
@@ -155,7 +155,7 @@ describe("the conditions of a Capability", () => {
 });
 
 describe("the scale target of a Capability", () => {
-  test("is raised at once, on the version that was read", () => {
+  test("is scaled up at once, using the resource version that was read", () => {
     const { actions, events, status } = scaled({
       work: workOf({ ready: 25 }),
       target: target(1, []),
@@ -201,7 +201,7 @@ describe("the scale target of a Capability", () => {
     expect(written).toEqual(replicas === 0 ? [] : [replicas]);
   });
 
-  test("grows no further than the queues admit providers, and says so", () => {
+  test("grows only to the queues' maxProviders, and reports ScalingLimited", () => {
     const names = ["a", "b", "c"];
     const pods = names.map((name) => reporting(name, pool({ running: 1 })));
     const providers = pods.map((it) => it.pod.uid);
@@ -215,7 +215,7 @@ describe("the scale target of a Capability", () => {
     expect(after(20)).toEqual([20, "True/Scaling"]);
   });
 
-  test("at zero for lack of work is ready, and not until its first pod comes when there is work", () => {
+  test("is Ready at zero replicas without work, but not while work waits for a pod", () => {
     const judged = (ready: number, replicas: number) => {
       const work = workOf({ ready });
       return verdicts(scaled({ work, target: target(replicas, []) }).status);
@@ -229,7 +229,7 @@ describe("the scale target of a Capability", () => {
     expect(judged(0, 1)["Ready"]).toBe("False/NoPods");
   });
 
-  test("is not lowered while a selected pod has not reported, and names it", () => {
+  test("is not scaled down while a selected pod has not reported, and the pod is named", () => {
     const work = { ...idle, unreported: ["web-1"] };
     let state: CapabilityOutcome["state"];
     for (const atMs of [nowMs, nowMs + 3_600_000]) {
@@ -247,13 +247,13 @@ describe("the scale target of a Capability", () => {
     }
   });
 
-  test("is said to be idle only when all of its work is known", () => {
+  test("is reported as idle only when every queue has reported", () => {
     const since = (unreported: readonly string[]) =>
       scaled({ work: { ...idle, unreported }, target: target(1, []) }).status.scale?.idleSince;
     expect([since([]), since(["web-1"])]).toEqual(["2026-01-01T00:01:00Z", undefined]);
   });
 
-  test("is lowered by the pods that confirmed, after they are marked", () => {
+  test("is scaled down after its pods have confirmed the quiesce and are marked", () => {
     const worker = reporting("w", pool());
     let shown = observed({
       pods: [worker],
@@ -278,13 +278,13 @@ describe("the scale target of a Capability", () => {
     expect(outcome.events.map(({ reason }) => reason)).toEqual(["ScaledDown"]);
   });
 
-  test("takes back a mark that an earlier leader left", () => {
+  test("has a removal mark cleared that an earlier leader left on its pod", () => {
     const pods = [{ pod: pod("w", { removedFirst: true }), report: report(pool()) }];
     const { actions } = scaled({ work: idle, target: target(1, ["w"]) }, { pods });
     expect(actions).toContainEqual({ type: "markPod", podName: "w", removedFirst: false });
   });
 
-  test("leaves pods alone that are not the target's own", () => {
+  test("does not affect pods that it does not own", () => {
     const pods = [{ pod: pod("x", { removedFirst: true }), report: report(pool()) }];
     const { actions } = scaled({ work: idle, target: target(1, ["w"]) }, { pods });
     expect(actions.filter(({ type }) => type === "markPod")).toEqual([]);
@@ -294,7 +294,7 @@ describe("the scale target of a Capability", () => {
     ["NotFound", "True/ScaleTargetNotFound"],
     ["Forbidden", "True/ScaleTargetForbidden"],
     ["NotHere", "True/ScaleTargetForbidden"],
-  ] as const)("that is %s is said, and asked for again in a minute", (why, verdict) => {
+  ] as const)("that is %s is reported, and read again in a minute", (why, verdict) => {
     const outcome = scaled({ work: idle, target: { found: false, why } });
     expect(verdicts(outcome.status)["Degraded"]).toBe(verdict);
     // No pod runs since nobody can start one: the selector is not to blame.
@@ -309,14 +309,14 @@ describe("the scale target of a Capability", () => {
     expect(outcome.actions.filter(({ type }) => type === "scale")).toEqual([]);
   });
 
-  test("that could not be read now changes nothing and is read again", () => {
+  test("that could not be read keeps its scaling state and is read again", () => {
     const { state } = scaled({ work: idle, target: target(1, []) });
     const outcome = scaled({ work: idle }, state === undefined ? {} : { state });
     expect(outcome.state).toBe(state);
     expect(outcome.requeueAfterMs).toBe(15_000);
   });
 
-  test("that is taken out of the spec lets its candidates work again", () => {
+  test("has its quiesced pods resumed when it is removed from the spec", () => {
     const worker = { pod: pod("w", { removedFirst: true }), report: report(pool()) };
     const candidates = [{ podUid: "uid-w", requestedAtMs: nowMs, loweredAtMs: nowMs }];
     const state = {

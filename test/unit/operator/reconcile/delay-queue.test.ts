@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { DelayQueue, type DelayQueueMember } from "../../../../operator/reconcile/delay-queue.ts";
 
-test("gives out whoever may go in the order of turns, as a sorted list does", () => {
+test("a delay queue returns ready members in rank order, like a sorted list", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "remove", "take"),
     which: fc.nat({ max: 9 }),

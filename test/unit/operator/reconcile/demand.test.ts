@@ -155,7 +155,7 @@ describe("the conditions of a Demand", () => {
     expect(verdicts(status)).toMatchObject(expected);
   });
 
-  test("are all present from the first look, with the generation", () => {
+  test("are all present after the first reconcile, with the observed generation", () => {
     const { status } = reconcileDemand(storedDemand(), observed(), nowMs);
     expect(status.conditions.map(({ type }) => type)).toEqual([
       "Accepted",
@@ -167,7 +167,7 @@ describe("the conditions of a Demand", () => {
     expect(status.observedGeneration).toBe(1);
   });
 
-  test("keep the time of their last change while they stand", () => {
+  test("keep their lastTransitionTime while they do not change", () => {
     const first = reconcileDemand(storedDemand(), observed(), nowMs).status;
     const withStatus = storedDemand((it) => {
       it.status = first;
@@ -215,14 +215,14 @@ describe("a provider whose application takes no items", () => {
     expect(ready?.message).toBe(`The application of pod worker-0 takes no items: ${why}.`);
   });
 
-  test("beside one that takes them degrades the Demand", () => {
+  test("degrades the Demand if another provider takes items", () => {
     expect(verdicts(conditions(["uid-worker-0", "uid-worker-1"]))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/ApplicationNotAccepting",
     });
   });
 
-  test("may start for a minute before that is a fault", () => {
+  test("has a minute to start before it degrades the Demand", () => {
     expect(verdicts(conditions(["uid-worker-0"], nowMs - 59_999))).toMatchObject({
       Ready: "False/ApplicationNotAccepting",
       Degraded: "False/AsExpected",
@@ -237,7 +237,7 @@ describe("a provider whose application takes no items", () => {
     ]);
   });
 
-  test("is nothing to a Demand that it is not connected to", () => {
+  test("does not affect a Demand that it is not connected to", () => {
     expect(verdict(conditions([]), "Ready")).toBe("False/NoProviders");
   });
 });
@@ -249,14 +249,14 @@ describe("a Demand whose providers are scaled to zero", () => {
     return reconcileDemand(storedDemand(), { ...observed({ pods }), supply }, nowMs).status;
   };
 
-  test("is ready and lacks nothing while there is no work", () => {
+  test("is Ready and not Degraded while there is no work", () => {
     expect(verdicts(judged(0))).toMatchObject({
       Ready: "True/ScaledToZero",
       Degraded: "False/AsExpected",
     });
   });
 
-  test("is not while an item waits for the first, and names who starts it", () => {
+  test("is not Ready while it waits for a provider, and names the Capability that scales", () => {
     for (const status of [judged(1), judged(0, false)]) {
       expect(verdict(status, "Ready")).toBe("False/NoProviders");
       expect(JSON.stringify(status.conditions)).toContain("Capability thumbnailer starts them");
@@ -273,7 +273,7 @@ describe("an edit of a Demand that is ready", () => {
       it.metadata.generation = 2;
     });
 
-  test("is no outage: Ready stands, for the generation before, while sidecars take it over", () => {
+  test("keeps Ready at the previous generation while sidecars apply it", () => {
     const outcome = reconcileDemand(edited(ready), observed({ pods }), nowMs);
     expect(verdicts(outcome.status)).toMatchObject({
       Ready: "True/Serving",
@@ -285,7 +285,7 @@ describe("an edit of a Demand that is ready", () => {
     expect([outcome.requeueAfterMs, outcome.events]).toEqual([5_000, []]);
   });
 
-  test("that no sidecar takes over in time is one", () => {
+  test("makes Ready False if no sidecar applies it in time", () => {
     const first = reconcileDemand(edited(ready), observed({ pods }), nowMs).status;
     const before = reconcileDemand(edited(first), observed({ pods }), nowMs + 4_000);
     expect(verdict(before.status, "Ready")).toBe("True/Serving");
@@ -293,7 +293,7 @@ describe("an edit of a Demand that is ready", () => {
     expect(verdict(after.status, "Ready")).toBe("False/ConfigNotApplied");
   });
 
-  test("that the sidecar refuses is one at once", () => {
+  test("makes Ready False at once if the sidecar refuses it", () => {
     const refusing = { acknowledged: { generation: 2, refusal: "No room." } };
     const shown = observed({ pods: [reporting("a", served, refusing)] });
     const { status } = reconcileDemand(edited(ready), shown, nowMs);
@@ -302,7 +302,7 @@ describe("an edit of a Demand that is ready", () => {
 });
 
 describe("the counts of a Demand", () => {
-  test("are sums over the sidecars that are there, providers counted once", () => {
+  test("are summed over connected sidecars, with each provider counted once", () => {
     const pods = [
       reporting(
         "a",
@@ -327,7 +327,7 @@ describe("the counts of a Demand", () => {
     });
   });
 
-  test("keep the time of the oldest item when only the clock of a report wanders", () => {
+  test("keep oldestReadySince stable when only the timing of reports varies", () => {
     const waiting = (receivedAtMs: number) =>
       reporting("a", queue({ oldestReadyMs: 5_000 + receivedAtMs - startMs }), {
         receivedAtMs: receivedAtMs + 900,
@@ -357,7 +357,7 @@ describe("a new leader", () => {
   });
   const silent = [{ pod: pod("a") }];
 
-  test("says nothing new before the sidecars had time to come", () => {
+  test("does not change a status before sidecars have had time to reconnect", () => {
     const { status, requeueAfterMs } = reconcileDemand(
       known,
       observed({ pods: silent }),
@@ -367,12 +367,12 @@ describe("a new leader", () => {
     expect(requeueAfterMs).toBe(14_000);
   });
 
-  test("says that they did not come when that time is over", () => {
+  test("reports ReportsStale if sidecars have not reconnected in time", () => {
     const { status } = reconcileDemand(known, observed({ pods: silent }), startMs + 15_000);
     expect(verdict(status, "Ready")).toBe("False/ReportsStale");
   });
 
-  test("looks at an edited spec at once, and keeps Ready until the sidecars had time to come", () => {
+  test("observes an edited spec at once, but keeps Ready while sidecars reconnect", () => {
     const edited = (status: DemandStatus) =>
       storedDemand((it) => {
         it.status = status;
@@ -387,21 +387,21 @@ describe("a new leader", () => {
     expect(verdict(at(first.status, 15_000).status, "Ready")).toBe("False/ReportsStale");
   });
 
-  test("does not wait for a pod that is younger than itself", () => {
+  test("does not wait for a pod that was created after its election", () => {
     const pods = [{ pod: pod("a", { createdAtMs: startMs + 500 }) }];
     const { status } = reconcileDemand(known, observed({ pods }), startMs + 1_000);
     expect(verdict(status, "Ready")).toBe("False/ConfigNotApplied");
   });
 });
 
-describe("what is done for a Demand", () => {
-  test("an accepted one is served", () => {
+describe("reconcileDemand", () => {
+  test("serves an accepted Demand to its sidecars", () => {
     const { actions, requeueAfterMs } = reconcileDemand(storedDemand(), observed(), nowMs);
     expect(actions).toEqual([{ type: "serve" }]);
     expect(requeueAfterMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("what nobody knows is left out of the status; without pods it is known to be nothing", () => {
+  test("omits counts if all reports are stale, and reports zeros if there are no pods", () => {
     const counted = (pods: Observed<QueueReport>["pods"]) => {
       const { status } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
       const { items: all, connectedProviders, providerDeficit } = status;
@@ -413,7 +413,7 @@ describe("what is done for a Demand", () => {
     expect(counted([stale, reporting("b", served)])).toEqual([0, 1, 0]);
   });
 
-  test("a refused one leaves the sidecars as they are and waits for a change", () => {
+  test("leaves sidecars unchanged for a refused Demand, and waits for a change", () => {
     const contract = { ok: false, problem: "There is no ConfigMap images." } as const;
     const outcome = reconcileDemand(storedDemand(), observed({ contract }), nowMs);
     expect(outcome.actions).toEqual([]);
@@ -423,7 +423,7 @@ describe("what is done for a Demand", () => {
     ]);
   });
 
-  test("a paused one is left alone, and says so", () => {
+  test("takes no action while reconciliation is paused, and reports Paused", () => {
     const shown = observed({ reconcilePaused: true, pods: [reporting("a", served)] });
     const outcome = reconcileDemand(storedDemand(), shown, nowMs);
     expect(outcome.actions).toEqual([]);
@@ -434,7 +434,7 @@ describe("what is done for a Demand", () => {
     expect(reconcileDemand(again, shown, nowMs + 1_000).status).toEqual(outcome.status);
   });
 
-  test("a paused one says nothing of a generation that nobody looked at", () => {
+  test("does not observe a new generation while reconciliation is paused", () => {
     const before = reconcileDemand(storedDemand(), observed(), nowMs).status;
     const edited = storedDemand((it) => {
       it.status = before;
@@ -448,7 +448,7 @@ describe("what is done for a Demand", () => {
     expect(judged(conditions)).toEqual(judged(before.conditions));
   });
 
-  test("work that begins and stops is an event, once", () => {
+  test("emits one event when a Demand starts serving, and a warning when it stops", () => {
     const before = reconcileDemand(storedDemand(), observed(), nowMs);
     const known = storedDemand((it) => {
       it.status = before.status;
@@ -467,7 +467,7 @@ describe("what is done for a Demand", () => {
     );
   });
 
-  test("a first start, scaling to zero and a deletion are no warnings", () => {
+  test("emits no warning for a first start, scaling to zero or a deletion", () => {
     const life: Observed<QueueReport>["pods"][] = [
       [],
       [{ pod: pod("a", { createdAtMs: nowMs }) }],
@@ -488,7 +488,7 @@ describe("what is done for a Demand", () => {
     expect(events).toEqual(["Normal Serving"]);
   });
 
-  test("its time to be looked at again is when a closed stream counts as gone", () => {
+  test("requeues for the time when a disconnected sidecar's report becomes stale", () => {
     const pods = [reporting("a", served, { connected: false, receivedAtMs: nowMs - 4_000 })];
     const { requeueAfterMs } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
     expect(requeueAfterMs).toBe(6_000);

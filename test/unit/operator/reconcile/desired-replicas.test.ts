@@ -39,7 +39,7 @@ function desired(steps: Parameters<typeof wishes>[0], spec = scale): number[] {
 
 const known = { unknown: false };
 
-describe("the wish for replicas", () => {
+describe("the desired replica count", () => {
   test("rises at once with the work, up to maxReplicas", () => {
     expect(
       desired([
@@ -50,7 +50,7 @@ describe("the wish for replicas", () => {
     ).toEqual([1, 3, 10]);
   });
 
-  test("falls only to the highest wish of the stabilization window", () => {
+  test("falls only to the highest recommendation in the stabilization window", () => {
     expect(
       desired([
         { atMs: 0, current: 8, items: 80, ...known },
@@ -72,7 +72,7 @@ describe("the wish for replicas", () => {
     expect(desired(steps)).toEqual([1, 1, 1, 0]);
   });
 
-  test("never removes anybody while a queue is unknown, and still rises", () => {
+  test("never falls while a queue is unknown, but can still rise", () => {
     const unknown = { unknown: true };
     expect(
       desired([
@@ -83,7 +83,7 @@ describe("the wish for replicas", () => {
     ).toEqual([3, 3, 6]);
   });
 
-  test("a time in which a queue is unknown is no idle time", () => {
+  test("does not count time with an unknown queue as idle time", () => {
     const steps = [
       { atMs: 0, current: 1, items: 0, ...known },
       { atMs: 400_000, current: 1, items: 0, unknown: true },
@@ -95,7 +95,7 @@ describe("the wish for replicas", () => {
     expect(desired(steps)).toEqual([1, 1, 1, 1, 1, 0]);
   });
 
-  test("what stands while a queue is unknown is a wish like any other", () => {
+  test("stays for the stabilization window after an unknown queue has reported", () => {
     const steps = [
       { atMs: 0, current: 8, items: 80, ...known },
       { atMs: 100_000, current: 8, items: 10, unknown: true },
@@ -106,12 +106,12 @@ describe("the wish for replicas", () => {
     expect(desired(steps)).toEqual([8, 8, 8, 8, 1]);
   });
 
-  test("time alone changes nothing while a queue is unknown", () => {
+  test("has no scheduled change while a queue is unknown", () => {
     const [wish] = wishes([{ atMs: 0, current: 3, items: 0, unknown: true }]);
     expect(wish?.changesAfterMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("stays at 0 where there never was work", () => {
+  test("stays at 0 if there has never been work", () => {
     expect(desired([{ atMs: 0, current: 0, items: 0, ...known }])).toEqual([0]);
   });
 
@@ -120,12 +120,12 @@ describe("the wish for replicas", () => {
     expect(desired(steps, { ...scale, minReplicas: 2 })).toEqual([2]);
   });
 
-  test("falls below a maxReplicas that was lowered", () => {
+  test("falls to maxReplicas when that is lowered", () => {
     const steps = [{ atMs: 0, current: 20, items: 5_000, ...known }];
     expect(desired(steps)).toEqual([10]);
   });
 
-  test("says when time alone changes it", () => {
+  test("comes with the delay until it changes without new input", () => {
     const [, second] = wishes([
       { atMs: 0, current: 8, items: 80, ...known },
       { atMs: 20_000, current: 8, items: 10, ...known },
@@ -133,7 +133,7 @@ describe("the wish for replicas", () => {
     expect(second?.changesAfterMs).toBe(40_000);
   });
 
-  test("a new leader goes on from the idle time that an earlier one noted", () => {
+  test("uses the idle time that an earlier leader recorded", () => {
     const state = initialState(1, 0, 290_000);
     const wish = desiredReplicas(
       scale,
@@ -143,7 +143,7 @@ describe("the wish for replicas", () => {
     expect(wish.desired).toBe(0);
   });
 
-  test("equals the plain definition, for any work", () => {
+  test("matches a reference model for any workload", () => {
     const step = fc.record({
       passMs: fc.integer({ min: 1, max: 40_000 }),
       items: fc.integer({ min: 0, max: 120 }),

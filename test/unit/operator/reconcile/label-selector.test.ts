@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { parseLabelSelector } from "../../../../operator/reconcile/index.ts";
 import { selects } from "../../../../resources/index.ts";
 
-describe("a selector in its text form", () => {
+describe("parseLabelSelector", () => {
   test.each([
     ["app=web", { app: "web" }, { app: "other" }],
     ["app==web", { app: "web" }, {}],
@@ -13,20 +13,20 @@ describe("a selector in its text form", () => {
     ["example.com/team", { "example.com/team": "x" }, {}],
     ["!canary", {}, { canary: "true" }],
     ["empty=", { empty: "" }, { empty: "x" }],
-  ])("%s", (text, matching, other) => {
+  ])("parses %s", (text, matching, other) => {
     const selector = parseLabelSelector(text);
     expect(selector && selects(selector, matching)).toBe(true);
     expect(selector && selects(selector, other)).toBe(false);
   });
 
   test.each(["", "a b", "app=web,", "in (a)x", "tier in a", "tier in (a,b"])(
-    "%j is none",
+    "refuses %j",
     (text) => {
       expect(parseLabelSelector(text)).toBeUndefined();
     },
   );
 
-  test("one of thousands of labels is none, and takes no time", () => {
+  test("quickly refuses a selector with 100,000 labels", () => {
     const labels = Array.from({ length: 100_000 }, (_, index) => `l${index.toString(36)}=`);
     expect(parseLabelSelector(labels.join(","))).toBeUndefined();
     expect(parseLabelSelector(labels.slice(0, 500).join(","))?.matchExpressions).toHaveLength(500);

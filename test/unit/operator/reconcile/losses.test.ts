@@ -49,7 +49,7 @@ describe("lost items", () => {
     expect({ status, events }).toEqual({ status: quiet.status, events: [] });
   });
 
-  test("of many pods cost the operator the same for each, so other namespaces do not wait", () => {
+  test("take constant work per pod, so many pods do not delay other namespaces", () => {
     const readsPerPod = (pods: number): number => {
       let reads = 0;
       const counting: ProxyHandler<QueueIncarnation> = {
@@ -65,7 +65,7 @@ describe("lost items", () => {
     expect(readsPerPod(1_000)).toBe(readsPerPod(100));
   });
 
-  test("stay in the status for an hour, also under a new leader, and do not come again", () => {
+  test("stay in the status for an hour, even under a new leader, and are not reported again", () => {
     const ended = [queue({ state: "PodEnded" })];
     const { status } = decide(ended, 10_000);
     expect(decide([], 3_000_000, status)).toEqual({ ...quiet, status, requeueAfterMs: 600_000 });
@@ -73,7 +73,7 @@ describe("lost items", () => {
     expect(decide(ended, 3_601_000, quiet.status)).toEqual(quiet);
   });
 
-  test("of an unreachable pod are in doubt until it comes back or ends", () => {
+  test("of an unreachable pod are reported as unreachable until it returns or terminates", () => {
     const away = [queue({ state: "PodUnreachable" })];
     expect(decide(away, 29_000).events).toEqual([]);
     const { status, events } = decide(away, 30_000);
@@ -86,7 +86,7 @@ describe("lost items", () => {
     expect(ended.status.losses).toMatchObject([{ cause: "PodEnded", items: 1_400 }]);
   });
 
-  test("of more pods than a status holds are not reported again and again", () => {
+  test("are not reported repeatedly when there are more pods than the status can list", () => {
     const queues = Array.from({ length: 60 }, (_, at) =>
       queue({ state: "PodEnded", start: `p${at}/1`, podUid: `p${at}` }),
     );

@@ -17,7 +17,7 @@ function look(missing: MissingSidecars, pods: readonly MissingPod[], nowMs: numb
 }
 
 describe("a pod without its sidecar", () => {
-  test("is told of with what to do", () => {
+  test("gets a warning that explains what to do", () => {
     const missing = new MissingSidecars(true);
     missing.beginScan();
     expect(missing.record(pod("a"), 0)).toEqual({
@@ -33,7 +33,7 @@ describe("a pod without its sidecar", () => {
     expect(byHand.record(pod("a"), 0)?.note).toContain("spillway inject");
   });
 
-  test("is told of again after an hour, then after twice as long each time", () => {
+  test("is reported again after an hour, then at doubling intervals", () => {
     const missing = new MissingSidecars(true);
     const toldAtHours: number[] = [];
     for (let minute = 0; minute < 24 * 60; minute++) {
@@ -43,7 +43,7 @@ describe("a pod without its sidecar", () => {
     expect(toldAtHours).toEqual([0, 1, 3, 7, 15]);
   });
 
-  test("is counted once a look, however often it is seen", () => {
+  test("is counted once per scan, however often it is seen", () => {
     const missing = new MissingSidecars(true);
     expect(look(missing, [pod("a"), pod("b"), pod("a")], 0)).toEqual({
       told: ["a", "b"],
@@ -51,14 +51,14 @@ describe("a pod without its sidecar", () => {
     });
   });
 
-  test("that was gone is told of anew when it comes back", () => {
+  test("is reported again if it disappears and comes back", () => {
     const missing = new MissingSidecars(true);
     look(missing, [pod("a")], 0);
     expect(look(missing, [], 1_000)).toEqual({ told: [], counts: {} });
     expect(look(missing, [pod("a")], 2_000).told).toEqual(["a"]);
   });
 
-  test("is not told of again because a look failed", () => {
+  test("is not reported again because a scan failed", () => {
     const missing = new MissingSidecars(true);
     look(missing, [pod("a")], 0);
     missing.beginScan();
@@ -66,11 +66,11 @@ describe("a pod without its sidecar", () => {
   });
 });
 
-describe("bounds", () => {
+describe("the limits on reports of missing sidecars", () => {
   const many = (count: number, over: (n: number) => Partial<MissingPod> = () => ({})) =>
     Array.from({ length: count }, (_, n) => pod(`${n}`, over(n)));
 
-  test("one look tells of a hundred pods, the next one of a hundred others", () => {
+  test("one scan reports 100 pods, and the next scan 100 others", () => {
     const missing = new MissingSidecars(true);
     const all = many(250);
     const looks = [0, 1, 2, 3].map((n) => look(missing, all, n).told);
@@ -78,7 +78,7 @@ describe("bounds", () => {
     expect(new Set(looks.flat()).size).toBe(250);
   });
 
-  test("pods beyond those that are remembered are counted and not told of", () => {
+  test("pods beyond the tracking limit are counted but not reported", () => {
     const missing = new MissingSidecars(true);
     const all = many(missingLimits.maxPods + 5);
     const told = new Set<string>();
@@ -87,7 +87,7 @@ describe("bounds", () => {
     expect(look(missing, all, 200).counts).toEqual({ shop: missingLimits.maxPods + 5 });
   });
 
-  test("namespaces beyond the bound are counted together", () => {
+  test("namespaces beyond the limit are counted together", () => {
     const missing = new MissingSidecars(true);
     const all = many(missingLimits.maxNamespaces + 3, (n) => ({ namespace: `team-${n}` }));
     const { counts } = look(missing, all, 0);
@@ -96,7 +96,7 @@ describe("bounds", () => {
   });
 });
 
-test("a pod is never told of twice within an hour, and counts are exact, whatever is seen", () => {
+test("a pod is never reported twice within an hour, and counts are exact, for any scans", () => {
   const uids = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"));
   const looks = fc.array(fc.record({ uids, afterMs: fc.nat({ max: 2 * hourMs }) }));
   fc.assert(

@@ -60,7 +60,7 @@ describe("MulticastReachable", () => {
     expect(`${status}/${reason}`).toBe(verdict);
   });
 
-  test("says how many of how many are heard, and where peers come from otherwise", () => {
+  test("reports how many of the known sidecars are heard", () => {
     const { message } = multicastCondition(
       seen([
         ["sameNode", 1, 3],
@@ -72,7 +72,7 @@ describe("MulticastReachable", () => {
   });
 });
 
-test("counts are of those that measured; without any there are none", () => {
+test("multicast counts cover only sidecars that measured, and are absent if none did", () => {
   const rows: readonly Row[] = [
     ["off", 0, 0],
     ["all", 2, 2],

@@ -83,7 +83,7 @@ test("a queue without a primary is not ready, and its items are unknown", () => 
   expect(conditionOf(decide({ ended: ["primary"] }).status, "Ready")).toBe("False NoPrimary");
 });
 
-test("a planned change of places does not make the Demand unready", () => {
+test("a planned switchover of primary and backup leaves the Demand Ready", () => {
   const { status, events } = decide({}, reporting("a", queue()), decide({}).status);
   expect([conditionOf(status, "Ready"), status.items, events]).toEqual([
     "True Serving",
@@ -92,7 +92,7 @@ test("a planned change of places does not make the Demand unready", () => {
   ]);
 });
 
-test("a loss is recorded once, and the end of one pod is none", () => {
+test("a loss is recorded once, and the restart of a single sidecar is not a loss", () => {
   const time = new Date(nowMs).toISOString();
   const loss = { pod: "a", start: "uid-a/1", cause: "PairEnded", items: 5, time } as const;
   const first = decide({ loss });

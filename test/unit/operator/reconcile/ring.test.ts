@@ -33,13 +33,13 @@ function ringOf(members: number, next = members, pods = Math.max(members, next))
   return { epoch: 7, members, next, pods };
 }
 
-describe("pods that keep sessions", () => {
-  test("begin with an epoch that no former pod can know", () => {
+describe("the relief pods of a ring", () => {
+  test("start with a time-based epoch that no earlier pod can have seen", () => {
     const ring = nextRing(undefined, { ...bounds, reliefPods: [] });
     expect(textOf(ring)).toBe("epoch 1000: 3 → 3 of 3");
   });
 
-  test("become more above 80 %: first they start, then each in turn copies, and keeps", () => {
+  test("scale up above 80 % full: new pods start, then sync and join one at a time", () => {
     expect(stepsFrom(ringOf(3), 0.79)).toEqual([]);
     expect(stepsFrom(ringOf(3), 0.81)).toEqual([
       "epoch 7: 3 → 3 of 5",
@@ -50,7 +50,7 @@ describe("pods that keep sessions", () => {
     ]);
   });
 
-  test("become fewer below 40 %, and those that go end last", () => {
+  test("scale down below 40 % full, and leaving pods are terminated last", () => {
     expect(stepsFrom(ringOf(5), 0.41)).toEqual([]);
     expect(stepsFrom(ringOf(5), 0.3)).toEqual([
       "epoch 8: 5 → 3 of 5",
@@ -59,7 +59,7 @@ describe("pods that keep sessions", () => {
     ]);
   });
 
-  test("become fewer by two at most, so that each partition keeps an owner", () => {
+  test("scale down by at most two at a time, so that each partition keeps an owner", () => {
     expect(stepsFrom(ringOf(6), 0.1).slice(0, 3)).toEqual([
       "epoch 8: 6 → 4 of 6",
       "epoch 9: 4 → 4 of 6",
@@ -67,7 +67,7 @@ describe("pods that keep sessions", () => {
     ]);
   });
 
-  test("become fewer only ten minutes after they were to be more", () => {
+  test("do not scale down within ten minutes of a scale-up", () => {
     const at = (nowMs: number) => ({ ...bounds, nowMs, grownAtMs: 0 });
     for (const ring of [ringOf(5), ringOf(3, 3, 5)]) {
       expect(stepsFrom(ring, 0.3, at(599_999))).toEqual([]);
@@ -78,14 +78,14 @@ describe("pods that keep sessions", () => {
     expect(stepsFrom(ringOf(5), 0.3, three).at(-1), "a lower bound").toMatch(/3 → 3 of 3/);
   });
 
-  test.each([0, 10_000_000])("stay as many when one alone says it has %i sessions", (entries) => {
+  test.each([0, 10_000_000])("do not scale when a single pod reports %i sessions", (entries) => {
     const ring = ringOf(5);
     const stored = { entries, capacity: 100, wholeEpoch: ring.epoch };
     const reliefPods = whole(ring).with(0, { pod: "liar", isReady: true, stored });
     expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
   });
 
-  test("follow changed bounds", () => {
+  test("follow changes of minReplicas and maxReplicas", () => {
     const four = { ...bounds, minReplicas: 4, maxReplicas: 4 };
     expect(stepsFrom(ringOf(3), 0.5, four).at(-1)).toBe("epoch 9: 4 → 4 of 4");
     expect(stepsFrom(ringOf(5), 0.9, four).at(-1)).toBe("epoch 9: 4 → 4 of 4");
@@ -94,7 +94,7 @@ describe("pods that keep sessions", () => {
   test.each<[what: string, at: number, change: Partial<ReliefPod>]>([
     ["lacks something", 1, { stored: { entries: 90, capacity: 100, wholeEpoch: 0 } }],
     ["has not heard of the epoch", 2, { stored: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
-  ])("stay as they are while one of them %s", (_, at, change) => {
+  ])("do not change while one of them %s", (_, at, change) => {
     for (const ring of [ringOf(3), ringOf(3, 4), ringOf(4, 3), ringOf(3, 3, 4)]) {
       const reliefPods = whole(ring, 0.9).map((it, index) =>
         index === at ? { ...it, ...change } : it,
@@ -103,7 +103,7 @@ describe("pods that keep sessions", () => {
     }
   });
 
-  test("are not waited for where the cluster has no room for one, or it ends", () => {
+  test("do not wait for a new pod that cannot be scheduled or has terminated", () => {
     const without = (ring: Ring) => whole(ring, 0.79).with(-1, { pod: "none", isReady: false });
     const starting = ringOf(3, 3, 4);
     expect(nextRing(starting, { ...bounds, reliefPods: without(starting) })).toBe(starting);
@@ -112,7 +112,7 @@ describe("pods that keep sessions", () => {
     expect(textOf(next)).toBe("epoch 8: 3 → 3 of 4");
   });
 
-  test("take the place of others only once they have everything, whatever is heard", () => {
+  test("change membership only when all of them are in sync, for any reports", () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = new SeededRandom(seed);
       let ring = nextRing(undefined, { ...bounds, reliefPods: [] });
@@ -165,7 +165,7 @@ describe("the zones of relief pods", () => {
     return epochs;
   }
 
-  test("cause no epoch among three members, and are all recorded when a fourth joins", () => {
+  test("cause no new epoch with three members, and are all recorded when a fourth joins", () => {
     expect(epochsFrom(ringOf(3), "abc")).toEqual([]);
     expect(epochsFrom(ringOf(3), "abca")).toEqual(["--- abca", "abca abca"]);
   });
@@ -184,7 +184,7 @@ describe("the zones of relief pods", () => {
     expect(epochsFrom(zoned("abcab"), "cbca")[0]).toBe("abcab abca");
   });
 
-  test("go back when the pod that was joining stops", () => {
+  test("are rolled back when the joining pod stops", () => {
     const ring = { ...ringOf(3, 4), nextZones: listOf("abca") };
     const reliefPods = inZones(ring, "abca").with(3, { pod: "gone", isReady: false });
     const next = nextRing(ring, { ...bounds, reliefPods });

@@ -29,12 +29,12 @@ function scaling(name: string, change: (it: Json) => void = () => {}): StoredCap
   return readable(read);
 }
 
-describe("who scales a route", () => {
-  test("a Demand and a Capability of the same messages and namespace share a route", () => {
+describe("the scaler of a route", () => {
+  test("shares the route with Demands of the same messages and namespace", () => {
     expect(routeOf(readable(storedDemand()))).toBe(routeOf(readable(storedCapability())));
   });
 
-  test("the oldest one does, of two of the same second the one with the lower uid", () => {
+  test("is the oldest Capability, and the lower uid breaks a tie", () => {
     const [a, b] = [scaling("a"), scaling("b")];
     const older = scaling("z", (it) => {
       it.metadata.creationTimestamp = "2025-01-01T00:00:00Z";
@@ -44,7 +44,7 @@ describe("who scales a route", () => {
     expect(findRivalScaler(a, [a, b, older])).toBe("z");
   });
 
-  test("one of another route and target, or without scale, is no rival", () => {
+  test("has no rival in a Capability with another route and target, or without scale", () => {
     const own = scaling("b");
     const otherRoute = scaling("a", (it) => {
       it.spec.contract.request = "images.v1.Other";
@@ -59,7 +59,7 @@ describe("who scales a route", () => {
     expect(findRivalScaler(own, [otherRoute, unscaled, elsewhere])).toBeUndefined();
   });
 
-  test("one of another route with the same target is a rival", () => {
+  test("has a rival in a Capability with another route but the same target", () => {
     const sameTarget = scaling("a", (it) => {
       it.spec.contract.request = "images.v1.Other";
     });
@@ -75,7 +75,7 @@ describe("the work of a route", () => {
   };
   const nowMs = startMs + 100_000;
 
-  test("is what is ready or leased", () => {
+  test("is the sum of ready and leased items", () => {
     const work = workOfRoute([busy], nowMs);
     expect(work).toMatchObject({
       items: 5,
@@ -84,17 +84,17 @@ describe("the work of a route", () => {
     });
   });
 
-  test("of a sidecar that went silent is what it said last", () => {
+  test("uses the last report of a disconnected sidecar", () => {
     const away = reporting("a", queue({ items: items({ ready: 3 }) }), { connected: false });
     expect(workOfRoute([{ ...away, ...limits }], nowMs).items).toBe(3);
   });
 
-  test("of a pod that claims more than its queue may hold is what the queue may hold", () => {
+  test("caps a pod's reported items at the capacity of its queue", () => {
     const liar = reporting("b", queue({ items: items({ ready: 9_000, leased: 9_000 }) }));
     expect(workOfRoute([busy, { ...liar, ...limits }], nowMs).items).toBe(105);
   });
 
-  test("of a pod that is gone after it reported is nothing", () => {
+  test("excludes a pod that was removed after it reported", () => {
     expect(workOfRoute([{ ...busy, removedAtMs: nowMs }], nowMs)).toMatchObject({
       items: 0,
       unreported: [],
@@ -129,7 +129,7 @@ describe("the work of a route", () => {
     expect(workOfRoute([it, busy], nowMs).unreported).toEqual(unknown ? ["b"] : []);
   });
 
-  test("says when a pod that is gone stops being unknown", () => {
+  test("includes the delay until a removed pod stops counting as unknown", () => {
     const gone = { pod: pod("b"), removedAtMs: nowMs - 20_000, ...limits };
     expect(workOfRoute([gone], nowMs).changesAfterMs).toBe(40_000);
   });

@@ -45,7 +45,7 @@ function names(pods: readonly Pod[]): string[] {
 }
 
 describe("scaling in a Deployment", () => {
-  test("asks the least busy, then the youngest, and removes nobody yet", () => {
+  test("quiesces the least busy pods, then the youngest, and removes none yet", () => {
     const young = { ...worker("d"), pod: pod("d", { createdAtMs: startMs }) };
     const pods = [worker("a", 2), worker("b", 1), worker("c"), young];
     const { quiesced, lowerBy, marked } = step({ pods, current: 4, desired: 2 });
@@ -53,7 +53,7 @@ describe("scaling in a Deployment", () => {
     expect([lowerBy, marked]).toEqual([0, []]);
   });
 
-  test("lowers by those who confirmed, and marks exactly them", () => {
+  test("scales down by the pods that confirmed, and marks exactly those", () => {
     const pods = [worker("a"), worker("b"), worker("c")];
     const { state } = step({ pods, current: 3, desired: 1 });
     const later = [worker("a"), quiet("b", nowMs + 5), worker("c")];
@@ -65,20 +65,20 @@ describe("scaling in a Deployment", () => {
     expect(next.quiesced).toEqual(["uid-a", "uid-b"]);
   });
 
-  test("a confirmation from before the question counts for nothing", () => {
+  test("ignores a confirmation from before the quiesce request", () => {
     const pods = [quiet("a", nowMs - 5)];
     const { state } = step({ pods, current: 1, desired: 0 });
     expect(step({ pods, current: 1, desired: 0, state, atMs: nowMs + 1 }).lowerBy).toBe(0);
   });
 
-  test("a confirmation of a sidecar that went away since counts for nothing", () => {
+  test("ignores a confirmation from a sidecar that has since disconnected", () => {
     const { state } = step({ pods: [worker("a")], current: 1, desired: 0 });
     const gone = quiet("a", nowMs + 5);
     const pods = [{ ...gone, report: report(pool(), { ...gone.report, connected: false }) }];
     expect(step({ pods, current: 1, desired: 0, state, atMs: nowMs + 6 }).lowerBy).toBe(0);
   });
 
-  test("work that comes back lets everybody work again who was not lowered", () => {
+  test("resumes quiesced pods that are not yet scaled away when work returns", () => {
     const pods = [worker("a"), worker("b")];
     const { state } = step({ pods, current: 2, desired: 1 });
     expect(state.candidates).toHaveLength(1);
@@ -86,7 +86,7 @@ describe("scaling in a Deployment", () => {
     expect([next.quiesced, next.lowerBy]).toEqual([[], 0]);
   });
 
-  test("a lowered pod that is still there after 30 s works again, and nobody is asked for 30 s", () => {
+  test("resumes a marked pod that still exists after 30 s, then cools down for 30 s", () => {
     const first = step({ pods: [worker("a")], current: 1, desired: 0 });
     const pods = [quiet("a", nowMs + 1)];
     const lowered = step({ pods, current: 1, desired: 0, state: first.state, atMs: nowMs + 1 });
@@ -110,7 +110,7 @@ describe("scaling in a Deployment", () => {
     return next.state;
   }
 
-  test("a lowered pod works again as soon as the target took another one", () => {
+  test("resumes a marked pod as soon as the target removes another pod instead", () => {
     const gone = { ...worker("b"), pod: pod("b", { deleted: true }) };
     const pods = [quiet("a", nowMs + 2), gone];
     const shown = { pods, current: 1, desired: 1, state: lowered(), atMs: nowMs + 2 };
@@ -121,20 +121,20 @@ describe("scaling in a Deployment", () => {
     }
   });
 
-  test("a lowered pod works again when the target asks for as many as before", () => {
+  test("resumes a marked pod when the target is back at its previous replica count", () => {
     const pods = [quiet("a", nowMs + 2), worker("b")];
     const shown = { pods, desired: 2, state: lowered(), atMs: nowMs + 2 };
     expect(step({ ...shown, current: 2 }).quiesced).toEqual([]);
     expect(step({ ...shown, current: 1 }).quiesced).toEqual(["uid-a"]);
   });
 
-  test("a lowered pod stays quiet while the target has a pod too many without a sidecar", () => {
+  test("keeps a marked pod quiesced while the target has a surplus pod without a sidecar", () => {
     const pods = [quiet("a", nowMs + 2), worker("b")];
     const shown = { pods, existing: 3, current: 2, desired: 2, state: lowered() };
     expect(step({ ...shown, atMs: nowMs + 2 }).quiesced).toEqual(["uid-a"]);
   });
 
-  test("a pod whose deletion began stays quiet until it is gone", () => {
+  test("keeps a terminating pod quiesced until it is gone", () => {
     const { state } = step({ pods: [worker("a"), worker("b")], current: 2, desired: 1 });
     const leaving = { ...quiet("a", nowMs + 1), pod: pod("a", { deleted: true }) };
     const next = step({ pods: [leaving, worker("b")], current: 1, desired: 1, state });
@@ -143,32 +143,32 @@ describe("scaling in a Deployment", () => {
     expect(gone.quiesced).toEqual([]);
   });
 
-  test("replicas without a pod and pods that never ran go first and at once", () => {
+  test("removes replicas without a pod, and pending pods, first and at once", () => {
     const pending = { pod: pod("p", { pending: true }) };
     const pods = [worker("a", 1), pending];
     const first = step({ pods, current: 4, desired: 1 });
     expect([first.lowerBy, names(first.marked)]).toEqual([3, ["p"]]);
   });
 
-  test("a pod without a sidecar is no missing replica", () => {
+  test("does not count a pod without a sidecar as a missing replica", () => {
     const pods = [worker("a", 2)];
     const shown = { pods, existing: 3, current: 4 };
     expect(step({ ...shown, desired: 1 })).toMatchObject({ lowerBy: 1, quiesced: ["uid-a"] });
     expect(step({ ...shown, desired: 3 })).toMatchObject({ lowerBy: 1, quiesced: [] });
   });
 
-  test("pods that the target has not counted yet are no missing replicas", () => {
+  test("does not treat pods that the target has not counted yet as missing replicas", () => {
     const pods = [worker("a", 1), worker("b", 1)];
     expect(step({ pods, existing: 0, current: 2, desired: 1 }).lowerBy).toBe(0);
   });
 
-  test("a pod whose sidecar cannot be asked is not removed", () => {
+  test("does not remove a pod whose sidecar is not connected", () => {
     const pods = [{ pod: pod("a") }, worker("b", 5)];
     const { quiesced, lowerBy } = step({ pods, current: 2, desired: 0 });
     expect([quiesced, lowerBy]).toEqual([["uid-b"], 0]);
   });
 
-  test("a candidate whose sidecar went away makes room for another", () => {
+  test("replaces a candidate whose sidecar has disconnected", () => {
     const { state } = step({ pods: [worker("a"), worker("b", 1)], current: 2, desired: 1 });
     const away = report(pool(), { connected: false, receivedAtMs: nowMs });
     const pods = [{ pod: pod("a"), report: away }, worker("b", 1)];
@@ -180,17 +180,17 @@ describe("scaling in a Deployment", () => {
 describe("scaling in a StatefulSet", () => {
   const kind = "StatefulSet";
 
-  test("asks the highest ordinals, by number and not by text", () => {
+  test("quiesces the highest ordinals, compared as numbers", () => {
     const pods = [worker("w-2"), worker("w-9", 3), worker("w-10", 3)];
     expect(step({ kind, pods, current: 3, desired: 1 }).quiesced).toEqual(["uid-w-10", "uid-w-9"]);
   });
 
-  test("a pod without a sidecar is no missing replica", () => {
+  test("does not count a pod without a sidecar as a missing replica", () => {
     const shown = { kind, pods: [worker("w-0")], existing: 3, current: 4 } as const;
     expect(step({ ...shown, desired: 1 }).lowerBy).toBe(1);
   });
 
-  test("the confirmation of one pod does not remove a silent one above it", () => {
+  test("does not remove an unreported pod because a lower ordinal has confirmed", () => {
     const shown = { kind, current: 3, desired: 1 } as const;
     const silent = { pod: pod("w-2") };
     const { state } = step({ ...shown, pods: [worker("w-0"), worker("w-1"), silent] });
@@ -199,7 +199,7 @@ describe("scaling in a StatefulSet", () => {
     expect(step({ ...shown, pods, state, atMs }).lowerBy).toBe(0);
   });
 
-  test("lowers only from the highest on without a gap, and marks nobody", () => {
+  test("scales down only by consecutive confirmed pods from the top, and marks none", () => {
     const pods = [worker("w-0"), worker("w-1"), worker("w-2")];
     const { state } = step({ kind, pods, current: 3, desired: 1 });
     const atMs = nowMs + 5;
@@ -211,12 +211,12 @@ describe("scaling in a StatefulSet", () => {
     expect([one.lowerBy, one.marked]).toEqual([1, []]);
   });
 
-  test("a missing ordinal in the middle is no reason to lower the top", () => {
+  test("does not remove the top pod because an ordinal in the middle is missing", () => {
     const pods = [worker("w-0"), worker("w-2", 1)];
     expect(step({ kind, pods, current: 3, desired: 1 }).lowerBy).toBe(0);
   });
 
-  test("missing ordinals at the top are lowered at once", () => {
+  test("scales down at once for missing ordinals at the top", () => {
     const pods = [worker("w-0"), worker("w-1", 1)];
     expect(step({ kind, pods, current: 4, desired: 1 }).lowerBy).toBe(2);
   });

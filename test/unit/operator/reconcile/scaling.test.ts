@@ -227,9 +227,9 @@ class SmallCluster {
   }
 }
 
-describe("an operator that scales, is replaced and is away", () => {
+describe("scaling with operator outages and leader changes", () => {
   const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
-  test.each(seeds)("seed %i: removes no pod that works, and comes to rest", (seed) => {
+  test.each(seeds)("seed %i: never removes a busy pod, and converges", (seed) => {
     const cluster = new SmallCluster(seed);
     for (let turn = 0; turn < 2_000; turn += 1) cluster.step(true);
     for (let turn = 0; turn < 1_000; turn += 1) cluster.step(false);

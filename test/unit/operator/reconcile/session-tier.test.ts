@@ -41,7 +41,7 @@ function hindered(name: string, blocker: "VolumeTooSmall" | "RestartNeeded", ref
 
 const needs = "the table needs 80 MiB, the volume has 56 MiB";
 
-test("tables are summed, and one sidecar that serves makes it Ready", () => {
+test("a tier sums its tables' counts, and is Ready once one sidecar serves", () => {
   const behind = reporting("b", table, { acknowledged: { generation: 0 } });
   const { status, actions } = decide([reporting("a", table), behind]);
   expect(actions).toEqual([{ type: "serve" }]);
@@ -64,7 +64,7 @@ test("tables are summed, and one sidecar that serves makes it Ready", () => {
   expect(messageOf(status, "Accepted")).not.toContain("contract");
 });
 
-test("several pods that serve are told to keep their sessions for themselves", () => {
+test("a tier with several pods and no relief pods reports NotShared", () => {
   const { status } = decide([reporting("a", table), reporting("b", table)]);
   expect(verdicts(status)).toMatchObject({ Ready: "True/NotShared", Degraded: "False/AsExpected" });
 });
@@ -87,32 +87,32 @@ describe("a tier whose pods share their sessions", () => {
     return reconcileTier(storedTier(), { ...observed, reliefPods, usesValkey }, nowMs).status;
   };
 
-  test("serves, and several pods are nothing to be told", () => {
+  test("reports Serving, not NotShared, with several pods", () => {
     expect(verdicts(by())).toMatchObject({
       Ready: "True/Serving",
       Degraded: "False/AsExpected",
     });
   });
 
-  test("has as many sessions as are kept, and not as there are copies", () => {
+  test("counts each session once, not once per replica", () => {
     expect(by()).toMatchObject({ entries: 7, capacity: 10, hits: 10 });
   });
 
-  test("counts the pods that have all their sessions", () => {
+  test("counts the relief pods that are in sync", () => {
     expect([by(), by("r-1")]).toMatchObject([{ reliefPodsInSync: 3 }, { reliefPodsInSync: 2 }]);
   });
 
-  test("does not look full while it is empty", () => {
+  test("omits a capacity of 0, so that it does not look full while it is empty", () => {
     expect(keeping({ entries: 0, capacity: 0 })).not.toHaveProperty("capacity");
   });
 
-  test("has an unknown number of them while nobody who keeps them tells it", () => {
+  test("omits the session count while no relief pod is ready", () => {
     const status = by("r-0", "r-1", "r-2");
     expect(status).toMatchObject({ hits: 10 });
     expect(status).not.toHaveProperty("entries");
   });
 
-  test("is degraded once there is no room for a new session", () => {
+  test("is Degraded with StorageFull once it reaches its capacity", () => {
     const status = keeping({ entries: 10, capacity: 10 });
     expect(verdicts(status)).toMatchObject({
       Ready: "True/Serving",
@@ -120,7 +120,7 @@ describe("a tier whose pods share their sessions", () => {
     });
   });
 
-  test("is not full because one pod says so", () => {
+  test("is not full just because one relief pod reports that it is", () => {
     const reliefPods = [10, 1, 1].map((entries, at) => {
       return { pod: `r-${at}`, isReady: true, stored: { entries, capacity: 10, wholeEpoch: 1 } };
     });
@@ -130,7 +130,7 @@ describe("a tier whose pods share their sessions", () => {
     expect(verdicts(status)).toMatchObject({ Degraded: "False/AsExpected" });
   });
 
-  test("in a Valkey works while a majority reaches it, and has as many as only that knows", () => {
+  test("with Valkey is Ready while a majority reaches it, and omits the session count", () => {
     const without = (...missing: string[]) => keeping({ entries: 0, capacity: 0 }, missing, true);
     expect(without()).not.toHaveProperty("entries");
     expect(verdicts(without())).toMatchObject({ Degraded: "False/AsExpected" });
@@ -167,7 +167,7 @@ describe("a tier whose pods share their sessions", () => {
     });
   });
 
-  test("is degraded without one of those that keep them, and not ready without two", () => {
+  test("is Degraded with one relief pod missing, and not Ready with two missing", () => {
     expect(verdicts(by("r-1"))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/CopiesMissing",
@@ -179,7 +179,7 @@ describe("a tier whose pods share their sessions", () => {
     });
   });
 
-  test("warns when it loses its primaries, although pods have their sessions or seem ready", () => {
+  test("warns when it loses its primaries, even if relief pods are in sync or seem ready", () => {
     const stored = { entries: 7, capacity: 10, wholeEpoch: 1 };
     const reliefPods = [
       { pod: "r-0", isReady: true, stored, deletion: { uid: "0", graceEndsAtMs: nowMs } },
@@ -195,19 +195,19 @@ describe("a tier whose pods share their sessions", () => {
   });
 });
 
-test("what nobody knows is left out of the counts, it is not zero", () => {
+test("a tier omits unknown counts instead of reporting zero", () => {
   expect(decide([{ pod: pod("a", { createdAtMs: startMs + 1 }) }]).status.entries).toBeUndefined();
   expect(decide([]).status).toMatchObject({ selectedPods: 0, fronts: 0, entries: 0, hits: 0 });
 });
 
-test("sums stay within what a status may hold, whatever sidecars say", () => {
+test("a tier's sums are capped at the largest safe integer, whatever sidecars report", () => {
   const much = { ...table, hits: Number.MAX_SAFE_INTEGER };
   const { status } = decide([reporting("a", much), reporting("b", much)]);
   expect(status.hits).toBe(Number.MAX_SAFE_INTEGER);
 });
 
 describe("a table that does not fit the volume", () => {
-  test("degrades the tier, which says where, how much, and what to do", () => {
+  test("degrades the tier, with a message that names the pods, the sizes and the fix", () => {
     const small = ["d", "b", "c", "e"].map((name) => hindered(name, "VolumeTooSmall", needs));
     const { status, events } = decide([reporting("a", table), ...small]);
     expect(verdicts(status)).toMatchObject({
@@ -220,14 +220,14 @@ describe("a table that does not fit the volume", () => {
     expect(events).toMatchObject([{ type: "Warning", reason: "VolumeTooSmall" }]);
   });
 
-  test("is why nothing is ready where no other pod serves", () => {
+  test("makes the tier not Ready if no other pod serves", () => {
     const { status } = decide([hindered("a", "VolumeTooSmall", needs)]);
     expect(verdicts(status)).toMatchObject({ Ready: "False/VolumeTooSmall" });
     expect(status.fronts).toBe(0);
   });
 });
 
-test("a pod that has to be made anew for a generation is named", () => {
+test("a tier names a pod that must be restarted to apply a generation", () => {
   const { status } = decide([
     reporting("a", table),
     hindered("b", "RestartNeeded", "the old table is in use"),
@@ -236,7 +236,7 @@ test("a pod that has to be made anew for a generation is named", () => {
   expect(messageOf(status, "Degraded")).toMatch(/pod b: the old table is in use\./);
 });
 
-test("a stored spec that breaks today's rules is told, and sidecars keep what they have", () => {
+test("a stored spec that is now invalid is reported, and sidecars keep their configuration", () => {
   const { status, actions } = decide([reporting("a", table)], (it) => {
     it.spec.table = { entryCount: 0 };
   });
@@ -258,7 +258,7 @@ test.each([
   expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded });
 });
 
-test("the smallest zone limits the capacity, and a change of a zone is progress", () => {
+test("the smallest zone limits a tier's capacity, and a zone change shows as Progressing", () => {
   const stored = { entries: 3, capacity: 30, wholeEpoch: 1 };
   const zones = ["a", "b", "c", "a", "b"];
   const reliefPods = zones.map((_, at) => ({ pod: `r-${at}`, isReady: true, stored }));

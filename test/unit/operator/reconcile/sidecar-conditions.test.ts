@@ -11,8 +11,8 @@ import { pod, reporting, startMs } from "../../../support/reconcile-rig.ts";
 const at = { generation: 1, leaderSinceMs: startMs, nowMs: startMs + 15_000 };
 const restart = (name: string): string => `kubectl rollout restart deployment/${name} -n shop`;
 
-describe("pods that were given an authority which was replaced", () => {
-  test("are named, each command that replaces them once", () => {
+describe("pods that still trust a replaced CA", () => {
+  test("are named, with each restart command listed once", () => {
     const pods = ["b", "a"].map((name) => ({ pod: pod(name), restart: restart("web") }));
     const surveyed = survey([...pods, { pod: pod("merely-lost") }], at);
     const message =
@@ -23,7 +23,7 @@ describe("pods that were given an authority which was replaced", () => {
     expect(sidecarsMissing(surveyed)).toEqual({ status: "True", ...told });
   });
 
-  test("and are of many owners have three commands told", () => {
+  test("get at most three restart commands if they have many owners", () => {
     const pods = ["a", "b", "c", "d"].map((name) => ({ pod: pod(name), restart: restart(name) }));
     const { message = "" } = notApplied(survey(pods, at), {}) ?? {};
     expect(message.match(/kubectl/g)).toHaveLength(3);
@@ -31,7 +31,7 @@ describe("pods that were given an authority which was replaced", () => {
   });
 });
 
-test("a selector that matches nothing is repeated, to compare it with the pods' labels", () => {
+test("the NoPods message quotes the selector that matches nothing", () => {
   const matchExpressions = [{ key: "tier", operator: "In" as const, values: ["a", "b"] }];
   const selector = { matchLabels: { app: "shopp" }, matchExpressions };
   expect(notApplied(survey([], at), selector)).toMatchObject({
@@ -40,7 +40,7 @@ test("a selector that matches nothing is repeated, to compare it with the pods' 
   });
 });
 
-test("an edit during a change of leader does not end Ready before sidecars can receive it", () => {
+test("an edit during a leader change keeps Ready until sidecars can receive it", () => {
   // The rollout began under the previous leader, long before this one was elected.
   const since = { lastTransitionTime: formatTime(startMs - 20_000), observedGeneration: 1 };
   const previous = [

@@ -23,11 +23,14 @@ test.each<[string, Told | undefined, string]>([
   ["other words", { ...base, conditions: [{ ...ready, message: "other" } as never] }, "counts"],
   ["another reason", { ...base, conditions: [{ ...ready, reason: "NoPods" }] }, "urgent"],
   ["one condition more", { ...base, conditions: [ready, { ...ready, type: "B" }] }, "urgent"],
-])("where %s stands, the difference is as it should be", (_, written, expected) => {
-  expect(differenceOf(written, base)).toBe(expected);
-});
+])(
+  "a status change is classified correctly when the stored status is: %s",
+  (_, written, expected) => {
+    expect(differenceOf(written, base)).toBe(expected);
+  },
+);
 
-test("an absent field is as good as an undefined one, an order of items is not", () => {
+test("deepEqual treats absent and undefined fields as equal, but respects array order", () => {
   expect(deepEqual({ a: 1, b: undefined }, { a: 1 })).toBe(true);
   expect(deepEqual([1, 2], [2, 1])).toBe(false);
   expect(deepEqual({ a: {} }, { a: null })).toBe(false);

@@ -42,7 +42,7 @@ function written(): StatusSchedule<Counted> {
 }
 
 describe("a status is written", () => {
-  test("not at all when it stands already", () => {
+  test("not at all if it equals the stored status", () => {
     const schedule = new StatusSchedule<Counted>();
     schedule.setDesired("a", status(5), { stored: status(5), nowMs: startMs });
     expect(schedule.takeDue(startMs, 10)).toEqual([]);
@@ -60,7 +60,7 @@ describe("a status is written", () => {
     expect(schedule.takeDue(startMs + 600, 10)).toEqual([{ key: "a", status: wanted }]);
   });
 
-  test("twice a second at most while a count leaves and reaches zero all the time", () => {
+  test("at most twice a second while a count flaps between zero and non-zero", () => {
     const schedule = new StatusSchedule<Counted>();
     let writes = 0;
     for (let nowMs = startMs; nowMs < startMs + 10_000; nowMs += 10) {
@@ -74,7 +74,7 @@ describe("a status is written", () => {
     expect(writes).toBeLessThanOrEqual(20);
   });
 
-  test("30 s after the last one when only counts changed, with the latest of them", () => {
+  test("30 s after the last write if only counts changed, with the latest counts", () => {
     const schedule = written();
     schedule.setDesired("a", status(6), { nowMs: startMs + 1_000 });
     schedule.setDesired("a", status(7), { nowMs: startMs + 2_000 });
@@ -83,7 +83,7 @@ describe("a status is written", () => {
     expect(schedule.takeDue(startMs + 30_000, 10)).toEqual([{ key: "a", status: status(7) }]);
   });
 
-  test("again after a failure, later each time, at most a minute", () => {
+  test("again after a failure, with exponential backoff up to a minute", () => {
     const schedule = new StatusSchedule<Counted>();
     schedule.setDesired("a", status(5), { nowMs: startMs });
     let nowMs = startMs;
@@ -99,8 +99,8 @@ describe("a status is written", () => {
   });
 });
 
-describe("over many objects", () => {
-  test("counts are written 20 a second, the one that waits longest first", () => {
+describe("the status schedule with many objects", () => {
+  test("writes 20 count updates a second, longest waiting first", () => {
     const schedule = new StatusSchedule<Counted>();
     const all = Array.from({ length: 50 }, (_, index) => `k${index}`);
     for (const [index, key] of all.entries()) {
@@ -118,7 +118,7 @@ describe("over many objects", () => {
     expect(take(1_600)).toEqual(all.slice(40, 50));
   });
 
-  test("a namespace with thousands of them does not hold up another", () => {
+  test("does not let a namespace with thousands of objects delay another", () => {
     const schedule = new StatusSchedule<Counted>();
     const wanted = status(5, "False");
     const at = { stored: status(5), nowMs: startMs };
@@ -128,7 +128,7 @@ describe("over many objects", () => {
     expect(keys(schedule.takeDue(startMs, 2))).toContain("shop/a");
   });
 
-  test("conditions go before counts and are not held by their rate", () => {
+  test("writes conditions before counts, outside the rate limit for counts", () => {
     const schedule = new StatusSchedule<Counted>();
     for (let index = 0; index < 30; index += 1) {
       schedule.setDesired(`count${index}`, status(6), { stored: status(5), nowMs: startMs });
@@ -140,7 +140,7 @@ describe("over many objects", () => {
     expect(due).toHaveLength(50);
   });
 
-  test("whatever happens, it does what the plain definition does", () => {
+  test("matches a reference model for any inputs", () => {
     const key = fc.constantFrom(..."abcdef");
     const counted = fc
       .record({ ready: fc.nat({ max: 4 }), ok: fc.boolean() })
@@ -191,7 +191,7 @@ describe("over many objects", () => {
     );
   });
 
-  test("10,000 of them wanted and done cost little, also while nothing more may be taken", () => {
+  test("handles 10,000 objects with little CPU, even while no write may start", () => {
     const count = 10_000;
     const schedule = new StatusSchedule<Counted>();
     const before = process.cpuUsage();
@@ -212,7 +212,7 @@ describe("over many objects", () => {
     expect((user + system) / 1_000).toBeLessThan(1_000);
   });
 
-  test("what stands in the end is what was wanted last, within the rates", () => {
+  test("eventually writes the last desired status of each object", () => {
     const change = fc.record({
       key: fc.constantFrom("a", "b", "c"),
       ready: fc.integer({ min: 0, max: 4 }),
@@ -255,8 +255,8 @@ describe("over many objects", () => {
   });
 });
 
-describe("an object whose status stands", () => {
-  test("is forgotten, and goes on where it was when something is wanted again", () => {
+describe("an object whose status is up to date", () => {
+  test("is forgotten, and its next change still respects the write interval", () => {
     const schedule = written();
     const writtenAtMs = schedule.settle("a");
     expect([writtenAtMs, schedule.desired("a"), schedule.settle("a")]).toEqual([
@@ -269,7 +269,7 @@ describe("an object whose status stands", () => {
     expect(keys(schedule.takeDue(startMs + 30_000, 10))).toEqual(["a"]);
   });
 
-  test("is not forgotten while a write of it waits or is under way", () => {
+  test("is not forgotten while a write is pending or in flight", () => {
     const schedule = written();
     schedule.setDesired("a", status(6), { nowMs: startMs });
     expect(schedule.settle("a")).toBeUndefined();
@@ -279,7 +279,7 @@ describe("an object whose status stands", () => {
   });
 });
 
-test("what was refused is not due again, whatever is wanted, until it is forgotten", () => {
+test("an object whose status write was refused is not written again until it is forgotten", () => {
   const schedule = new StatusSchedule<ReturnType<typeof status>>();
   schedule.setDesired("a", status(1), { nowMs: startMs });
   schedule.takeDue(startMs, 10);

@@ -26,7 +26,7 @@ function decide(changes: readonly Partial<ReliefPod>[], { hasClaims = false, nex
   return stuckReliefPods({ namespace: "shop", reliefPods, ring, hasClaims }, nowMs);
 }
 
-test("a pod is replaced a minute after its grace period, and not before", () => {
+test("a stuck relief pod is replaced a minute after its grace period, and not before", () => {
   expect(decide([{}, { ...dead, ...deletedAgo(59_999) }, {}])).toEqual({ changesAfterMs: 1 });
   expect(decide([{}, dead, {}])).toEqual({
     replace: { pod: "r-1", uid: "old", nodeName: "node-1" },
@@ -34,7 +34,7 @@ test("a pod is replaced a minute after its grace period, and not before", () => 
   });
 });
 
-test("a pod that nobody has deleted is never replaced", () => {
+test("a relief pod that has not been deleted is never replaced", () => {
   expect(decide([{}, { ...dead, deletion: undefined }, {}])).toEqual({ changesAfterMs: Infinity });
 });
 
@@ -44,26 +44,26 @@ test.each<[string, Partial<ReliefPod>]>([
   ["is still called ready, but does not report", { start: undefined }],
   ["does not exist", { isReady: false, start: undefined, stored: undefined }],
   ["is in sync, but was just deleted", deletedAgo(-30_000)],
-])("no pod is replaced while another one %s", (_, other) => {
+])("no relief pod is replaced while another one %s", (_, other) => {
   const { replace, degraded } = decide([other, dead, {}]);
   expect(replace).toBeUndefined();
   expect(degraded?.message).toContain("kubectl delete pod -n shop r-1 --grace-period=0 --force");
 });
 
-test("a pod that is joining counts as another one, and a spare one does not", () => {
+test("an unready joining pod blocks a replacement, but an unready spare pod does not", () => {
   const starting = { isReady: false, stored: undefined };
   expect(decide([{}, dead, {}, starting], { next: 4 }).replace).toBeUndefined();
   expect(decide([{}, dead, {}, starting]).replace?.pod).toBe("r-1");
 });
 
-test("with two pods on dead nodes a person must act, and switch the nodes off first", () => {
+test("two relief pods on dead nodes need manual action, starting with powering off the nodes", () => {
   const { replace, degraded } = decide([dead, {}, dead]);
   expect(replace).toBeUndefined();
   expect(degraded?.reason).toBe("ReliefPodsStuck");
   expect(degraded?.message).toMatch(/switched off: node-0, node-2.*delete pod -n shop r-0 r-2 /);
 });
 
-test("a pod with a claim is left to a person", () => {
+test("a stuck relief pod with a volume claim needs manual action", () => {
   const { replace, degraded } = decide([{}, dead, {}], { hasClaims: true });
   expect(replace).toBeUndefined();
   expect(degraded?.message).toMatch(/claim.*switched off: node-1.*delete pod -n shop r-1 /);

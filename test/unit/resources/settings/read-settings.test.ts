@@ -32,8 +32,8 @@ const demandDefaults = {
   paused: false,
 };
 
-describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
-  test("nothing written is all defaults; what has none is absent", () => {
+describe.each(["manifest", "options"] as const)("settings in %s form", (form) => {
+  test("get all defaults when empty, and omit fields that have no default", () => {
     expect(read(demandSettings, {}, form)).toStrictEqual(demandDefaults);
     expect(read(capabilitySettings, {}, form)).toStrictEqual({ concurrency: 1, maxDemands: 8 });
     expect(read(sessionTierSettings, {}, form)).toStrictEqual({
@@ -44,13 +44,13 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     });
   });
 
-  test("null, as YAML has for a name without a value, is nothing written", () => {
+  test("treat null, YAML's empty value, as omitted", () => {
     const written = { maxProviders: null, lease: null, queue: { maxItems: null } };
     expect(read(demandSettings, written, form)).toStrictEqual(demandDefaults);
     expect(read(capabilitySettings, { deliver: null }, form)).not.toHaveProperty("deliver");
   });
 
-  test("fields that are not known are left out and named by their path", () => {
+  test("ignore unknown fields and report their paths", () => {
     const written = { colour: 1, queue: { maxItems: 7, shape: {} } };
     expect(readSettings(demandSettings, written, form)).toEqual({
       ok: true,
@@ -64,7 +64,7 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     [[], "what is written is not a record"],
     [{ queue: 5 }, "queue is not a record"],
     [{ retry: { backoff: [] } }, "retry.backoff is not a record"],
-  ])("%j is refused", (written, problem) => {
+  ])("refuse %j", (written, problem) => {
     expect(read(demandSettings, written, form)).toBe(problem);
   });
 
@@ -90,7 +90,7 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     [{ deadLetter: { maxItems: -1 } }, "deadLetter.maxItems is -1"],
     [{ retention: { maxItems: 1_000_001 } }, "retention.maxItems is 1000001"],
     [{ paused: "no" }, 'paused is "no"; it must be true or false'],
-  ])("a Demand of %j is refused by field, value and bound", (written, says) => {
+  ])("refuse a Demand of %j, naming field, value and limit", (written, says) => {
     expect(read(demandSettings, written, form)).toContain(says);
   });
 
@@ -104,7 +104,7 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     [{ deliver: { port: 1, path: "x" } }, 'deliver.path is "x"; it must be a text of ^\\/'],
     [{ deliver: { port: 1, readyPath: "x" } }, 'deliver.readyPath is "x"'],
     [{ deliver: { port: 1, path: `/${"x".repeat(1_024)}` } }, "x…; it must be a text of"],
-  ])("a Capability of %j is refused by field, value and bound", (written, says) => {
+  ])("refuse a Capability of %j, naming field, value and limit", (written, says) => {
     expect(read(capabilitySettings, written, form)).toContain(says);
   });
 
@@ -114,12 +114,12 @@ describe.each(["manifest", "options"] as const)("in the form of %s", (form) => {
     [{ table: { entrySizeBytes: 63 } }, "table.entrySizeBytes is 63"],
     [{ table: { entrySizeBytes: 1_048_577 } }, "table.entrySizeBytes is 1048577"],
     [{ table: { hashSeed: "5f" } }, 'table.hashSeed is "5f"; it must be a text of'],
-  ])("a SessionTier of %j is refused by field, value and bound", (written, says) => {
+  ])("refuse a SessionTier of %j, naming field, value and limit", (written, says) => {
     expect(read(sessionTierSettings, written, form)).toContain(says);
   });
 });
 
-describe("amounts", () => {
+describe("durations and sizes in settings", () => {
   const hourMs = 3_600_000;
   const dayMs = 24 * hourMs;
   /** Edges of each, in the form of options and of a manifest. */
@@ -133,24 +133,31 @@ describe("amounts", () => {
     ["retention", "maxBytes", [1_024, 2 ** 34], ["1Ki", "16Gi"], ["1023", "17179869185"]],
   ] as const;
 
-  test.each(ranges)("%s.%s is taken up to its bounds", (group, name, ...bounds) => {
-    const [edges, texts, beyond] = bounds;
-    const key = name === "maxBytes" ? name : `${name}Ms`;
-    for (const [index, edge] of edges.entries()) {
-      const expected = { [group]: { [key]: edge } };
-      expect(read(demandSettings, { [group]: { [key]: edge } }, "options")).toMatchObject(expected);
-      const written = { [group]: { [name]: texts[index] } };
-      expect(read(demandSettings, written, "manifest")).toMatchObject(expected);
-      const refused = { [group]: { [name]: beyond[index] } };
-      expect(read(demandSettings, refused, "manifest")).toContain(`${group}.${name} is "`);
-    }
-    for (const edge of [edges[0] - 1, edges[1] + 1, edges[0] + 0.5, Number.NaN]) {
-      const problem = read(demandSettings, { [group]: { [key]: edge } }, "options");
-      expect(problem).toMatch(`${group}.${key} is ${String(edge)}; it must be a whole number from`);
-    }
-  });
+  test.each(ranges)(
+    "%s.%s is accepted within its limits and refused beyond them",
+    (group, name, ...bounds) => {
+      const [edges, texts, beyond] = bounds;
+      const key = name === "maxBytes" ? name : `${name}Ms`;
+      for (const [index, edge] of edges.entries()) {
+        const expected = { [group]: { [key]: edge } };
+        expect(read(demandSettings, { [group]: { [key]: edge } }, "options")).toMatchObject(
+          expected,
+        );
+        const written = { [group]: { [name]: texts[index] } };
+        expect(read(demandSettings, written, "manifest")).toMatchObject(expected);
+        const refused = { [group]: { [name]: beyond[index] } };
+        expect(read(demandSettings, refused, "manifest")).toContain(`${group}.${name} is "`);
+      }
+      for (const edge of [edges[0] - 1, edges[1] + 1, edges[0] + 0.5, Number.NaN]) {
+        const problem = read(demandSettings, { [group]: { [key]: edge } }, "options");
+        expect(problem).toMatch(
+          `${group}.${key} is ${String(edge)}; it must be a whole number from`,
+        );
+      }
+    },
+  );
 
-  test("a session may not end at once", () => {
+  test("a session's idle timeout of zero is refused", () => {
     const problem = read(sessionTierSettings, { ttl: { idle: "0s" } }, "manifest");
     expect(problem).toBe('ttl.idle is "0s"; it must be a duration such as 5s, from 1s to 8760h');
     expect(read(sessionTierSettings, { ttl: { idleMs: 0 } }, "options")).toMatch(
@@ -164,20 +171,20 @@ describe("amounts", () => {
     );
   });
 
-  test("options have no texts with units", () => {
+  test("options do not accept strings with units", () => {
     const written = { lease: { durationMs: "5s" } };
     expect(read(demandSettings, written, "options")).toMatch(/^lease.durationMs is "5s"/);
   });
 });
 
-test("a manifest's words are those of the settings in lower case", () => {
+test("a manifest's capitalized enum values map to lower case, and options refuse them", () => {
   const written = { queue: { overflow: "Wait" } };
   expect(read(demandSettings, written, "manifest")).toMatchObject({ queue: { overflow: "wait" } });
   expect(read(demandSettings, written, "options")).toMatch(/^queue.overflow is "Wait"/);
 });
 
-describe("a field that is never below another", () => {
-  test("is raised to it when it is not written", () => {
+describe("a field that must be at least another field", () => {
+  test("is raised to that field's value when it is omitted", () => {
     const written = {
       desiredProviders: 20,
       lease: { progressTimeoutMs: 3_600_000 },
@@ -205,11 +212,11 @@ describe("a field that is never below another", () => {
       { lease: { maxRuntime: "5s", progressTimeout: "6s" } },
       'lease.maxRuntime is "5s"; it must be at least lease.progressTimeout, 6000 ms',
     ],
-  ])("is refused when it is written so: %j", (written, problem) => {
+  ])("is refused when it is set lower: %j", (written, problem) => {
     expect(read(demandSettings, written, "manifest")).toBe(problem);
   });
 
-  test("is told by the names of options where options are read", () => {
+  test("is refused with the option names when it comes from options", () => {
     const written = { retry: { backoff: { initialMs: 500, maxMs: 400 } } };
     expect(read(demandSettings, written, "options")).toBe(
       "retry.backoff.maxMs is 400; it must be at least retry.backoff.initialMs, 500 ms",
@@ -217,7 +224,7 @@ describe("a field that is never below another", () => {
   });
 });
 
-test("of a spec, what belongs to the settings is kept as it is written", () => {
+test("pickSettings returns only the settings fields of a spec, unchanged", () => {
   const spec = {
     selector: { matchLabels: { app: "web" } },
     queue: { maxBytes: "1Mi", durability: "Memory" },

@@ -32,7 +32,7 @@ async function rig(options: ListenerOptions, path?: string) {
   return { connections, dial };
 }
 
-test("one that waits too long is ended; one that is kept is not, until it is released", async () => {
+test("a connection is closed when its wait times out, but not while it is exempt", async () => {
   const time = new FakeTime();
   const endings: string[] = [];
   const { connections, dial } = await rig({
@@ -55,7 +55,7 @@ test("one that waits too long is ended; one that is kept is not, until it is rel
   expect(endings).toEqual(["late 127.0.0.1", "late 127.0.0.1"]);
 });
 
-test("one that is kept takes no place, and gives way to nobody", async () => {
+test("an exempt connection does not count toward the limit and is never evicted", async () => {
   const { connections, dial } = await rig({ max: 1 });
   const kept = await dial();
   connections.exempt(kept.far);
@@ -65,7 +65,7 @@ test("one that is kept takes no place, and gives way to nobody", async () => {
   expect(second.far.destroyed).toBe(true);
 });
 
-test("one that its client ends leaves its place, and no timer", async () => {
+test("a connection that its client closes frees its slot and its timer", async () => {
   const time = new FakeTime();
   const { dial } = await rig({ max: 2, wait: { maxMs: 10_000, timers: time } });
   const [gone, stays] = [await dial(), await dial()];
@@ -75,7 +75,7 @@ test("one that its client ends leaves its place, and no timer", async () => {
   expect(stays.far.destroyed).toBe(false);
 });
 
-test("those of a unix socket are told apart, though none has an address", async () => {
+test("unix socket connections are tracked separately, although they have no address", async () => {
   const folder = mkdtempSync(join(tmpdir(), "connections-"));
   onTestFinished(() => {
     rmSync(folder, { recursive: true });
@@ -87,7 +87,7 @@ test("those of a unix socket are told apart, though none has an address", async 
   expect([used.far.destroyed, silent.far.destroyed]).toEqual([false, true]);
 });
 
-test("what the one that gives way has not taken is not kept for it", async () => {
+test("an evicted connection is reset, so its unsent data is discarded", async () => {
   const { dial } = await rig({ max: 1 });
   const { near, far } = await dial();
   near.pause();
@@ -98,7 +98,7 @@ test("what the one that gives way has not taken is not kept for it", async () =>
   expect(await failed).toMatchObject({ code: "ECONNRESET" });
 });
 
-test("one that is ended while it shuts down is closed all the same", async () => {
+test("a connection can be closed while it is already shutting down", async () => {
   const { connections, dial } = await rig({ max: 1 });
   const { far } = await dial();
   const closed = once(far, "close");
@@ -111,7 +111,7 @@ test.each([
   ["that are answered at once", "host: a\r\n"],
   ["without a host", ""],
   ["that expect something unknown", "host: a\r\nexpect: a\r\n"],
-])("a thousand requests in one piece are not all parsed: those %s", async (_name, headers) => {
+])("a thousand pipelined requests are not all parsed: requests %s", async (_name, headers) => {
   let parsed = 0;
   class Counted extends IncomingMessage {
     readonly number = ++parsed;

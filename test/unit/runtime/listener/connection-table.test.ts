@@ -14,18 +14,18 @@ function tableOf(...names: readonly string[]): ConnectionTable<string> {
 const open = (table: ConnectionTable<string>, name: string): string | undefined =>
   table.add(name, name.slice(0, 1));
 
-test("beyond the bound, the address that has the most gives its oldest", () => {
+test("over the limit, the address with the most connections loses its oldest", () => {
   const table = tableOf("B1", "A1", "A2", "A3", "A4", "C1");
   expect(["D1", "B2", "A5"].map((name) => open(table, name))).toEqual(["A1", "A2", "A3"]);
   expect(table.size).toBe(max);
 });
 
-test("who opens one more than the others have loses one, not they", () => {
+test("an address that opens one more connection than the others loses one of its own", () => {
   const table = tableOf("B1", "B2", "B3", "A1", "A2", "A3");
   expect(open(table, "A4")).toBe("A1");
 });
 
-test("a connection that was used goes after those that were not", () => {
+test("unused connections are evicted before used ones", () => {
   const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
   for (const name of ["A1", "A2", "A1"]) table.markUsed(name);
   const opened = ["A7", "A8", "A9", "Aa", "Ab"].map((name) => open(table, name));
@@ -34,13 +34,13 @@ test("a connection that was used goes after those that were not", () => {
   expect(open(table, "Ac")).toBe("A2");
 });
 
-test("of addresses that have as many, one that does not use its connection gives it", () => {
+test("among addresses with equally many connections, an unused connection is evicted", () => {
   const table = tableOf("A1", "B1", "C1", "D1", "E1", "F1");
   for (const name of ["A1", "B1", "D1"]) table.markUsed(name);
   expect(open(table, "G1")).toBe("C1");
 });
 
-test("one that is over leaves its place, and using it has no effect", () => {
+test("a removed connection frees its slot, and marking it as used has no effect", () => {
   const table = tableOf("A1", "A2", "A3", "A4", "A5", "A6");
   table.remove("A2");
   table.remove("A2");
@@ -57,7 +57,7 @@ test.each([
   ["two IPv4 addresses", "10.0.0.1", "10.0.0.2", false],
   ["two IPv4 addresses at a listener for IPv6", "::ffff:10.0.0.1", "::ffff:10.0.0.2", false],
   ["one IPv4 address at both kinds of listeners", "10.0.0.1", "::ffff:10.0.0.1", true],
-])("%s count together: %s, %s: %s", (_, one, other, together) => {
+])("%s (%s, %s) count as one client: %s", (_, one, other, together) => {
   const table = new ConnectionTable<string>(4);
   table.add("honest 1", "192.0.2.1");
   table.add("honest 2", "192.0.2.1");
@@ -67,7 +67,7 @@ test.each([
   expect(table.add("new", one, own)).toBe(together ? "one" : "honest 1");
 });
 
-test("whatever comes: the bound holds, and an address within its share loses nothing", () => {
+test("for any inputs, the limit holds and an address within its share loses no connection", () => {
   const step = fc.record({
     does: fc.constantFrom("opens", "opens", "opens", "uses", "ends"),
     address: fc.constantFrom("A", "B", "C"),

@@ -61,7 +61,7 @@ function shakeHands(socket: Socket, leaf: IssuedCertificate, certificates = 1): 
   return client;
 }
 
-test("one address has few handshakes begun, and a client from there gets in", async () => {
+test("stalled handshakes are limited per address, and a client from that address connects", async () => {
   const { server, dial } = await rig();
   const crowd = await dial(90, "127.0.0.1");
   // A record, with the head of a greeting that says it has 128 KiB.
@@ -77,7 +77,7 @@ test("one address has few handshakes begun, and a client from there gets in", as
   await accepted;
 });
 
-test("a handshake does not end for others of its address before it had a second turn", async () => {
+test("a burst of handshakes from one address all complete if none is stalled", async () => {
   // No time passes, so none is stuck.
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
@@ -89,7 +89,7 @@ test("a handshake does not end for others of its address before it had a second 
   await eventually(() => accepted === clients.length, { intervalMs: 50 });
 });
 
-test("certificates that come at once are not looked at all at once", async () => {
+test("client certificates that arrive together are verified at most two per tick", async () => {
   const { server, dial } = await rig();
   let inTurn = 0;
   let most = 0;
@@ -109,7 +109,7 @@ test("certificates that come at once are not looked at all at once", async () =>
   expect(most).toBeLessThanOrEqual(2);
 });
 
-test("who sends many certificates that nobody trusts waits for others from then on", async () => {
+test("an address that sent a long untrusted certificate chain waits behind other addresses", async () => {
   const { server, dial } = await rig();
   const strangers: Socket[] = [];
   for (const network of ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"]) {
@@ -129,7 +129,7 @@ test("who sends many certificates that nobody trusts waits for others from then 
   expect(refused).toBeLessThan(others.length);
 });
 
-test("who shares the address of such a stranger gets in while others say nothing", async () => {
+test("a valid client at a penalized address connects while other connections are idle", async () => {
   const { server, dial } = await rig();
   const [first] = await dial(1, "127.0.0.2");
   if (first !== undefined) await once(shakeHands(first, stranger, 30), "close");
@@ -139,7 +139,7 @@ test("who shares the address of such a stranger gets in while others say nothing
   await once(server, "secureConnection");
 });
 
-test("after a long one of them, with few certificates, the process has as long for itself", async () => {
+test("a slow failed handshake delays the next one, even if it had few certificates", async () => {
   const { server, dial } = await rig();
   const longMs = 200;
   let endedMs = 0;
@@ -159,7 +159,7 @@ test("after a long one of them, with few certificates, the process has as long f
   expect(nextMs - endedMs).toBeGreaterThan(longMs / 2);
 });
 
-test("who may not begin is not read, and keeps nobody waiting", async () => {
+test("a connection that mayBegin rejects is not read and does not delay others", async () => {
   const { server, dial } = await rig(async (socket) => socket.remoteAddress === "127.0.0.1");
   let read = 0;
   server.on("keylog", () => (read += 1));

@@ -18,7 +18,7 @@ test("an HTTP listener does not start if it cannot reach the parser of a connect
   expect(() => guardListener(server, { max: 1, maxInFlight: 1 })).toThrow(unsupported("parser"));
 });
 
-test("a TLS listener does not start if it cannot tell whether it requests certificates", () => {
+test("a TLS listener does not start if it cannot read its requestCert setting", () => {
   const server = createTlsServer();
   Reflect.deleteProperty(server, "requestCert");
   expect(() => guardListener(server, { max: 1 })).toThrow(unsupported("requestCert"));

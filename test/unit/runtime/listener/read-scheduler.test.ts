@@ -15,44 +15,47 @@ import { eventually } from "../../../support/eventually.ts";
 const crowdSize = 20;
 const chunks = 30_000;
 
-test.each(["tcp", "tls"])("bodies in chunks of a byte leave turns to others: %s", async (kind) => {
-  const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
-  const server = kind === "tls" ? createHttpsServer({ key, cert }) : createHttpServer();
-  const connections = guardListener(server, { max: 100, isPublic: true });
-  const addresses: unknown[] = [];
-  let read = 0;
-  server.on("request", (request) => {
-    addresses.push(request.socket.remoteAddress);
-    request.on("data", () => (read += 1));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => {
-    connections.destroyAll();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo;
-  const to = { host: "127.0.0.1", port, rejectUnauthorized: false };
-  const dial = () => (kind === "tls" ? connectTls(to) : connectTcp(to));
-  const crowd = Array.from({ length: crowdSize }, dial);
-  for (const socket of crowd) {
-    socket.on("error", () => undefined);
-    socket.write("POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n");
-  }
-  await eventually(() => addresses.length === crowdSize);
-  // Addresses have their shares, also within TLS.
-  expect(new Set(addresses)).toEqual(new Set(["127.0.0.1"]));
+test.each(["tcp", "tls"])(
+  "bodies sent in one-byte chunks do not block the event loop: %s",
+  async (kind) => {
+    const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
+    const server = kind === "tls" ? createHttpsServer({ key, cert }) : createHttpServer();
+    const connections = guardListener(server, { max: 100, isPublic: true });
+    const addresses: unknown[] = [];
+    let read = 0;
+    server.on("request", (request) => {
+      addresses.push(request.socket.remoteAddress);
+      request.on("data", () => (read += 1));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => {
+      connections.destroyAll();
+      server.close();
+    });
+    const { port } = server.address() as AddressInfo;
+    const to = { host: "127.0.0.1", port, rejectUnauthorized: false };
+    const dial = () => (kind === "tls" ? connectTls(to) : connectTcp(to));
+    const crowd = Array.from({ length: crowdSize }, dial);
+    for (const socket of crowd) {
+      socket.on("error", () => undefined);
+      socket.write("POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n");
+    }
+    await eventually(() => addresses.length === crowdSize);
+    // Addresses have their shares, also within TLS.
+    expect(new Set(addresses)).toEqual(new Set(["127.0.0.1"]));
 
-  for (const socket of crowd) socket.write("1\r\nx\r\n".repeat(chunks));
-  let most = 0;
-  while (read < crowdSize * chunks) {
-    const before = read;
-    await turnOver();
-    most = Math.max(most, read - before);
-  }
-  expect(most).toBeLessThan(read / 4);
-});
+    for (const socket of crowd) socket.write("1\r\nx\r\n".repeat(chunks));
+    let most = 0;
+    while (read < crowdSize * chunks) {
+      const before = read;
+      await turnOver();
+      most = Math.max(most, read - before);
+    }
+    expect(most).toBeLessThan(read / 4);
+  },
+);
 
-test("what follows a ping of HTTP/2 waits for its turn too", async () => {
+test("data that follows an HTTP/2 ping is also subject to read scheduling", async () => {
   const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
   const server = createSecureServer({ key, cert });
   const connections = guardListener(server, { max: 100, isPublic: true });
@@ -95,7 +98,7 @@ test("what follows a ping of HTTP/2 waits for its turn too", async () => {
   expect(most).toBeLessThanOrEqual(2);
 });
 
-test("connections that wait to be accepted have as much time as reading, and no more", async () => {
+test("accepting connections gets as much time as reading, and no more", async () => {
   let [nowMs, read] = [0, 0];
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -118,7 +121,7 @@ test("connections that wait to be accepted have as much time as reading, and no 
   expect(read).toBe(3);
 });
 
-test("what waits behind costly connections is freed when its own connection ends", async () => {
+test("data queued behind slow connections is freed when its own connection closes", async () => {
   let nowMs = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());

@@ -9,7 +9,7 @@ import { answeredRequests } from "../../../support/answered-requests.ts";
 import { createTestCluster } from "../../../support/certificates.ts";
 import { eventually } from "../../../support/eventually.ts";
 
-test("a connection with more requests than its owner needs ends, though all are taken back", async () => {
+test("an HTTP/2 connection over its request limit is closed, even if all requests are cancelled", async () => {
   const server = createServer();
   let requests = 0;
   server.on("stream", () => {
@@ -30,7 +30,7 @@ test("a connection with more requests than its owner needs ends, though all are 
   expect(requests).toBe(4);
 });
 
-test("a request that expects 100-continue and is reset at once does not end the process", async () => {
+test("a request that expects 100-continue and is reset at once does not crash the process", async () => {
   const { certificatePem: cert, privateKeyPem: key } = await (await createTestCluster()).leaf("a");
   const server = createSecureServer({ cert, key }, (_request, response) => response.end());
   limitHttp2Requests(server);
@@ -60,21 +60,21 @@ test("a request that expects 100-continue and is reset at once does not end the 
   expect((await handled)[0].headers.expect).toBeUndefined();
 });
 
-test("requests that Node answers by itself count too", async () => {
+test("requests that Node responds to by itself count toward the request limit", async () => {
   const server = createServer((_request, response) => response.end());
   limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
   expect(await answeredRequests(client, { expect: "nonsense" })).toBe(4);
 });
 
-test("a header that is repeated until it is long ends the connection", async () => {
+test("a header that is repeated past the size limit closes the connection", async () => {
   const server = createServer((_request, response) => response.end());
   limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
   expect(await answeredRequests(client, { cookie: Array(20).fill("a".repeat(2_000)) })).toBe(0);
 });
 
-test("trailers end the connection: they could be as long", async () => {
+test("trailers close the connection, because they could bypass the header size limit", async () => {
   const server = createServer((request) => request.resume());
   limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`).on("error", () => undefined);

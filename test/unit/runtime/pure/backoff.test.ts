@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { JitteredBackoff, backoffCeilingMs } from "../../../../runtime/pure/backoff.ts";
 
-test("each failure in a row makes the wait longer, up to the maximum, however many there are", () => {
+test("the backoff grows with each consecutive failure, up to the maximum", () => {
   const backoff = { initialMs: 100, maxMs: 1_000 };
   const waits = [1, 2, 3, 4, 5, 5_000].map((failures) => backoffCeilingMs(backoff, failures));
   expect(waits).toEqual([100, 200, 400, 800, 1_000, 1_000]);
   expect(backoffCeilingMs({ ...backoff, factor: 1 }, 50)).toBe(100);
 });
 
-test("a backoff with jitter waits between half and the whole of the longest wait", () => {
+test("a jittered backoff waits between half and all of the current ceiling", () => {
   const options = { initialMs: 100, maxMs: 800 };
   const least = new JitteredBackoff(options, { next: () => 0 });
   const most = new JitteredBackoff(options, { next: () => 0.999_999 });

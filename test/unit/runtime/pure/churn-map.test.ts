@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { ChurnMap } from "../../../../runtime/pure/churn-map.ts";
 
 describe("ChurnMap", () => {
-  test("does what a Map does, whatever is set and deleted", () => {
+  test("behaves like a Map for any sets and deletes", () => {
     const step = fc.record({ key: fc.nat(12), value: fc.nat(), remove: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
@@ -25,7 +25,7 @@ describe("ChurnMap", () => {
     );
   });
 
-  test("keeps members and their order over any number of fresh starts", () => {
+  test("keeps its entries and their order across internal rebuilds", () => {
     const churn = new ChurnMap<number, string>();
     churn.set(-2, "first");
     churn.set(-1, "second");
@@ -38,7 +38,7 @@ describe("ChurnMap", () => {
     expect(churn.get(-2)).toBe("first");
   });
 
-  test("members may be deleted while it is iterated", () => {
+  test("allows entries to be deleted during iteration", () => {
     const churn = new ChurnMap<number, number>();
     for (let key = 0; key < 3_000; key += 1) churn.set(key, key);
     for (const key of churn.keys()) churn.delete(key);

@@ -43,17 +43,17 @@ test.each<[string, (count: number) => File]>([
   ["methods", (count) => ({ service: [{ name: "S", method: named(count - 1) }] })],
   ["values", (count) => ({ enumType: [{ name: "E", value: named(count - 1) }] })],
   ["fields", (count) => ({ messageType: [{ name: "M", field: named(count - 1) }] })],
-])("%s are counted", (_what, fileOf) => {
+])("%s count toward the limit on declarations", (_what, fileOf) => {
   expect(excessOf(fileOf(maxDeclarations - 1))).toBeUndefined();
   expect(excessOf(fileOf(maxDeclarations))).toMatch(/more than 16384 names/);
 });
 
-test("files are counted", () => {
+test("files count toward the limit on declarations", () => {
   const file = Array.from({ length: maxDeclarations + 1 }, () => ({}));
   expect(descriptorExcess(create(FileDescriptorSetSchema, { file }))).toMatch(/more than 16384/);
 });
 
-test("a map entry has a key and a value: each map looks through all its fields", () => {
+test("a map entry with more than two fields is refused", () => {
   const entry = (fields: number): File => ({
     messageType: [{ name: "E", options: { mapEntry: true }, field: named(fields) }],
   });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FairQueue } from "../../../../runtime/pure/fair-queue.ts";
 
-test("each line keeps its order, and none has two turns while another waits", () => {
+test("a fair queue serves its keys round-robin, and each key in FIFO order", () => {
   const steps = fc.array(fc.option(fc.constantFrom("a", "b", "c")), {
     maxLength: 300,
     size: "max",

@@ -7,7 +7,7 @@ interface Member {
   index: number;
 }
 
-test("gives members out in order under any puts, moves and removals, as a sorted list does", () => {
+test("an indexed heap matches a sorted list for any puts, moves and removals", () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "move", "remove", "pop"),
     which: fc.nat(20),

@@ -29,44 +29,44 @@ function review(pods: Pod[], over: Partial<DemandReview> = {}) {
   return reviewTerm({ current: term, pods, waitedMs: 0, newQueueId: 200, ...over });
 }
 
-describe("a request", () => {
-  test("gives the next term, and a rival request for the same one is refused", () => {
+describe("a term request", () => {
+  test("is granted the next term, and a competing request for that term is refused", () => {
     const next = grantTerm(term, { after: term, primary: b, backup: undefined }, b);
     expect(next).toEqual({ ...term, number: 8, primary: b, primarySince: 8, backup: undefined });
     expect(next && grantTerm(next, { after: term, primary: a, backup: c }, a)).toBeUndefined();
   });
 
-  test("for another backup leaves the primary's start as it was", () => {
+  test("for another backup leaves primarySince unchanged", () => {
     expect(grantTerm(term, { after: term, primary: a, backup: c }, a)?.primarySince).toBe(5);
   });
 
-  test("may name another primary only if that is the asker's own backup", () => {
+  test("may name another primary only if that is the requester's own backup", () => {
     expect(grantTerm(term, { after: term, primary: b, backup: a }, a)?.primary).toEqual(b);
     expect(grantTerm(term, { after: term, primary: c, backup: a }, a)).toBeUndefined();
     expect(grantTerm(term, { after: term, primary: b, backup: a }, c)).toBeUndefined();
   });
 
-  test("is refused if it names one pod twice, or the same number of an earlier queue", () => {
+  test("is refused if it names one pod twice, or follows a term of an earlier queue", () => {
     expect(grantTerm(term, { after: term, primary: a, backup: a }, a)).toBeUndefined();
     const after = { number: 7, queueId: 99 };
     expect(grantTerm(term, { after, primary: a, backup: c }, a)).toBeUndefined();
   });
 });
 
-test("the first term of a Demand that was made anew is later than all of the old one", () => {
+test("the first term of a recreated Demand is later than every term of the old one", () => {
   expect(isLaterTerm({ number: 1, queueId: 101 }, term)).toBe(true);
   expect(isLaterTerm(term, { number: 1, queueId: 101 })).toBe(false);
   expect(isLaterTerm(term, term)).toBe(false);
 });
 
-describe("when primary and backup have ended", () => {
-  test("nothing is decided while one of them may live, even if it is not listed", () => {
+describe("when primary and backup have terminated", () => {
+  test("nothing is decided while one of them may be alive, even if it is not listed", () => {
     expect(
       review([pod("a", { state: "ended" }), pod("c")], { waitedMs: Infinity }),
     ).toBeUndefined();
   });
 
-  test("a newer incarnation counts as their end", () => {
+  test("a member with a newer incarnation counts as terminated", () => {
     const pods = [pod("a", { incarnation: 2 }), pod("b", { state: "ended" })];
     expect(review(pods)).toMatchObject({ cause: "empty", term: { primary: { incarnation: 2 } } });
   });
@@ -94,7 +94,7 @@ describe("when primary and backup have ended", () => {
     expect(review(pods, { waitedMs: reportsWaitMs })?.term.primary).toEqual(c);
   });
 
-  test("the pod of a Job is never named", () => {
+  test("an ineligible pod, such as a Job's, is never chosen", () => {
     expect(review([...pairEnded, pod("c", { isEligible: false })])).toBeUndefined();
   });
 
@@ -106,53 +106,53 @@ describe("when primary and backup have ended", () => {
 describe("without a stored term", () => {
   const gone = { current: undefined };
 
-  test("a new Demand begins at the pod that started last", () => {
+  test("a new Demand's primary is the pod that started last", () => {
     const pods = [1, 3, 2].map((it) => pod(`p${it}`, { startedAtMs: it }, { term: undefined }));
     const first = { number: 1, queueId: 200, primary: member("p3") };
     expect(review(pods, gone)).toMatchObject({ cause: "first", term: first });
   });
 
-  test("the authority goes on above the highest reported term", () => {
+  test("the authority continues above the highest reported term", () => {
     const pods = [pod("a", {}, { term: { ...term, number: 6, backup: c } }), pod("b")];
     expect(review(pods, gone)).toEqual({ cause: "recovered", term: { ...term, number: 8 } });
   });
 
-  test("it waits for every living pod, because a silent one may be a later primary", () => {
+  test("the authority waits for every live pod, because an unreported one may be a later primary", () => {
     const pods = [pod("a"), pod("b", { report: undefined })];
     expect(review(pods, { ...gone, waitedMs: 1e9 })).toBeUndefined();
   });
 
-  test("it does not name again a pair that has ended", () => {
+  test("the authority does not choose a terminated primary and backup again", () => {
     const pods = [...pairEnded, pod("c", {}, { isCurrent: true })];
     expect(review(pods, gone)).toMatchObject({ cause: "proposedBackup", term: { number: 8 } });
   });
 });
 
-describe("with disks", () => {
+describe("term recovery from disks", () => {
   const disk = (nodeId: string, report: Partial<PodReport>) =>
     pod(nodeId, {}, { hasDisk: true, ...report });
   const old = disk("c", { replica: { primarySince: 2, tick: 9 } });
   const newer = { replica: { primarySince: 5, tick: 1 } };
 
-  test("one that is current continues the same queue, without the other", () => {
+  test("a pod with a current disk continues the same queue without waiting for the other", () => {
     const pods = [...pairEnded, disk("d", { ...newer, isCurrent: true })];
     expect(review(pods)).toMatchObject({ cause: "proposedBackup", term: { queueId: 100 } });
   });
 
-  test("one that is not current waits for the other, however long that takes", () => {
+  test("a pod with an outdated disk waits indefinitely for the other", () => {
     expect(review([...pairEnded, old], { waitedMs: Infinity })).toBeUndefined();
     const decision = review([...pairEnded, old, disk("d", {})]);
     expect(decision).toMatchObject({ cause: "oldReplica", term: { primary: c, queueId: 200 } });
   });
 
-  test("without a stored term, the newest continues above the terms that it knew", () => {
+  test("without a stored term, the newest replica continues above the terms that it knew", () => {
     const pods = [disk("d", { ...newer, term: undefined }), disk("e", { term: undefined })];
     expect(review(pods.slice(1), { current: undefined, waitedMs: Infinity })).toBeUndefined();
     const first = { primary: member("d"), number: 6, primarySince: 6, queueId: 200 };
     expect(review(pods, { current: undefined })?.term).toMatchObject(first);
   });
 
-  test("new pods are named although only a producer knows the last term", () => {
+  test("a new pod becomes primary even if only a producer knows the last term", () => {
     const fresh = [disk("d", { ...newer, term: undefined }), disk("e", { term: undefined })];
     const pods = [...pairEnded, pod("producer", { isEligible: false }), ...fresh];
     expect(review(pods, { current: undefined })?.term.primary).toEqual(member("d"));

@@ -13,7 +13,7 @@ const key = fc.oneof(
 );
 const step = fc.record({ what: fc.constantFrom("set", "delete", "get"), key });
 
-test("does what a Map does", () => {
+test("SequenceMap behaves like a Map", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const subject = new SequenceMap<Member>();
@@ -36,7 +36,7 @@ test("does what a Map does", () => {
   );
 });
 
-test("shows members in the order of their keys when those came in order", () => {
+test("SequenceMap iterates in key order if keys were inserted in order", () => {
   const subject = new SequenceMap<Member>();
   for (let each = 1; each <= 1_000; each += 1) subject.set(each, { key: each });
   for (let each = 1; each <= 1_000; each += 3) subject.delete(each);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { SlabAllocator } from "../../../../runtime/pure/slab-allocator.ts";
 
 describe("SlabAllocator", () => {
-  test("copies stay as they were, whatever happens to the source and to each other", () => {
+  test("returns copies that are independent of the source and of each other", () => {
     const sizes = fc.array(fc.oneof(fc.nat(200), fc.constantFrom(1_023, 1_024, 1_025, 9_000)));
     fc.assert(
       fc.property(sizes, (each) => {
@@ -22,7 +22,7 @@ describe("SlabAllocator", () => {
     );
   });
 
-  test("small payloads share memory, large ones have their own", () => {
+  test("puts small payloads in a shared slab, and large ones in their own buffer", () => {
     const room = new SlabAllocator();
     const source = new Uint8Array(2_000);
     const [one, two, large] = [100, 100, 2_000].map((size) => room.copy(source, 0, size));
@@ -31,7 +31,7 @@ describe("SlabAllocator", () => {
     expect(large?.buffer.byteLength).toBe(2_000);
   });
 
-  test("copies also from a Buffer, whose slice would be a view", () => {
+  test("really copies from a Buffer, whose slice would be a view", () => {
     const source = Buffer.from([1, 2, 3]);
     const copy = new SlabAllocator().copy(source, 0, 3);
     source.fill(0);

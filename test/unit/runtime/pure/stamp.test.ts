@@ -4,7 +4,7 @@ import { compareStamps, noStamp, stampAfter, stampMs } from "../../../../runtime
 
 const times = fc.integer({ min: 1, max: 2 ** 47 });
 
-test("a stamp is of its time, and after the one that it follows, whatever the clock does", () => {
+test("a version follows the clock and is later than the previous one, even if the clock goes back", () => {
   fc.assert(
     fc.property(fc.array(times, { minLength: 1, maxLength: 30 }), (clock) => {
       let last = noStamp;
@@ -20,14 +20,14 @@ test("a stamp is of its time, and after the one that it follows, whatever the cl
   );
 });
 
-test("a clock that stands still gives 65,536 stamps of a millisecond, and then of the next", () => {
+test("a stopped clock gives 65,536 versions per millisecond, then moves to the next", () => {
   let last = stampAfter(1_000, noStamp);
   for (let count = 1; count < 65_536; count += 1) last = stampAfter(1_000, last);
   expect(stampMs(last)).toBe(1_000);
   expect(stampMs(stampAfter(1_000, last))).toBe(1_001);
 });
 
-test("the same words are the same stamp, read as signed or not", () => {
+test("a version compares equal whether its words are read as signed or unsigned", () => {
   expect(compareStamps({ low: -1, high: 0 }, { low: 4_294_967_295, high: 0 })).toBe(0);
   expect(stampMs({ low: -1, high: 0 })).toBe(65_535);
 });

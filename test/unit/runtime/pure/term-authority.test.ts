@@ -25,7 +25,7 @@ function authorityOf(pods: readonly DemandPod[], patientUntilMs?: number): TermA
   return authority;
 }
 
-test("a primary does not change places with a backup that has ended", () => {
+test("a primary cannot switch roles with a backup that has terminated", () => {
   const swap = (pods: readonly DemandPod[]) => {
     const authority = authorityOf(pods);
     authority.heard(a, { report, request: { after: term, primary: b, backup: a } });
@@ -35,7 +35,7 @@ test("a primary does not change places with a backup that has ended", () => {
   expect(swap([pod("a")])).toBeUndefined();
 });
 
-test("a new authority waits longer for a silent pod before it gives the queue up", () => {
+test("a new authority waits longer for an unreported pod before it starts an empty queue", () => {
   const authority = authorityOf([pod("c"), pod("d", { incarnation: 0 })], 40_000);
   authority.heard(c, { report });
   expect(authority.decide(0, 200)).toBeUndefined();
@@ -44,7 +44,7 @@ test("a new authority waits longer for a silent pod before it gives the queue up
   expect(authority.decide(40_000, 200)?.cause).toBe("empty");
 });
 
-test("after the store has gone back in time, terms go on above the highest that a pod knows", () => {
+test("after the store is rolled back, terms continue above the highest that a pod knows", () => {
   const authority = authorityOf([pod("a"), pod("b")]);
   const later = { ...term, number: 9, primary: b, primarySince: 8, backup: a };
   for (const from of [a, b]) authority.heard(from, { report: { ...report, term: later } });
@@ -61,7 +61,7 @@ test("a notice has at most 64 pods: the members, and then those that can become 
   expect(pods.slice(0, 2)).toMatchObject([a, { ...b, state: "ended" }]);
 });
 
-test("no other queue begins while members that are no longer selected retain theirs", () => {
+test("no new queue starts while members that are no longer selected retain the old one", () => {
   const causeAt = (nowMs: number, unselected: readonly DemandPod[]) => {
     const authority = authorityOf([]);
     authority.setPods([pod("c")], [pod("a"), pod("b")]);
@@ -75,7 +75,7 @@ test("no other queue begins while members that are no longer selected retain the
   expect(causeAt(1, [pod("a", { incarnation: 2 }), pod("b", { state: "ended" })])).toBe("empty");
 });
 
-test("the partner of a member that is no longer selected goes on at once", () => {
+test("the partner of a member that is no longer selected takes over at once", () => {
   const authority = authorityOf([]);
   authority.setPods([pod("b")], [pod("a")]);
   expect(authority.notice()?.pods).toContainEqual(
@@ -86,7 +86,7 @@ test("the partner of a member that is no longer selected goes on at once", () =>
   expect(authority.decide(0, 200)?.term.primary).toEqual(b);
 });
 
-test("a request cannot add a pod that may not keep the queue", () => {
+test("a term request cannot add an ineligible pod", () => {
   const grants = (from: typeof a, backup: typeof a | undefined, unfit: string) => {
     const authority = authorityOf(
       ["a", "b", "c"].map((it) => pod(it, { isEligible: it !== unfit })),

@@ -12,14 +12,14 @@ const [a, b] = [
 ];
 const term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
 
-test("a status is the same after its message", () => {
+test("a queue status round-trips through its message", () => {
   const flags = { isCurrent: true, isStopping: true, hasDisk: true };
   const report = { term, replica: { primarySince: 5, tick: 9 }, ...flags };
   const status = { report, request: { after: { number: 7, queueId: 100 }, primary: b, backup: a } };
   expect(statusFromMessage(statusToMessage("uid", status))).toEqual(status);
 });
 
-test("a notice is the same after its message", () => {
+test("a term notice round-trips through its message", () => {
   const states = ["running", "stopping", "ended"] as const;
   const pods = states.map((state) => ({
     ...a,

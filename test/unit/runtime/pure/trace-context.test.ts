@@ -3,15 +3,18 @@ import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
-test.each([traceparent, `${traceparent.replace("00", "01")}-later`])("%s is kept", (text) => {
-  expect(validTraceparent(text)).toBe(text);
-});
+test.each([traceparent, `${traceparent.replace("00", "01")}-later`])(
+  "the traceparent %s is accepted",
+  (text) => {
+    expect(validTraceparent(text)).toBe(text);
+  },
+);
 
 test.each([
   ["a second line", `${traceparent}\r\nx-other: 1`],
   ["a line's end", `${traceparent}\n`],
   ["a letter beyond ASCII", `${traceparent}-é`],
   ["more than 128 characters", `${traceparent}-${"a".repeat(128)}`],
-])("one with %s, which no header can hold, is dropped", (_, text) => {
+])("a traceparent with %s is dropped as an invalid header value", (_, text) => {
   expect(validTraceparent(text)).toBeUndefined();
 });

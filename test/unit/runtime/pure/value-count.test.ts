@@ -35,7 +35,7 @@ const count = (bytes: Iterable<number>, more = {}) =>
 const repeated = (times: number, ...part: number[]) =>
   Buffer.alloc(times * part.length, Buffer.from(part));
 
-describe("protobuf", () => {
+describe("counting protobuf values", () => {
   test.each<[string, Iterable<number>]>([
     ["empty messages", repeated(100, 0x0a, 0)],
     ["numbers", repeated(100, 0x10, 1)],
@@ -72,7 +72,7 @@ describe("protobuf", () => {
     expect(count(bytes).excess).toBeDefined();
   });
 
-  test("whatever is accepted, protobuf-es decodes, and finds no values that were not counted", () => {
+  test("any accepted input decodes with protobuf-es, with no uncounted values", () => {
     const tag = fc.tuple(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 0, max: 5 }));
     const piece = fc.oneof(
       tag.map(([number, wireType]) => [(number << 3) | wireType]),
@@ -95,7 +95,7 @@ const valuesOf = (json: unknown): number =>
 const depthOf = (json: unknown): number =>
   typeof json === "object" && json !== null ? 1 + Math.max(0, ...partsOf(json).map(depthOf)) : 0;
 
-test("JSON counts as jq counts it, and the same as a google.protobuf.Value", () => {
+test("JSON values are counted as jq counts them, and the same as a google.protobuf.Value", () => {
   fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5 }), fc.nat(2), (value, indent) => {
       const json = Buffer.from(JSON.stringify(value, undefined, indent));
@@ -113,12 +113,15 @@ test("JSON counts as jq counts it, and the same as a google.protobuf.Value", () 
   );
 });
 
-test("the members of each object have a limit of their own", () => {
+test("the member limit applies to each JSON object separately", () => {
   const json = Buffer.from('{"a":{"a":1,"b":":"},"b":{"a":1,"b":2},"c":3}');
   expect(jsonExcess(json, { ...limits, maxMembers: 3 })).toBeUndefined();
   expect(jsonExcess(json, { ...limits, maxMembers: 2 })).toMatch("3 members");
 });
 
-test.each(["]:", "}:", "[]]", '{"a":1}}'])("%s closes more than it opens: refused", (json) => {
-  expect(jsonExcess(Buffer.from(json), limits)).toMatch("is not valid JSON");
-});
+test.each(["]:", "}:", "[]]", '{"a":1}}'])(
+  "%s is refused for an unmatched closing bracket",
+  (json) => {
+    expect(jsonExcess(Buffer.from(json), limits)).toMatch("is not valid JSON");
+  },
+);

@@ -43,7 +43,7 @@ describe("two versions of a contract", () => {
     ["a further field", "string id = 1; repeated Part parts = 2; int32 count = 3; bool x = 4;"],
     ["a field less", "string id = 1; repeated Part parts = 2;"],
     ["another name under the same number", "string code = 1; repeated Part parts = 2;"],
-  ])("understand each other with %s", (_, order) => {
+  ])("are compatible with %s", (_, order) => {
     const other = shop(order, part);
     expect(compareContracts(base, other)).toEqual({ difference: undefined, isVerified: true });
     expect(compareContracts(other, base)).toEqual({ difference: undefined, isVerified: true });
@@ -72,11 +72,11 @@ describe("two versions of a contract", () => {
       "string id = 1 [features.field_presence = LEGACY_REQUIRED];",
       "shop.Order.id is required by the capability and not by the demand",
     ],
-  ])("do not with %s, which is named", (_, order, difference) => {
+  ])("are incompatible with %s, and the difference is named", (_, order, difference) => {
     expect(compareContracts(base, shop(order, part))).toEqual({ difference, isVerified: true });
   });
 
-  test("are judged by the fields of nested messages, also of those that contain themselves", () => {
+  test("are compared by the fields of nested messages, including recursive ones", () => {
     const tree = (leaf: string): WorkContract =>
       shop("Node root = 1;", `message Node { repeated Node children = 1; ${leaf} leaf = 2; }`);
     expect(compareContracts(tree("string"), tree("string")).difference).toBeUndefined();
@@ -86,7 +86,7 @@ describe("two versions of a contract", () => {
   });
 });
 
-test("a descriptor set of another contract than the hash names proves nothing", () => {
+test("a descriptor set that does not match the contract hash is reported as unverified", () => {
   const lie = { ...shop("string id = 1;"), contractHash: new Uint8Array(32) };
   expect(compareContracts(base, lie)).toEqual({
     difference: "the capability's descriptor set is not that of its contract",
@@ -94,7 +94,7 @@ test("a descriptor set of another contract than the hash names proves nothing", 
   });
 });
 
-test("no descriptor set that a peer sends throws", () => {
+test("compareContracts never throws, whatever descriptor set a peer sends", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (descriptorSet) => {
       const result = compareContracts(base, { ...base, descriptorSet });
@@ -156,7 +156,7 @@ function messageOf(set: Uint8Array): DescMessage {
   return registry.getMessage(names.request) ?? expect.fail("no Order");
 }
 
-test("a message of all fields is not compared with each of a long chain", () => {
+test("compareContracts gives up after 100,000 pairs of fields", () => {
   const next = (index: number): string => `M${index % 100} next = 1;`;
   const chain = Array.from(
     { length: 100 },
@@ -169,7 +169,7 @@ test("a message of all fields is not compared with each of a long chain", () => 
   expect(compareContracts(demand, capability)).toEqual({ difference, isVerified: true });
 });
 
-test("what passes through a side with a contract that fits comes back whole", () => {
+test("a message round-trips intact through a peer with a compatible contract", () => {
   let fitting = 0;
   fc.assert(
     fc.property(someFields, someFields, (ours, theirs) => {

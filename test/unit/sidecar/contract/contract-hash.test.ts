@@ -74,7 +74,7 @@ describe("the hash of a contract stays the same", () => {
     expect(hashOfSet(toBinary(FileDescriptorSetSchema, turned))).toBe(base);
   });
 
-  test("for the same meaning written in editions", () => {
+  test("for the same schema written in editions syntax", () => {
     const editions = part.replace(
       'syntax = "proto3";',
       'edition = "2023";\noption features.field_presence = IMPLICIT;',
@@ -112,17 +112,17 @@ describe("the hash of a contract changes", () => {
     expect(hashOf({ "order.proto": changed, "part.proto": part })).not.toBe(base);
   });
 
-  test("with a field of a type that is only reachable", () => {
+  test("with a field of an indirectly referenced type", () => {
     const changed = part.replace("string sku = 1", "string sku = 3");
     expect(hashOf({ "order.proto": order, "part.proto": changed })).not.toBe(base);
   });
 
-  test("when request and response change places", () => {
+  test("when request and response are swapped", () => {
     const set = compileProto({ "order.proto": order, "part.proto": part });
     expect(hashOfSet(set, { request: names.response, response: names.request })).not.toBe(base);
   });
 
-  test("with a default of proto2, which is what an absent field means", () => {
+  test("with a proto2 default, which defines what an absent field means", () => {
     const proto2 = (value: number): string =>
       `syntax = "proto2"; package shop; message Receipt {}
       message Order { optional int32 n = 1 [default = ${String(value)}]; }`;

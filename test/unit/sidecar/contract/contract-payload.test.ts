@@ -180,7 +180,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
     fc.assert(property, runs);
   });
 
-  test("may be concatenated with another, and the two read as one", () => {
+  test("can be concatenated with another, and the two are read as one merged message", () => {
     const property = fc.property(messages, messages, (first, second) => {
       // Two different Any may merge into the type of one and the bytes of the other.
       fc.pre(![first, second].every((json) => JSON.stringify(json).includes("@type")));
@@ -192,7 +192,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
     fc.assert(property, runs);
   });
 
-  test("has the digest of another only if it is the same", () => {
+  test("has the same digest as another only if they are equal", () => {
     const property = fc.property(messages, messages, (first, second) => {
       const [a, b] = [binaryOf(codec, first), binaryOf(codec, second)];
       if (codec.digest(a) === codec.digest(b)) expect(theirJson(a)).toEqual(theirJson(b));
@@ -200,7 +200,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
     fc.assert(property);
   });
 
-  test("with one byte changed is refused, or is what protobuf-es reads", () => {
+  test("with one byte changed is refused, or decodes as it does in protobuf-es", () => {
     const changed = (bytes: Uint8Array, at: number, byte: number) =>
       bytes.map((it, index) => (index === at % bytes.length ? byte : it));
     const property = fc.property(messages, fc.nat(), fc.nat(127), (json, at, byte) => {
@@ -214,7 +214,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
   });
 });
 
-describe("JSON", () => {
+describe("JSON input", () => {
   const id = "1234567890123456789";
 
   test.each<[string, unknown]>([
@@ -265,7 +265,7 @@ describe("JSON", () => {
     expect(plain.encodeJsonText(Buffer.from('{"name":"\xff"}', "latin1")).ok).toBe(false);
   });
 
-  test("with a number of millions of digits is refused: to convert it would take minutes", () => {
+  test("with a number of millions of digits is refused, since converting it takes minutes", () => {
     const refused = encode(plain, { big: "7".repeat(10_000_000) });
     expect(JSON.stringify(refused)).toMatch(/^\{"ok":false.{1,400}$/);
   });
@@ -298,7 +298,7 @@ test.each([
 });
 
 test.each([0, 10, 10_000])(
-  "a payload of an earlier contract with %d bytes is no garbage",
+  "a payload of an incompatible earlier contract with %d bytes is refused, not misread",
   (size) => {
     // `width` was a string.
     const binary = field(6, Buffer.alloc(size, Buffer.from([0x20, 1])));
@@ -308,14 +308,14 @@ test.each([0, 10, 10_000])(
   },
 );
 
-test("a string that is not UTF-8 is not delivered with other characters", () => {
+test("a string with invalid UTF-8 is refused, not decoded with replacement characters", () => {
   const binary = field(1, Uint8Array.of(0xfc));
   expect(plain.check(binary)?.rule).toMatch("UTF-8");
   expect(codecOf("old.Open").check(binary)).toBeUndefined();
   expect(codecOf("old.Open").decodeToJson(binary).ok).toBe(false);
 });
 
-test("the digest does not depend on the order of a map, also in an Any, but on unknown fields", () => {
+test("the digest ignores map order, even inside an Any, but covers unknown fields", () => {
   const digestOf = (byKey: object, ...more: Uint8Array[]) => {
     const any = { "@type": "x/t.Plain", byKey, free: byKey };
     return plain.digest(Buffer.concat([binaryOf(plain, { byKey, any }), ...more]));
@@ -326,10 +326,10 @@ test("the digest does not depend on the order of a map, also in an Any, but on u
   expect(digestOf({ a: { width: 1 }, b: {} }, field(99))).not.toBe(first);
 });
 
-describe("limits", () => {
+describe("payload limits", () => {
   const tooDeep = { rule: "is nested deeper than 100 levels" };
 
-  test("what is accepted at the greatest depth can be read again", () => {
+  test("a payload at the maximum depth round-trips, and a deeper one is refused", () => {
     const nested = (levels: number) =>
       `{"free":${'{"a":'.repeat(levels)}1${"}".repeat(levels + 1)}`;
     expect(jsonOf(plain, binaryOf(plain, nested(99)))).toEqual(JSON.parse(nested(99)));
@@ -337,7 +337,7 @@ describe("limits", () => {
     expect(encode(plain, '{"children":['.repeat(200_000))).toMatchObject({ failure: tooDeep });
   });
 
-  test("messages in each other without end are refused, also through an Any", () => {
+  test("messages that are nested too deeply are refused, even through an Any", () => {
     let [direct, packed] = [new Uint8Array(), new Uint8Array()];
     for (let level = 0; level < 500; level++) {
       [direct, packed] = [field(2, direct), anyOf("t.Plain", packed)];
@@ -352,7 +352,7 @@ describe("limits", () => {
     expect(plain.decodeToJson(Buffer.concat([half, half]))).toMatchObject({ failure: { rule } });
   });
 
-  test("JSON that would be many times as long as the payload ends at its limit", () => {
+  test("a payload whose JSON would exceed the size limit is refused", () => {
     const rule = expect.stringContaining("more than 67108864 bytes");
     const controlCharacters = field(1, Buffer.alloc(12_000_000, 1));
     expect(plain.decodeToJson(controlCharacters)).toMatchObject({ failure: { rule } });

@@ -31,13 +31,13 @@ describe("resolveContract", () => {
     expect(result.ok && result.contract.hash.length).toBe(32);
   });
 
-  test("refuses a set beyond the bound, naming both sizes", () => {
+  test("refuses a descriptor set over the size limit, naming both sizes", () => {
     expect(codeOf(new Uint8Array(maxDescriptorSetBytes + 1))).toMatch(
       /^DESCRIPTOR_SET_TOO_LARGE: 262145 .* 262144/,
     );
   });
 
-  test("refuses a small set that would come to gigabytes of names", () => {
+  test("refuses a small descriptor set that would expand to huge names or too many values", () => {
     const messageType = Array.from({ length: 100 }, (_, index) => ({ name: `M${index}` }));
     const file = [{ name: "a", syntax: "proto3", package: "p".repeat(100_000), messageType }];
     const bomb = toBinary(FileDescriptorSetSchema, create(FileDescriptorSetSchema, { file }));
@@ -46,17 +46,17 @@ describe("resolveContract", () => {
     expect(codeOf(emptyFiles)).toMatch(/^DESCRIPTOR_SET_MALFORMED: .* values, but at most/);
   });
 
-  test("refuses bytes that are no descriptor set", () => {
+  test("refuses bytes that are not a descriptor set", () => {
     expect(codeOf(new Uint8Array([0x0a, 0xff, 1, 2, 3]))).toMatch(/^DESCRIPTOR_SET_MALFORMED: /);
   });
 
-  test("refuses a set without its imports and says how to build it", () => {
+  test("refuses a descriptor set without its imports, and explains how to build it", () => {
     expect(codeOf(withoutImports())).toMatch(
       /^IMPORT_MISSING: .* imports google\/protobuf\/duration\.proto.*--include_imports/,
     );
   });
 
-  test("refuses imports in a circle instead of looping", () => {
+  test("refuses an import cycle instead of looping", () => {
     const file = ["a", "b", "c"].map((name, index, all) => ({
       name,
       dependency: [all[(index + 1) % 3] ?? ""],
@@ -66,7 +66,7 @@ describe("resolveContract", () => {
     expect(codeOf(toBinary(FileDescriptorSetSchema, circle))).toMatch(/^IMPORT_CYCLE/);
   });
 
-  test("takes a chain of imports that is longer than a call stack would be happy with", () => {
+  test("handles a very long import chain without a stack overflow", () => {
     const file = Array.from({ length: 9_000 }, (_, index) => ({
       name: `f${String(index)}`,
       dependency: index === 8_999 ? [] : [`f${String(index + 1)}`],

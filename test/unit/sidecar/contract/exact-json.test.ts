@@ -4,12 +4,12 @@ import { formatExactJson, parseExactJson } from "../../../../sidecar/contract/ex
 
 const id = "1234567890123456789";
 
-test("what was parsed is written with the same digits", () => {
+test("exact JSON round-trips large integers without losing digits", () => {
   const text = `{"a":[${id},1.5,"${id}"],"b":{"__proto__":-${id}}}`;
   expect(formatExactJson(parseExactJson(text))).toBe(text);
 });
 
-test("what is parsed is what JSON.parse gives, but for long whole numbers", () => {
+test("parseExactJson matches JSON.parse, except for large integers", () => {
   const numbers = fc
     .tuple(fc.bigInt(), fc.constantFrom("", ".5", "e2", "E-3", ".25e+1"))
     .map(([whole, rest]) => `${whole}${rest}`);
@@ -40,7 +40,7 @@ test("what is parsed is what JSON.parse gives, but for long whole numbers", () =
 });
 
 test.each(["{ 12345678901234567890 :1}", "{12345678901234567890:1}", "[09007199254740993]"])(
-  "%s is no JSON",
+  "%s is refused as invalid JSON",
   (text) => {
     expect(() => parseExactJson(text)).toThrow(SyntaxError);
   },

@@ -42,7 +42,7 @@ describe("a payload of a JSON contract", () => {
     expect(codec.check(Uint8Array.of(0x22, 0xff, 0x22))?.rule).toContain("UTF-8");
   });
 
-  test("has the limits of every payload", () => {
+  test("has the same limits on depth and values as other payloads", () => {
     const { maxDepth, maxValues } = payloadLimits;
     const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
     expect(ruleOf(nested(maxDepth))).toBeUndefined();
@@ -50,7 +50,7 @@ describe("a payload of a JSON contract", () => {
     expect(ruleOf(`[${"0,".repeat(maxValues)}0]`)).toContain(`at most ${maxValues}`);
   });
 
-  test("loses a byte order mark on its way in, and shares no memory with a larger body", () => {
+  test("has its byte order mark stripped, and shares no memory with a larger body", () => {
     const body = Buffer.from('\ufeff{"a":1} and more');
     const encoded = codec.encodeJsonText(body.subarray(0, 10));
     expect(encoded.ok && Buffer.from(encoded.value.buffer).toString()).toBe('{"a":1}');

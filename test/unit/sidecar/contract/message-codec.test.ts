@@ -7,28 +7,28 @@ import { descriptorSetOf, messageCodec } from "../../../../sidecar/contract/mess
 describe("messageCodec", () => {
   const codec = messageCodec(NodeConfigSchema);
 
-  test("completes a plain object and gives it back from bytes", () => {
+  test("fills in the defaults of a plain object, and round-trips it through bytes", () => {
     const message = codec.create({ nodeId: "a" });
     expect(message.clusterId).toBe("");
     expect(codec.fromBinary(codec.toBinary(message))).toEqual(message);
   });
 
-  test("refuses a field of another type, and does not read it as garbage", () => {
+  test("refuses a field of another type instead of misreading it", () => {
     expect(() => messageCodec(Text).fromBinary(Uint8Array.of(0x08, 0))).toThrow("another type");
   });
 
-  test("takes a message as it is", () => {
+  test("returns an existing message unchanged", () => {
     const message = codec.create({ nodeId: "a" });
     expect(codec.create(message)).toBe(message);
   });
 
-  test("throws at what is no such message", () => {
+  test("throws for malformed bytes", () => {
     expect(() => codec.fromBinary(new Uint8Array([0xff]))).toThrow();
   });
 });
 
 describe("descriptorSetOf", () => {
-  test("holds each file once, imports before what imports them", () => {
+  test("includes each file once, with imports before the files that import them", () => {
     const { file } = fromBinary(FileDescriptorSetSchema, descriptorSetOf([NodeConfigSchema, Text]));
     expect(file.map(({ name }) => name)).toEqual([
       "google/protobuf/duration.proto",

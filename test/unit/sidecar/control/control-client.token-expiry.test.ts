@@ -5,8 +5,8 @@ function jwtOf(claims: unknown): string {
   return `e30.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.c2ln`;
 }
 
-describe("the end of a token", () => {
-  it("is its claim `exp`", () => {
+describe("the expiry of a token", () => {
+  it("is read from its `exp` claim", () => {
     expect(tokenExpiryMs(jwtOf({ exp: 1_800_000_000 }))).toBe(1_800_000_000_000);
   });
 
@@ -19,7 +19,7 @@ describe("the end of a token", () => {
     jwtOf({ exp: "soon" }),
     jwtOf(null),
     jwtOf([]),
-  ])("is unknown of %j", (token) => {
+  ])("is undefined for %j", (token) => {
     expect(tokenExpiryMs(token)).toBeUndefined();
   });
 });

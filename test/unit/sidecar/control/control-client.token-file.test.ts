@@ -11,7 +11,7 @@ function fileOf(content: string): string {
 }
 
 describe("the token file", () => {
-  it("is read without what surrounds the token", async () => {
+  it("is read without surrounding whitespace", async () => {
     await expect(readToken(fileOf("  abc\n"))).resolves.toBe("abc");
   });
 
@@ -26,7 +26,7 @@ describe("the token file", () => {
     expect(String(refused)).not.toContain("xxxx");
   });
 
-  it("that is not there is refused", async () => {
+  it("that is missing is refused", async () => {
     const missing = join(temporaryFolder(), "token");
     await expect(readToken(missing)).rejects.toMatchObject({ code: "TOKEN_UNREADABLE" });
   });

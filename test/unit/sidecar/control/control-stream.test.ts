@@ -83,7 +83,7 @@ async function unresponsiveAddress(): Promise<string> {
 }
 
 describe("a control stream", () => {
-  it("gives up on the address of a deleted pod before a call for a session would fail", async () => {
+  it("times out on a deleted pod's address before a session call would time out", async () => {
     const address = await unresponsiveAddress();
     const operator = await operatorOf();
     const setTimeout = vi.spyOn(Socket.prototype, "setTimeout");
@@ -104,7 +104,7 @@ describe("a control stream", () => {
     await eventually(() => far.all("authenticate").length === 1);
   });
 
-  it("ends with the operator's own word when there is one", async () => {
+  it("closes with the operator's refusal if there is one", async () => {
     const operator = await operatorOf();
     operator.refusal = { code: RefusalCode.TOKEN_REFUSED, message: "another audience" };
     const { ends } = open(operator);
@@ -115,7 +115,7 @@ describe("a control stream", () => {
     });
   });
 
-  it("ends once when the operator is gone", async () => {
+  it("reports its close once when the operator stops", async () => {
     const operator = await operatorOf();
     const { ends } = await attached(operator);
     await operator.stop();
@@ -124,7 +124,7 @@ describe("a control stream", () => {
     expect(ends[0]?.refusal).toBeUndefined();
   });
 
-  it("is not opened to an operator of another authority", async () => {
+  it("does not connect to an operator with another CA", async () => {
     const operator = await operatorOf();
     const other = await operatorOf();
     const { ends, received } = open(operator, { cas: [other.trustBundlePem] });
@@ -133,7 +133,7 @@ describe("a control stream", () => {
     expect(operator.streams).toEqual([]);
   });
 
-  it("is not opened to a sidecar, whose certificate comes from the same authority", async () => {
+  it("does not connect to a sidecar, although its certificate is from the same CA", async () => {
     const operator = await operatorOf();
     const name = { clusterId: "test", namespace: "test", nodeId: "pod-b" };
     const validity = { nowMs: Date.now(), validForMs: 3_600_000 };
@@ -150,7 +150,7 @@ describe("a control stream", () => {
     expect(requests).toBe(0);
   });
 
-  it("that died without a word is over when a ping is not answered", async () => {
+  it("closes a half-open connection when a ping times out", async () => {
     const operator = await operatorOf();
     const [host = "", port = ""] = operator.address.split(":");
     const proxy = await TcpProxy.open({ host, port: Number(port) });
@@ -162,7 +162,7 @@ describe("a control stream", () => {
     await eventually(() => ends.length === 1, { what: "the end of a half-open stream" });
   });
 
-  it("can be closed while it opens, whatever becomes of the connection", async () => {
+  it("can be closed while it connects, even if the connection then fails", async () => {
     const operator = await operatorOf();
     const [host = "", port = ""] = operator.address.split(":");
     const proxy = await TcpProxy.open({ host, port: Number(port) });
@@ -176,7 +176,7 @@ describe("a control stream", () => {
     expect(ends).toEqual([]);
   });
 
-  it("ends when a message is greater than may be", async () => {
+  it("closes when a message exceeds the size limit", async () => {
     const operator = await operatorOf();
     const { ends } = await attached(operator);
     const content = new Uint8Array(1_100_000);
@@ -185,14 +185,14 @@ describe("a control stream", () => {
     expect(ends[0]?.reason).toMatch(/ResourceExhausted/);
   });
 
-  it("ends when more messages wait than may", async () => {
+  it("closes when too many outgoing messages are queued", async () => {
     const operator = await operatorOf();
     const { stream, ends } = await attached(operator);
     for (let index = 0; index < 300; index++) stream.send(hello);
     expect(ends[0]?.reason).toMatch(/256 messages wait/);
   });
 
-  it("tells nothing after it was closed", async () => {
+  it("calls no handler after it is closed", async () => {
     const operator = await operatorOf();
     const { stream, ends, received } = await attached(operator);
     const count = received.length;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { Outbox } from "../../../../sidecar/control/outbox.ts";
 
-describe("messages on their way out", () => {
-  it("come in order, those pushed before and after the reader began", async () => {
+describe("an outbox", () => {
+  it("delivers messages in order, whether pushed before or after the reader started", async () => {
     const outbox = new Outbox<number>(10);
     outbox.push(1);
     outbox.push(2);
@@ -13,12 +13,12 @@ describe("messages on their way out", () => {
     expect((await next).value).toBe(3);
   });
 
-  it("beyond the bound are not taken", () => {
+  it("refuses messages over its limit", () => {
     const outbox = new Outbox<number>(2);
     expect([outbox.push(1), outbox.push(2), outbox.push(3)]).toEqual([true, true, false]);
   });
 
-  it("end at once when it is closed, what waits is dropped, and none is taken after", async () => {
+  it("finishes its reader at once when it is closed, and refuses later messages", async () => {
     const outbox = new Outbox<number>(2);
     const waiting = outbox[Symbol.asyncIterator]().next();
     outbox.close();

@@ -11,7 +11,7 @@ async function folder(): Promise<StateFolder> {
 }
 
 describe("the state folder", () => {
-  it("gives back what was written, also by an earlier start", async () => {
+  it("returns what was written, even by an earlier process", async () => {
     const first = await folder();
     await first.write("a", content);
     const second = await StateFolder.open(first.path);
@@ -19,7 +19,7 @@ describe("the state folder", () => {
     expect(await second.names()).toEqual(["a"]);
   });
 
-  it("is for nobody else, also when it was there before", async () => {
+  it("is accessible only to its owner, even if it already existed", async () => {
     const path = join(temporaryFolder(), "state");
     mkdirSync(path, { mode: 0o755 });
     chmodSync(path, 0o755);
@@ -37,7 +37,7 @@ describe("the state folder", () => {
       (bytes: Buffer) => Buffer.from(bytes.toString().replace(" 1 ", " 2 ")),
     ],
     ["is empty", () => Buffer.alloc(0)],
-  ])("does not read a file that %s, and says why", async (_what, damage) => {
+  ])("does not read a file that %s, and reports the damage", async (_what, damage) => {
     const opened = await folder();
     await opened.write("a", content);
     const file = join(opened.path, "a");
@@ -45,24 +45,24 @@ describe("the state folder", () => {
     expect(await opened.read("a")).toEqual({ found: false, damage: expect.any(String) as string });
   });
 
-  it("says nothing of a file that is not there", async () => {
+  it("reports no damage for a missing file", async () => {
     expect(await (await folder()).read("a")).toEqual({ found: false, damage: undefined });
   });
 
-  it("keeps the last of several writes at once, and leaves no half file", async () => {
+  it("stores the last of several concurrent writes, and leaves no partial file", async () => {
     const opened = await folder();
     await Promise.all([1, 2, 3].map((byte) => opened.write("a", new Uint8Array([byte]))));
     expect(await opened.read("a")).toEqual({ found: true, content: new Uint8Array([3]) });
     expect(readdirSync(opened.path)).toEqual(["a"]);
   });
 
-  it("takes no leftover of a kill for a file", async () => {
+  it("does not list a temporary file left by a killed process", async () => {
     const opened = await folder();
     writeFileSync(join(opened.path, "a.new"), "half");
     expect(await opened.names()).toEqual([]);
   });
 
-  it("is refused where it cannot be made, and a failed write does not stop the next", async () => {
+  it("fails if it cannot be created, and a failed write does not block the next", async () => {
     const file = join(temporaryFolder(), "file");
     writeFileSync(file, "");
     await expect(StateFolder.open(join(file, "state"))).rejects.toMatchObject({

@@ -40,8 +40,8 @@ async function open(path: string, logger = silentLogger): Promise<StateStore> {
   return new StateStore(await StateFolder.open(path), logger);
 }
 
-describe("what is kept between two starts", () => {
-  it("is what was held", async () => {
+describe("the state store", () => {
+  it("restores identity, configuration and peers after a restart", async () => {
     const path = temporaryFolder();
     const states = await open(path);
     const held = heldWith(new ConfigCache(), 1, "one");
@@ -61,13 +61,13 @@ describe("what is kept between two starts", () => {
     ]);
   });
 
-  it("is nothing at a first start", async () => {
+  it("is empty at the first start", async () => {
     const read = await (await open(temporaryFolder())).read();
     expect(read.identity).toBeUndefined();
     expect(new ConfigCache(read.config).configVersion).toBeUndefined();
   });
 
-  it("has the descriptors that are named and no others, also over a restart", async () => {
+  it("retains only referenced descriptor sets, even across a restart", async () => {
     const path = temporaryFolder();
     const held = heldWith(new ConfigCache(), 1, "one");
     await (await open(path)).writeConfig(held);
@@ -78,7 +78,7 @@ describe("what is kept between two starts", () => {
     expect(files).toEqual([`descriptors-${setOf("two").hash}`]);
   });
 
-  it("leaves out what is damaged, says so, and keeps the rest", async () => {
+  it("skips a damaged file with a warning, and reads the rest", async () => {
     const path = temporaryFolder();
     const states = await open(path);
     await states.writeIdentity(identity);

@@ -28,7 +28,7 @@ function adminServer(
 }
 
 describe("the admin listener", () => {
-  test("answers the kubelet while a pod holds idle connections, and keeps few of them", async () => {
+  test("serves the kubelet while a client holds idle connections, and closes most of them", async () => {
     const server = adminServer();
     // Without timeouts, only the limit can end a silent connection.
     Object.assign(server.app.server, { headersTimeout: 0, requestTimeout: 0 });
@@ -38,7 +38,7 @@ describe("the admin listener", () => {
     await eventually(() => crowd.openCount <= apiLimits.opsConnections);
   });
 
-  test("buffers no body: a stranger's upload gets its 404 before it is complete", async () => {
+  test("buffers no body: an upload gets its 404 before it is complete", async () => {
     const { host, port } = await adminServer().listen({ host: "127.0.0.1", port: 0 });
     const socket = connect(port, host).on("error", () => undefined);
     onTestFinished(() => void socket.destroy());
@@ -49,7 +49,7 @@ describe("the admin listener", () => {
     await eventually(() => response.startsWith("HTTP/1.1 404"));
   });
 
-  test("is healthy while it answers, ready when nobody has a reason", async () => {
+  test("is always healthy, and ready when no component has a not-ready reason", async () => {
     const health = new Health();
     const { app } = adminServer(health);
     expect((await app.inject("/healthz")).json()).toEqual({ status: "ok" });
@@ -61,7 +61,7 @@ describe("the admin listener", () => {
     expect((await app.inject("/healthz")).statusCode).toBe(200);
   });
 
-  test("is ready for the kubelet from its first configuration on, whatever comes later", async () => {
+  test("stays ready for the kubelet after its first configuration, even if a later one fails", async () => {
     const health = new Health();
     let isConfigured = false;
     const { app } = adminServer(health, () => isConfigured);
@@ -86,7 +86,7 @@ describe("the admin listener", () => {
     expect(answer.body).toContain("# TYPE spillway_api_requests_total counter");
   });
 
-  test("has nothing else", async () => {
+  test("has no other routes", async () => {
     const { app } = adminServer();
     for (const url of ["/v1/peers", "/v1/demands", "/", "/debug"]) {
       expect((await app.inject(url)).json()).toMatchObject({ code: "UNKNOWN_ROUTE" });
@@ -94,7 +94,7 @@ describe("the admin listener", () => {
     expect((await app.inject({ method: "POST", url: "/v1/drain" })).statusCode).toBe(404);
   });
 
-  test("answers one request of a connection, so that who sends many has no turn of others", async () => {
+  test("serves one request per connection, so that pipelining cannot starve other clients", async () => {
     const { port } = await adminServer().listen({ host: "127.0.0.1", port: 0 });
     const socket = connect(port, "127.0.0.1").setEncoding("utf8");
     let answers = "";
@@ -107,7 +107,7 @@ describe("the admin listener", () => {
     expect([answer.status, answer.headers.get("connection")]).toEqual([200, "close"]);
   });
 
-  test("refuses web pages on loopback, whatever name was made to point there", async () => {
+  test("refuses requests from web pages on loopback, including DNS rebinding", async () => {
     const { port } = await adminServer().listen({ host: "127.0.0.1", port: 0 });
     const metricsFor = (headers: Record<string, string>) =>
       new Promise<number | undefined>((resolve, reject) => {
@@ -119,7 +119,7 @@ describe("the admin listener", () => {
     expect(await metricsFor({ host: `localhost:${String(port)}` })).toBe(200);
   });
 
-  test("answers scrapers on a pod's address by any name", async () => {
+  test("serves scrapers on a pod's address under any host name", async () => {
     const answer = await adminServer().app.inject({
       url: "/metrics",
       headers: { host: "web.shop.svc:17078" },
@@ -127,7 +127,7 @@ describe("the admin listener", () => {
     expect(answer.statusCode).toBe(200);
   });
 
-  test("listens on a free port and says which; refuses one in use", async () => {
+  test("listens on a free port and returns it, and fails on a port in use", async () => {
     const server = adminServer();
     const { host, port } = await server.listen({ host: "127.0.0.1", port: 0 });
     expect(port).toBeGreaterThan(0);

@@ -2,12 +2,12 @@ import { describe, expect, it } from "vitest";
 import { hasBearerToken } from "../../../../sidecar/http/app-server.ts";
 
 describe("a bearer token", () => {
-  it.each(["Bearer secret", "bearer secret"])("is held by %s", (header) => {
+  it.each(["Bearer secret", "bearer secret"])("is accepted in the header %s", (header) => {
     expect(hasBearerToken(header, "secret")).toBe(true);
   });
 
   it.each([undefined, "", "Bearer", "Bearer ", "Bearer secre", "Bearer secrets", "Basic secret"])(
-    "is not held by %s",
+    "is not accepted in the header %s",
     (header) => {
       expect(hasBearerToken(header, "secret")).toBe(false);
     },

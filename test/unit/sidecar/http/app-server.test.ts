@@ -33,8 +33,8 @@ function exchangeRaw(socketPath: string, bytes: string): Promise<string> {
   return promise;
 }
 
-describe("the port with a token", () => {
-  test("answers whoever bears it, and nobody else", async () => {
+describe("the app server's port with a token", () => {
+  test("serves only clients that send the token", async () => {
     const { server } = await apiFixture({}, { token: "secret" });
     const { port } = await server.listenOnPort({ host: "127.0.0.1", port: 0 });
     const url = `http://127.0.0.1:${String(port)}/v1/demands`;
@@ -47,13 +47,13 @@ describe("the port with a token", () => {
   });
 });
 
-describe("the socket", () => {
-  test("is reached by its owner and group only", async () => {
+describe("the app server's unix socket", () => {
+  test("is accessible only to its owner and group", async () => {
     const { socketPath } = await listening();
     expect(statSync(socketPath).mode & 0o777).toBe(0o660);
   });
 
-  test("replaces a file that nobody answers on, and is gone at the end", async () => {
+  test("replaces a stale socket file, and is removed on close", async () => {
     const folder = temporaryFolder();
     const socketPath = `${folder}/app.sock`;
     // A killed process leaves its socket file.
@@ -68,7 +68,7 @@ describe("the socket", () => {
     expect(() => statSync(socketPath)).toThrow();
   });
 
-  test("is refused where another process listens, at a file, and at too long a path", async () => {
+  test("fails on a path that is in use, is a regular file or is too long", async () => {
     const folder = temporaryFolder();
     const other = createServer().listen(`${folder}/taken.sock`);
     onTestFinished(() => void other.close());
@@ -91,8 +91,8 @@ describe("the socket", () => {
   });
 });
 
-describe("until it is configured", () => {
-  test("every call is answered 503 with Retry-After, unknown paths too", async () => {
+describe("an app server that is not configured yet", () => {
+  test("returns 503 with Retry-After for every request, even for unknown paths", async () => {
     const { app, node } = await apiFixture();
     node.configured = false;
     for (const url of ["/v1/demands", "/v1/items/t1", "/v1/nothing", "/v1/openapi.json"]) {
@@ -115,7 +115,7 @@ describe("unknown routes", () => {
     ["HEAD", "/v1/demands"],
     ["GET", "/v1/demands/pictures/"],
     ["GET", "/v1/demands/pictures/items/batch"],
-  ] as const)("%s %s is answered 404 as a problem", async (method, url) => {
+  ] as const)("%s %s returns 404 as application/problem+json", async (method, url) => {
     const { app } = await apiFixture();
     const answer = await app.inject({ method, url });
     expect(answer.statusCode).toBe(404);
@@ -123,7 +123,7 @@ describe("unknown routes", () => {
     if (method !== "HEAD") expect(answer.json()).toMatchObject({ code: "UNKNOWN_ROUTE" });
   });
 
-  test("the answer does not repeat the path, which may hold the id of a session", async () => {
+  test("the response does not echo the path, which may contain a session id", async () => {
     const { app } = await apiFixture();
     const url = "/v1/tiers/web/sessions/3f0c-secret";
     const answer = await app.inject({ method: "PATCH", url });
@@ -131,7 +131,7 @@ describe("unknown routes", () => {
     expect(answer.body).not.toContain("3f0c-secret");
   });
 
-  test("a path that cannot be decoded is refused: 400", async () => {
+  test("a path that cannot be decoded returns 400", async () => {
     const { socketPath } = await listening();
     const answer = await socketCall(socketPath, { path: "/v1/items/%zz" });
     expect(JSON.parse(answer.text)).toMatchObject({ status: 400, code: "INVALID_ARGUMENT" });
@@ -139,7 +139,7 @@ describe("unknown routes", () => {
 });
 
 describe("clients that misbehave", () => {
-  test("a head that is no HTTP, and one that is too large, are answered and cut", async () => {
+  test("malformed or oversized headers get an error response, and the connection is closed", async () => {
     const { socketPath } = await listening();
     expect(await exchangeRaw(socketPath, "nonsense\r\n\r\n")).toMatch(
       /^HTTP\/1.1 400 .*"INVALID_ARGUMENT"/s,
@@ -148,7 +148,7 @@ describe("clients that misbehave", () => {
     expect(await exchangeRaw(socketPath, large)).toMatch(/^HTTP\/1.1 431 .*"HEADERS_TOO_LARGE"/s);
   });
 
-  test("a request that never ends is refused at its time", async () => {
+  test("a request that is never completed times out with 408", async () => {
     const { socketPath, app } = await listening();
     expect(app.server).toMatchObject({
       headersTimeout: apiLimits.headersTimeoutMs,
@@ -160,7 +160,7 @@ describe("clients that misbehave", () => {
     expect(await exchangeRaw(socketPath, "")).toMatch(/^HTTP\/1.1 408 .*"REQUEST_TIMEOUT"/s);
   });
 
-  test("an answer that is not taken in time is cut off and counted", async () => {
+  test("a response that is not read in time is aborted and counted", async () => {
     const time = new FakeTime();
     const { socketPath, node, metrics } = await listening({ timers: time });
     await node.add("pictures", new Uint8Array(), {});
@@ -178,7 +178,7 @@ describe("clients that misbehave", () => {
     );
   });
 
-  test("one that goes away in the middle of its body harms nobody", async () => {
+  test("a disconnect in the middle of a body does not affect other clients", async () => {
     const { socketPath } = await listening();
     const socket = connect(socketPath);
     const head =
@@ -190,8 +190,8 @@ describe("clients that misbehave", () => {
   });
 });
 
-describe("closing", () => {
-  test("ends streams, refuses calls on open connections with DRAINING", async () => {
+describe("closing the app server", () => {
+  test("closes streams, and refuses requests on open connections with DRAINING", async () => {
     const { socketPath, server, app } = await listening();
     const stream = await openStream(socketPath, "/v1/demands/pictures/outcomes");
     const connected = once(app.server, "connection");
@@ -206,7 +206,7 @@ describe("closing", () => {
     await closed;
   });
 
-  test("cuts an answer that is still awaited once the grace is over", async () => {
+  test("aborts a pending response once the grace period is over", async () => {
     const { socketPath, server, node } = await listening();
     const call = {
       method: "POST",
@@ -222,7 +222,7 @@ describe("closing", () => {
   });
 });
 
-test("an exception of the node is answered 500 and logged, its text kept inside", async () => {
+test("an exception in the node returns 500 and is logged, without leaking its message", async () => {
   const logged: unknown[] = [];
   const logger = { ...silentLogger, error: (fields: object) => void logged.push(fields) };
   const { app, node } = await apiFixture({ logger });
@@ -237,7 +237,7 @@ test("an exception of the node is answered 500 and logged, its text kept inside"
   ]);
 });
 
-test("answered calls are counted by route, not by path", async () => {
+test("requests are counted by route, not by path", async () => {
   const { app, metrics } = await apiFixture();
   await app.inject("/v1/items/one");
   await app.inject("/v1/items/two");

@@ -44,7 +44,7 @@ test("connections beyond the limit wait, and all are served", async () => {
   });
 });
 
-test("idle connections make room for one that waits, and one in a call does not", async () => {
+test("idle connections are closed for a waiting one, but busy connections are not", async () => {
   const { socketPath, responses, accepted, time } = await smallServer();
   const idle = call(socketPath);
   (await eventually(() => responses.pop())).end();
@@ -58,7 +58,7 @@ test("idle connections make room for one that waits, and one in a call does not"
   await eventually(() => busy() === 1 && late() === 1);
 });
 
-test("long polls are parked for those that wait, and beyond that limit they are stopped", async () => {
+test("long polls are parked to admit waiting connections, and stopped beyond maxParked", async () => {
   const { socketPath, server, responses, accepted, time } = await smallServer();
   server.on("request", ({ socket }, response) => {
     void longPoll(socket, once(response, "finish"), () => response.end());
@@ -86,25 +86,28 @@ test.each<[string, "add" | "waitForItem" | "pull", SocketCall]>([
   ["the outcome of a ticket", "waitForItem", { path: "/v1/items/t1?wait=20s" }],
   ["room", "add", add],
   ["an item", "pull", { ...post, path: "/v1/capabilities/resizer/pull" }],
-])("calls that wait for %s keep nobody out, and are not cut off", async (_, method, waiting) => {
-  const { connections } = apiLimits;
-  Object.assign(apiLimits, { connections: 2 });
-  onTestFinished(() => void Object.assign(apiLimits, { connections }));
-  const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
-  const { server, node, app } = await apiFixture({ timers: time });
-  await server.listen(socketPath);
-  onTestFinished(() => app.server.closeAllConnections());
-  const end = Promise.withResolvers<{ ok: false; refusal: { code: "DRAINING"; detail: "" } }>();
-  const waits = vi.spyOn(node, method).mockReturnValue(end.promise);
-  const calls = [socketCall(socketPath, waiting), socketCall(socketPath, waiting)];
-  await eventually(() => waits.mock.calls.length === 2);
-  const worker = call(socketPath);
-  await once(app.server, "connection");
-  await time.elapse(1_000);
-  await eventually(() => worker() === 1);
-  end.resolve({ ok: false, refusal: { code: "DRAINING", detail: "" } });
-  await expect(Promise.all(calls)).resolves.toHaveLength(2);
-});
+])(
+  "calls that wait for %s do not block other clients, and are not aborted",
+  async (_, method, waiting) => {
+    const { connections } = apiLimits;
+    Object.assign(apiLimits, { connections: 2 });
+    onTestFinished(() => void Object.assign(apiLimits, { connections }));
+    const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
+    const { server, node, app } = await apiFixture({ timers: time });
+    await server.listen(socketPath);
+    onTestFinished(() => app.server.closeAllConnections());
+    const end = Promise.withResolvers<{ ok: false; refusal: { code: "DRAINING"; detail: "" } }>();
+    const waits = vi.spyOn(node, method).mockReturnValue(end.promise);
+    const calls = [socketCall(socketPath, waiting), socketCall(socketPath, waiting)];
+    await eventually(() => waits.mock.calls.length === 2);
+    const worker = call(socketPath);
+    await once(app.server, "connection");
+    await time.elapse(1_000);
+    await eventually(() => worker() === 1);
+    end.resolve({ ok: false, refusal: { code: "DRAINING", detail: "" } });
+    await expect(Promise.all(calls)).resolves.toHaveLength(2);
+  },
+);
 
 test("waiting connections do not keep a server from closing", async () => {
   const { socketPath, server, accepted } = await smallServer();

@@ -75,13 +75,13 @@ describe("an event stream", () => {
     );
   });
 
-  test("says every 15 s that it is there", async () => {
+  test("sends a keep-alive every 15 s", async () => {
     const { time, response } = fixture();
     await time.elapse(3 * apiLimits.streamKeepAliveMs);
     expect(response.written).toEqual(Array.from({ length: 3 }, () => ": still here\n\n"));
   });
 
-  test("renders nothing that the client cannot take yet, and goes on in order", async () => {
+  test("renders no events under backpressure, and resumes in order", async () => {
     const { stream, response, time } = fixture();
     response.taking = false;
     let rendered = 0;
@@ -100,7 +100,7 @@ describe("an event stream", () => {
     expect(ids).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
-  test("leaves the event loop to others between events that take long to render", async () => {
+  test("yields to the event loop between events that are slow to render", async () => {
     const { time, clock, stream, response } = fixture();
     const seen: string[] = [];
     const slow = (name: string) => () => {
@@ -116,7 +116,7 @@ describe("an event stream", () => {
     expect(response.written.join("").match(/data/g)).toHaveLength(5);
   });
 
-  test("cuts off a client that takes nothing for 30 s, once, and counts it", async () => {
+  test("disconnects a client that reads nothing for 30 s, once, and counts it", async () => {
     const { stream, response, time, closed, exposition } = fixture();
     response.taking = false;
     stream.push(event(1));
@@ -131,7 +131,7 @@ describe("an event stream", () => {
     expect(time.timerCount).toBe(0);
   });
 
-  test("does not cut off one that is slow and alive", async () => {
+  test("does not disconnect a slow client that is still reading", async () => {
     const { stream, response, time } = fixture();
     for (let n = 0; n < 5; n++) {
       response.taking = false;
@@ -144,7 +144,7 @@ describe("an event stream", () => {
     expect(response.destroyed).toBe(false);
   });
 
-  test("is silent after its end, and ends once", async () => {
+  test("writes nothing after it is closed, and closes only once", async () => {
     const { stream, response, time, closed } = fixture();
     stream.end();
     stream.end();
@@ -154,7 +154,7 @@ describe("an event stream", () => {
     expect(closed()).toBe(1);
   });
 
-  test("takes a reset by the client as its end", async () => {
+  test("closes when the client resets the connection", async () => {
     const { response, closed } = fixture();
     response.destroy(new Error("ECONNRESET"));
     await new Promise(setImmediate);
@@ -162,8 +162,8 @@ describe("an event stream", () => {
   });
 });
 
-describe("the book of streams", () => {
-  test("counts those open, ends them all", async () => {
+describe("the stream registry", () => {
+  test("counts open streams, and closes them all", async () => {
     const { components, exposition } = fixture();
     const book = new StreamRegistry(components);
     let closed = 0;

@@ -25,7 +25,7 @@ async function listening(timers = realTimers) {
   return { ...address, askedCount: () => asked, answerCount: () => answers };
 }
 
-test("connections that say nothing keep no probe out, and cost no connection in use", async () => {
+test("idle connections neither block a probe nor evict a connection in use", async () => {
   const { host, port } = await listening();
   let dials = 0;
   const scraper = new Client(`http://${host}:${port}`).on("connect", () => (dials += 1));
@@ -45,7 +45,7 @@ test("connections that say nothing keep no probe out, and cost no connection in 
   await eventually(() => crowd.openCount < apiLimits.opsConnections);
 });
 
-test("who sends thousands of requests without reading an answer is cut off after sixteen", async () => {
+test("a client that pipelines thousands of requests is disconnected after at most 16", async () => {
   const { askedCount, host, port } = await listening();
   const socket = connect(port, host);
   socket.on("error", () => undefined).resume();
@@ -54,7 +54,7 @@ test("who sends thousands of requests without reading an answer is cut off after
   expect(askedCount()).toBeLessThanOrEqual(16);
 });
 
-test("no timer keeps the request of a connection that ends in the middle of a body", async () => {
+test("a connection that closes in the middle of a body leaves no timer behind", async () => {
   const time = new FakeTime();
   const { host, port, answerCount } = await listening(time);
   const socket = connect(port, host).on("error", () => undefined);

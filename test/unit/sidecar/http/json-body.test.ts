@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseBatchBody } from "../../../../sidecar/http/json-body.ts";
 
-test("the requests of a batch stay the bytes that were sent", () => {
+test("the requests of a batch are preserved byte for byte", () => {
   const request = '{"id":18446744073709551615,"request":0,"items":[{"request":"]}"}]}';
   const body = `{"items":[{"options":{"priority":0},"request":${request}},{"request":0},{},7]}`;
   expect(parseBatchBody(Buffer.from(body))).toEqual({
@@ -23,6 +23,9 @@ test("the requests of a batch may have as many values together as one payload", 
   expect(() => parseBatchBody(batchOf(2_000_000))).toThrow(/2000008 values.* 2000000/);
 });
 
-test.each(['{"items":[{"request":{]}', '{"items":[]} x'])("%s is refused", (body) => {
-  expect(() => parseBatchBody(Buffer.from(body))).toThrow(/JSON/);
-});
+test.each(['{"items":[{"request":{]}', '{"items":[]} x'])(
+  "the malformed batch %s is refused",
+  (body) => {
+    expect(() => parseBatchBody(Buffer.from(body))).toThrow(/JSON/);
+  },
+);

@@ -19,7 +19,7 @@ function served() {
   return app;
 }
 
-describe("validators that are compiled late", () => {
+describe("lazily compiled validators", () => {
   test("refuse, coerce and fill in defaults from the first call on", async () => {
     const app = served();
     const answers = await Promise.all(
@@ -32,13 +32,13 @@ describe("validators that are compiled late", () => {
     ]);
   });
 
-  test("answer a later good call after a bad one", async () => {
+  test("accept a valid request after an invalid one", async () => {
     const app = served();
     expect((await app.inject("/list?limit=x")).statusCode).toBe(400);
     expect((await app.inject("/list?limit=1")).statusCode).toBe(200);
   });
 
-  test("a schema that cannot be compiled fails its own route only", async () => {
+  test("fail only the route whose schema cannot be compiled", async () => {
     const app = served();
     expect((await app.inject("/broken")).statusCode).toBe(500);
     expect((await app.inject("/list")).statusCode).toBe(200);

@@ -4,7 +4,7 @@ import { paginate } from "../../../../sidecar/http/page.ts";
 
 const itself = (entry: string): string => entry;
 
-test("pages in order have all that stays, whatever comes or goes between them", () => {
+test("pagination returns every remaining entry once, in order, despite changes between pages", () => {
   const strings = fc.uniqueArray(fc.string(), { maxLength: 30 });
   fc.assert(
     fc.property(
@@ -29,7 +29,7 @@ test("pages in order have all that stays, whatever comes or goes between them", 
   );
 });
 
-test("an entry that was removed neither hides nor repeats another", () => {
+test("removing the cursor's entry neither skips nor repeats another entry", () => {
   const first = paginate(["a", "b", "c", "d"], itself, { limit: 2 });
   expect(first).toEqual({ entries: ["a", "b"], next: "b" });
   expect(paginate(["a", "c", "d"], itself, { limit: 2, cursor: "b" })).toEqual({

@@ -112,7 +112,7 @@ describe.each([
   });
 });
 
-test("a response that is never read holds up others only until its timeout", async () => {
+test("a response that is never read blocks others only until its timeout", async () => {
   const { addResult, askWithoutReading, socketPath, time } = await sidecarWith(mebibyte);
   await addResult();
   await askWithoutReading({ path: "/v1/items/t1" });
@@ -138,7 +138,7 @@ test("a stream that falls behind takes a quarter of the budget, and misses nothi
   expect(idsOf(events)).toEqual(fast.events.map(({ id }) => id));
 });
 
-test("the queue hears of all results that a stream has not read, until it ends", async () => {
+test("the queue is notified of a stream's unread results until they are read or it closes", async () => {
   const { addResult, askWithoutReading, node } = await sidecarWith(4 * mebibyte);
   let unread = 0;
   node.countReader = (_item, change) => void (unread += change);
@@ -153,7 +153,7 @@ test("the queue hears of all results that a stream has not read, until it ends",
   await eventually(() => unread === 0);
 });
 
-test("a stream ends if outcomes were dropped while it was behind", async () => {
+test("a stream closes if outcomes were dropped while it was behind", async () => {
   const { addResult, askWithoutReading, node } = await sidecarWith(4 * mebibyte);
   const slow = await askWithoutReading({ path: outcomes });
   for (let n = 0; n < 4; n++) await addResult();
@@ -161,7 +161,7 @@ test("a stream ends if outcomes were dropped while it was behind", async () => {
   expect(idsOf(await text(slow))).toHaveLength(2);
 });
 
-test("a client that continues gets all retained results, also more than the budget", async () => {
+test("a client that resumes a stream gets all retained results, even more than the budget", async () => {
   const { addResult, socketPath } = await sidecarWith(4 * mebibyte);
   for (let n = 0; n < 8; n++) await addResult();
   const { events } = await openStream(socketPath, outcomes, { "last-event-id": "0" });

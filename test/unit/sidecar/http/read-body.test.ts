@@ -53,7 +53,7 @@ test("a burst of uploads that are each larger than the budget is accepted", asyn
   expect(budget.usedBytes).toBe(0);
 });
 
-test("behind a stuck upload large ones wait until its timeout, and small ones pass", async () => {
+test("large uploads wait behind a stuck upload until its timeout, and small ones pass", async () => {
   const { add, begin, budget, time, node } = await sidecar();
   const stuck = begin(jobOf(2 * mebibyte));
   await eventually(() => budget.usedBytes > 1.9 * mebibyte);
@@ -65,7 +65,7 @@ test("behind a stuck upload large ones wait until its timeout, and small ones pa
   expect((await waiting).status).toBe(202);
 });
 
-test("a client that goes away in the middle of its body frees the budget", async () => {
+test("a client that disconnects in the middle of its body frees the budget", async () => {
   const { begin, budget } = await sidecar();
   const { socket } = begin(jobOf(mebibyte));
   await eventually(() => budget.usedBytes > 0);

@@ -18,7 +18,7 @@ test("noCa warns at every start", async () => {
   expect(warnings).toEqual([expect.stringContaining("identity.noCa")]);
 });
 
-test("noCa beside an authority is refused: neither of them wins silently", async () => {
+test("noCa together with a caFile is refused, so that neither wins silently", async () => {
   const { made } = credentials({ noCa: true, caFile: "/ca.pem" });
   await expect(made).rejects.toMatchObject({
     code: "IDENTITY_INVALID",

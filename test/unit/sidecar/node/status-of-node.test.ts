@@ -43,8 +43,8 @@ function findingsOf({ node }: ClusterNode, setup: MulticastSetup) {
   return (nowMs: number) => nodeStatus(node, facts({ multicast, nowMs })).multicast;
 }
 
-describe("a look at a node", () => {
-  it("finds its queues: counts, bytes, how full, who provides", async () => {
+describe("the status of a node", () => {
+  it("lists its queues with counts, bytes, fill level and providers", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
     await cluster.pull(provider, "echo");
@@ -59,7 +59,7 @@ describe("a look at a node", () => {
     });
   });
 
-  it("finds the items that wait for their ordering key", async () => {
+  it("counts the items that wait for their ordering key", async () => {
     const { cluster, producer } = await pair();
     for (const orderingKey of ["a", "a", "a", "b"]) {
       await cluster.add(producer, "echo", { orderingKey });
@@ -68,7 +68,7 @@ describe("a look at a node", () => {
     expect(demand).toMatchObject({ counts: { ready: 4 }, blockedItems: 2 });
   });
 
-  it("finds its capabilities: what runs, what may come, where it joined, how long it rests", async () => {
+  it("lists its capabilities with running items, credit, joined nodes and idle time", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.add(producer, "echo");
     await cluster.pull(provider, "echo");
@@ -79,7 +79,7 @@ describe("a look at a node", () => {
     expect(nodeStatus(provider.node, facts()).capabilities[0]).toMatchObject({ credit: 0 });
   });
 
-  it("finds its sessions and their round trips", async () => {
+  it("counts its connections and their round-trip times", async () => {
     const { cluster, provider } = await pair();
     await cluster.time.elapse(10_000);
     const status = nodeStatus(provider.node, facts());
@@ -88,7 +88,7 @@ describe("a look at a node", () => {
     expect(status.roundTrip.p99Us).toBeGreaterThan(0);
   });
 
-  it("passes on what the node does not know of itself", async () => {
+  it("passes through the address, drain state and certificate expiry", async () => {
     const { producer } = await pair();
     expect(nodeStatus(producer.node, facts({ draining: true }))).toMatchObject({
       peerAddress: { addresses: ["10.0.0.1"], port: 17_077 },
@@ -98,10 +98,10 @@ describe("a look at a node", () => {
   });
 });
 
-describe("multicast", () => {
+describe("the multicast status of a node", () => {
   const { OFF, REACHABLE, UNKNOWN, UNREACHABLE } = MulticastReachability;
 
-  it("is off with the reason that it was not started", async () => {
+  it("is off, with the reason, if multicast was not started", async () => {
     const { producer } = await pair();
     expect(nodeStatus(producer.node, facts()).multicast).toEqual({
       reachability: OFF,
@@ -120,7 +120,7 @@ describe("multicast", () => {
     expect(failed).toMatchObject({ finding, message: "the port is taken" });
   });
 
-  it("is unknown while no other node is known", async () => {
+  it("is unknown while there are no known peers", async () => {
     const cluster = new NodeCluster();
     const alone = await cluster.start("alone", {});
     expect(findingsOf(alone, on())(0)).toMatchObject({ reachability: UNKNOWN, known: 0 });
@@ -134,7 +134,7 @@ describe("multicast", () => {
     expect(find(15_000)).toMatchObject({ reachability: UNREACHABLE, heard: 0, known: 1 });
   });
 
-  it("is reachable once every known node is heard by it", async () => {
+  it("is reachable once every known node has been heard by multicast", async () => {
     const { provider } = await pair();
     const find = findingsOf(provider, on());
     find(0);

@@ -41,7 +41,7 @@ const hosts = (rig: MulticastRig): string[] =>
   rig.neighbours().flatMap((neighbour) => neighbour.endpoints.map((e) => e.host));
 
 describe("multicast discovery", () => {
-  test("starts without an interface, says so, and takes up one that comes", async () => {
+  test("starts with a warning if there is no interface, and uses one that appears later", async () => {
     let interfaces: NetworkInterfaces = {};
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, text: string) => warnings.push(text) };
@@ -79,7 +79,7 @@ describe("multicast discovery", () => {
     await eventually(() => expect(hosts(b)).toEqual(["203.0.113.9"]));
   });
 
-  test("an interface that always fails is counted each time and logged once", async () => {
+  test("counts every failure of an interface, but logs it only once", async () => {
     const warnings: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => warnings.push(fields) };
     const gone = { ...lo, address: "192.0.2.7" };
@@ -91,7 +91,7 @@ describe("multicast discovery", () => {
     expect(rig.member.paths()).toHaveLength(1);
   });
 
-  test("a node of another cluster key is warned about once", async () => {
+  test("warns once about a node with another cluster key", async () => {
     const warnings: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => warnings.push(fields) };
     const multicast = { port: await reservePort(), periodMs: 50 };
@@ -105,14 +105,14 @@ describe("multicast discovery", () => {
     expect(warnings).toEqual([{ source: "multicast", reason: "BAD_MARK" }]);
   });
 
-  test("stopping twice, and before the start, is harmless", async () => {
+  test("can be stopped twice, and before it starts", async () => {
     const rig = await rigOn(() => ({ net0: [lo] }));
     await rig.stop();
     await rig.stop();
     expect(rig.member.paths()).toEqual([]);
   });
 
-  test("settings outside their bounds are refused when it is made", async () => {
+  test("refuses invalid settings when it is created", async () => {
     const made = rigOn(() => ({}), { multicast: { group: "10.0.0.1" } });
     await expect(made).rejects.toThrow("10.0.0.1");
   });

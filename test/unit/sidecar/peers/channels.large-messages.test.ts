@@ -49,7 +49,7 @@ test("hundreds of leases are renewed while large results of another worker wait"
   expect(ended).toEqual([]);
 });
 
-test("a worker that is removed while its results wait does not end the connection", async () => {
+test("removing a worker while its results are queued does not close the connection", async () => {
   const { cluster, producer, provider, leases } = await rig(1, { small: 0, large: 4 });
   const [session] = provider.node.neighbourhood.connections();
   for (const lease of leases[1] ?? []) {

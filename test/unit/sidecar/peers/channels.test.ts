@@ -114,7 +114,7 @@ describe("Channels", () => {
     expect(owners.map((owner) => owner.events)).toEqual([[], ["for two"]]);
   });
 
-  it("gives a channel that the peer opened to whoever accepts it", () => {
+  it("passes a channel that the peer opened to the handler of its service", () => {
     const { links: channels, accepted } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -125,7 +125,7 @@ describe("Channels", () => {
     expect(accepted[0]?.events.at(-1)).toBe("lost");
   });
 
-  it("closes a channel of a service that nobody takes, and nothing else", () => {
+  it("closes a channel for an unknown service, and leaves the connection open", () => {
     const { links: channels, accepted } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -135,7 +135,7 @@ describe("Channels", () => {
     expect(channels.open("own", "later", new Owner())).toBeUndefined();
   });
 
-  it("has a peer wait that sent much which no engine has taken yet, and no other", async () => {
+  it("applies backpressure only to a peer that sent much data while the engine is busy", async () => {
     const { links: channels, time } = linksOf();
     const [much, little] = [new FakeSession("much"), new FakeSession("little")];
     for (const { connection } of [much, little]) channels.attach(connection);
@@ -160,7 +160,7 @@ describe("Channels", () => {
     expect(much.sent).toEqual([[0, "resumed"]]);
   });
 
-  it("has a peer wait that sends empty messages faster than an engine takes them", () => {
+  it("applies backpressure to a peer that floods a busy engine with empty messages", () => {
     const { links: channels } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -169,7 +169,7 @@ describe("Channels", () => {
     expect(peer.sent).toEqual([[0, "held"]]);
   });
 
-  it("takes channel 0 for announcements", () => {
+  it("uses channel 0 for announcements", () => {
     const { links: channels, announced, accepted } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -187,7 +187,7 @@ describe("Channels", () => {
     ["SUPERSEDED", true, "lost"],
     ["DUPLICATE_SESSION", true, "lost"],
   ];
-  it.each(ends)("after %s (clean: %s) a link is %s", (code, clean, expected) => {
+  it.each(ends)("after %s (clean: %s), reports a channel as %s", (code, clean, expected) => {
     const { links: channels } = linksOf();
     const peer = new FakeSession("peer");
     channels.attach(peer.connection);
@@ -199,7 +199,7 @@ describe("Channels", () => {
     expect(peer.sent).toEqual([]);
   });
 
-  it("ends the channels of a connection that another one replaces, and keeps the new ones", () => {
+  it("closes the channels of a replaced connection, but not those of the new one", () => {
     const { links: channels } = linksOf();
     const [older, newer] = [new FakeSession("peer"), new FakeSession("peer")];
     channels.attach(older.connection);
@@ -223,7 +223,7 @@ describe("Channels", () => {
     expect(peer.closedWith).toEqual(["MALFORMED"]);
   });
 
-  it("channels two engines of this node, a turn later", async () => {
+  it("delivers messages between two engines of this node in the next microtask", async () => {
     const { links: channels, accepted } = linksOf();
     const owner = new Owner();
     const link = channels.open("own", "work", owner) ?? 0;
@@ -237,7 +237,7 @@ describe("Channels", () => {
     expect(owner.events).toEqual([]);
   });
 
-  it("ends a channel inside the node, and not the process, when an engine throws", async () => {
+  it("closes a local channel instead of crashing the process when an engine throws", async () => {
     const { links: channels, accepted } = linksOf();
     const owner = new Owner();
     const link = channels.open("own", "work", owner) ?? 0;
@@ -252,7 +252,7 @@ describe("Channels", () => {
     expect(far.events).toEqual(["lost"]);
   });
 
-  it("takes a connection that ended in the turn in which it opened", () => {
+  it("tolerates a connection that closed in the tick in which it opened", () => {
     const { links: channels } = linksOf();
     const { connection } = new FakeSession("peer");
     const over: PeerConnection = {

@@ -13,7 +13,7 @@ const encoded = (count: number, fields: MessageInitShape<typeof RumorSchema> = {
 };
 const demands = (length: number) => Array.from({ length }, () => ({ name: "d".repeat(63) }));
 
-test("accepts the largest honest gossip", () => {
+test("the gossip decoder accepts the largest valid message", () => {
   expect(decodeRumors(encoded(1_024))).toHaveLength(1_024);
   expect(decodeRumors(encoded(1, { demands: demands(1_000) }))).toHaveLength(1);
 });
@@ -25,6 +25,6 @@ test.each([
   ["a host name", encoded(1, { addresses: ["example.test"] })],
   ["an invalid node id", encoded(1, { nodeId: "a b" })],
   ["bytes that are no message", Uint8Array.of(0xff)],
-])("refuses gossip with %s", (_, bytes) => {
+])("the gossip decoder refuses %s", (_, bytes) => {
   expect(decodeRumors(bytes)).toBeUndefined();
 });

@@ -40,20 +40,20 @@ function rig(from = ["lone"], name = "web") {
   return { heard, told, serve };
 }
 
-test("a channel reaches whom its first message names", async () => {
+test("a channel reaches the handler that its first message names", async () => {
   const { heard, told } = rig();
   await eventually(() => told.includes("answer"));
   expect(heard).toEqual(["first"]);
 });
 
-test("nobody is reached by a node that is not named, nor under another name", async () => {
+test("a channel from an unlisted node, or for an unknown name, is closed", async () => {
   for (const { heard, told } of [rig(["other"]), rig(["lone"], "other")]) {
     await eventually(() => told.includes("lost"));
     expect(heard).toEqual([]);
   }
 });
 
-test("a node that is not named any more loses its channel, and gets it back when it is again", async () => {
+test("a node loses its channel when it is unlisted, and regains it when it is listed again", async () => {
   const { heard, told, serve } = rig();
   await eventually(() => told.includes("answer"));
   serve([]);

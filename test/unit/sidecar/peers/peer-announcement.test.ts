@@ -12,13 +12,13 @@ import { demand } from "../../../support/announcements.ts";
 const self = { clusterId: "c", namespace: "ns", nodeId: "b", incarnation: 3 };
 const peer = { ...self, fingerprint: "", address: "10.0.0.2" };
 
-test("what a node writes of its demands its peer reads", () => {
+test("a node's announced demands round-trip through encoding and decoding", () => {
   const demands = [demand("x"), demand("y")];
   const read = decodePeerAnnouncement(encodePeerAnnouncement(self, demands), peer);
   expect(read).toEqual({ ok: true, demands });
 });
 
-test("a field that is not known is not kept: it could be as large as a message", () => {
+test("an unknown field is discarded, because it could be as large as a message", () => {
   const bytes = toBinary(
     AnnouncementSchema,
     create(AnnouncementSchema, {
@@ -33,7 +33,7 @@ test("a field that is not known is not kept: it could be as large as a message",
   expect(decodePeerAnnouncement(bytes, peer)).toEqual({ ok: true, demands: [demand("x")] });
 });
 
-test("a message of millions of empty demands ends the connection before it takes memory", () => {
+test("a message with millions of empty demands is refused before it uses much memory", () => {
   const emptyDemand = Buffer.from([(10 << 3) | 2, 0]);
   const startedBytes = process.memoryUsage().heapUsed;
   const read = decodePeerAnnouncement(Buffer.alloc(16 * 1_048_576, emptyDemand), peer);
@@ -41,7 +41,7 @@ test("a message of millions of empty demands ends the connection before it takes
   expect(process.memoryUsage().heapUsed - startedBytes).toBeLessThan(50 * 1_048_576);
 });
 
-test("the largest announcement is taken", () => {
+test("the largest valid announcement is accepted", () => {
   const most = 0xffff_ffff;
   const largest = {
     ...demand("d".repeat(63)),
@@ -67,7 +67,10 @@ test.each([
     Array.from({ length: maxAnnouncedDemands + 1 }, () => demand("x")),
     "LIMIT_EXCEEDED",
   ],
-])("an announcement %s ends the session", (_, from, demands, code) => {
-  const read = decodePeerAnnouncement(encodePeerAnnouncement(from, demands), peer);
-  expect(read).toMatchObject({ ok: false, code });
-});
+])(
+  "an announcement %s is refused with a code that closes the connection",
+  (_, from, demands, code) => {
+    const read = decodePeerAnnouncement(encodePeerAnnouncement(from, demands), peer);
+    expect(read).toMatchObject({ ok: false, code });
+  },
+);

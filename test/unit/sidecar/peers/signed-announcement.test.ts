@@ -34,22 +34,22 @@ function signedWith(fields: { version?: number; mark?: Uint8Array; inner?: Uint8
   );
 }
 
-describe("the mark", () => {
-  test("is the first 16 bytes of HMAC-SHA256 by the key of the namespace", () => {
+describe("the MAC of an announcement", () => {
+  test("is the first 16 bytes of HMAC-SHA256 with the namespace's key", () => {
     const derived = createHmac("sha256", clusterKey).update("announcement/ns").digest();
     expect(Buffer.from(key.key)).toEqual(derived);
     const opened = verifyAnnouncement(packet, key);
     expect(opened).toMatchObject({ ok: true, announcement: { nodeId: "b" } });
   });
 
-  test("by another cluster's key, with this cluster's name, is BAD_MARK", () => {
+  test("is BAD_MARK if made with another cluster's key under this cluster's name", () => {
     const other = announcementKey(new Uint8Array(32).fill(2), "c", "ns");
     expect(verifyAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
       refused("BAD_MARK"),
     );
   });
 
-  test("by another namespace's key, with this namespace's name, is BAD_MARK", () => {
+  test("is BAD_MARK if made with another namespace's key under this namespace's name", () => {
     const other = announcementKey(clusterKey, "c", "other");
     expect(verifyAnnouncement(signAnnouncement(announcement(), other), key)).toEqual(
       refused("BAD_MARK"),
@@ -61,7 +61,7 @@ describe("the mark", () => {
     expect(verifyAnnouncement(bytes, key)).toEqual(refused("BAD_MARK"));
   });
 
-  test("is checked over the bytes received: any other announcement is BAD_MARK", () => {
+  test("covers the received bytes, so a modified announcement is BAD_MARK", () => {
     const mark = createHmac("sha256", key.key)
       .update(toBinary(AnnouncementSchema, announcement()))
       .digest()
@@ -71,28 +71,28 @@ describe("the mark", () => {
   });
 });
 
-describe("refused", () => {
-  test("1,201 bytes: OVERSIZE, before anything is decoded", () => {
+describe("verifyAnnouncement", () => {
+  test("refuses 1,201 bytes as OVERSIZE before it decodes anything", () => {
     expect(verifyAnnouncement(new Uint8Array(1_201), key)).toEqual(refused("OVERSIZE"));
     expect(verifyAnnouncement(new Uint8Array(1_200), key)).toEqual(refused("MALFORMED"));
   });
 
-  test.each([0, 2, 4_000_000_000])("version %i: UNKNOWN_VERSION", (version) => {
+  test.each([0, 2, 4_000_000_000])("refuses version %i as UNKNOWN_VERSION", (version) => {
     expect(verifyAnnouncement(signedWith({ version }), key)).toEqual(refused("UNKNOWN_VERSION"));
   });
 
-  test("another cluster, also with a sound mark: OTHER_CLUSTER", () => {
+  test("refuses another cluster as OTHER_CLUSTER, even with a valid MAC", () => {
     const bytes = signAnnouncement(announcement({ clusterId: "d" }), key);
     expect(verifyAnnouncement(bytes, key)).toEqual(refused("OTHER_CLUSTER"));
   });
 
-  test("another namespace: OTHER_NAMESPACE", () => {
+  test("refuses another namespace as OTHER_NAMESPACE", () => {
     const other = announcementKey(clusterKey, "c", "other");
     const bytes = signAnnouncement(announcement({ namespace: "other" }), other);
     expect(verifyAnnouncement(bytes, key)).toEqual(refused("OTHER_NAMESPACE"));
   });
 
-  test("an address that would have to be looked up", () => {
+  test("refuses an address that would need a DNS lookup", () => {
     const opened = (addresses: string[]) =>
       verifyAnnouncement(signAnnouncement(announcement({ addresses }), key), key);
     expect(opened(["10.0.0.1", "fe80::1%eth0"]).ok).toBe(true);
@@ -103,16 +103,16 @@ describe("refused", () => {
     ["nothing", new Uint8Array(0), "UNKNOWN_VERSION"],
     ["a packet of something else", Buffer.from("M-SEARCH * HTTP/1.1"), "UNKNOWN_VERSION"],
     ["an inner message that is none", signedWith({ inner: new Uint8Array([0xff]) }), "MALFORMED"],
-  ])("%s", (_, bytes, reason) => {
+  ])("refuses a packet that contains %s", (_, bytes, reason) => {
     expect(verifyAnnouncement(bytes, key)).toEqual(refused(reason));
   });
 });
 
-describe("for any bytes", () => {
+describe("signed announcements with random input", () => {
   const intake = (): AnnouncementIntake =>
     new AnnouncementIntake({ nodeId: "a", incarnation: 1, replayWindowMs: 60_000 });
 
-  test("nothing is thrown, and nothing unmarked is believed", () => {
+  test("random bytes are refused without throwing", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
         expect(verifyAnnouncement(bytes, key).ok).toBe(false);
@@ -121,7 +121,7 @@ describe("for any bytes", () => {
     );
   });
 
-  test("a sound packet with any byte changed, cut or added is refused or says the same", () => {
+  test("a packet with changed, removed or added bytes is refused or decodes the same", () => {
     const original = verifyAnnouncement(packet, key);
     const edit = fc.tuple(fc.constantFrom("set", "cut", "add"), fc.nat(), fc.nat({ max: 255 }));
     fc.assert(
@@ -139,7 +139,7 @@ describe("for any bytes", () => {
     );
   });
 
-  test("a marked announcement with any fields is heard or refused, never thrown at", () => {
+  test("a signed announcement with any fields is accepted or refused without throwing", () => {
     const names = fc.string({ maxLength: 80 });
     const u64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
     const u32 = fc.nat({ max: 0xffff_ffff });
@@ -169,7 +169,7 @@ describe("for any bytes", () => {
     );
   });
 
-  test("signing and opening gives the announcement back", () => {
+  test("signing and verifying round-trips", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.string(), (sequence, name) => {
         const value = announcement({ sequence, demands: [demand(name)] });
@@ -181,17 +181,17 @@ describe("for any bytes", () => {
 });
 
 describe("a route hash", () => {
-  test("is the first 8 bytes of SHA-256 over the names, each ended by a zero byte", () => {
+  test("is the first 8 bytes of SHA-256 over the zero-terminated names", () => {
     // printf 'ns\0pkg.Request\0pkg.Response\0' | sha256sum
     expect(routeHash("ns", "pkg.Request", "pkg.Response")).toBe(0x1ae884ec36fb6497n);
   });
 
-  test("differs when the same letters are cut differently", () => {
+  test("differs when the same characters are split into different names", () => {
     expect(routeHash("ab", "c", "d")).not.toBe(routeHash("a", "bc", "d"));
     expect(routeHash("a", "bc", "d")).not.toBe(routeHash("a", "b", "cd"));
   });
 
-  test("goes over the wire as the hash's own bytes", () => {
+  test("is sent on the wire as its raw bytes", () => {
     const hash = routeHash("ns", "a.B", "c.D");
     const bytes = new Uint8Array(8);
     new DataView(bytes.buffer).setBigUint64(0, hash, true);

@@ -12,7 +12,7 @@ const needed = [
 const without = (name: string): string[] => needed.filter((it) => !it.startsWith(`--${name}=`));
 
 describe("the arguments of the discovery agent", () => {
-  it("name the operator, the files and the machine", () => {
+  it("set the operator's address, the files and the host IP", () => {
     expect(readAgentArguments(needed)).toMatchObject({
       control: "spillway-control.spillway-system.svc:17079",
       tokenFile: "/token",
@@ -22,7 +22,7 @@ describe("the arguments of the discovery agent", () => {
     });
   });
 
-  it("name group and interfaces", () => {
+  it("set the multicast group and interfaces", () => {
     const told = ["--group=239.1.2.3", "--group-port=7000", "--interfaces=eth0,eth1"];
     const { multicast } = readAgentArguments([...needed, ...told, "--skip-interfaces=^wl"]);
     expect(multicast).toEqual({

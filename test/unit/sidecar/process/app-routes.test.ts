@@ -43,7 +43,7 @@ const routes = [
   ["GET", "/v1/openapi.json", "/v1/openapi.json"],
 ] as const;
 
-describe("routes", () => {
+describe("the HTTP routes for applications", () => {
   test.each(routes)("%s %s is handled by %s", async (method, url, pattern) => {
     const { app } = await apiFixture();
     const handled = app.findRoute({ method, url: pattern });
@@ -60,7 +60,7 @@ describe("routes", () => {
     expect(await metrics.expose()).toContain(`{route="${pattern}",method="${method}"`);
   });
 
-  test("are all in the OpenAPI document, and nothing else is", async () => {
+  test("are exactly those in the OpenAPI document", async () => {
     const { app } = await apiFixture();
     const { paths }: { paths: Record<string, Record<string, unknown>> } = (
       await app.inject("/v1/openapi.json")
@@ -74,7 +74,7 @@ describe("routes", () => {
     expect(documented.sort()).toEqual(known.sort());
   });
 
-  test("of which none begins a verb with a colon", () => {
+  test("have no custom verb after a colon", () => {
     for (const [, , pattern] of routes) expect(pattern).not.toMatch(/[^/]:/);
   });
 });
@@ -138,7 +138,7 @@ const body = fc.oneof(
     .map((value) => Buffer.from(JSON.stringify(value))),
 );
 
-test("no body, header or path makes a call fail by a bug: every refusal a problem", async () => {
+test("no body, header or path causes a 5xx, and every refusal has a problem body with a code", async () => {
   const { app, node } = await apiFixture();
   const pull = node.pull.bind(node);
   node.pull = (capability, options) => pull(capability, { ...options, waitMs: 0 });

@@ -15,7 +15,7 @@ function without(name: string): string[] {
 }
 
 describe("the arguments of the sidecar", () => {
-  it("name a file", () => {
+  it("select a configuration file", () => {
     expect(readArguments(["--config", "node.yaml"])).toEqual({
       source: "file",
       configFile: "node.yaml",
@@ -24,7 +24,7 @@ describe("the arguments of the sidecar", () => {
     });
   });
 
-  it("name an operator; ports and socket have their defaults", () => {
+  it("select an operator, with defaults for the ports and the socket", () => {
     const read = readArguments(control);
     expect(read).toMatchObject({
       source: "control",
@@ -43,7 +43,7 @@ describe("the arguments of the sidecar", () => {
     });
   });
 
-  it("open the application's port and the shared memory where they are asked for", () => {
+  it("enable the application's port and shared memory only on request", () => {
     const read = readArguments([...control, "--http-port=8079", "--shm-folder=/dev/shm/spillway"]);
     const appPort = { host: "127.0.0.1", port: 8079, tokenFile: "/run/spillway/token" };
     expect(read).toMatchObject({ options: { appPort, shmFolder: "/dev/shm/spillway" } });
@@ -57,13 +57,13 @@ describe("the arguments of the sidecar", () => {
     ["192.168.1.2:17081", "192.168.1.2"],
     ["fd00::5:17081", "fd00::5"],
     ["[fd00::5]:17081", "fd00::5"],
-  ])("name the discovery agent of the machine: %s", (text, host) => {
+  ])("set the address of the host's discovery agent: %s", (text, host) => {
     const read = readArguments([...control, `--discovery-agent=${text}`]);
     expect(read).toMatchObject({ options: { discoveryAgent: { host, port: 17_081 } } });
     expect(readArguments(control)).not.toHaveProperty("options.discoveryAgent");
   });
 
-  it("take the addresses of a pod with two families", () => {
+  it("accept both addresses of a dual-stack pod", () => {
     const read = readArguments([...without("--pod-ip"), "--pod-ip", "10.0.0.5,fd00::5"]);
     expect(read).toMatchObject({ options: { podIps: ["10.0.0.5", "fd00::5"] } });
   });

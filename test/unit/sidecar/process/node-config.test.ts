@@ -20,7 +20,7 @@ function config(changes: Record<string, unknown> = {}): Record<string, unknown> 
 }
 
 describe("parseNodeConfig", () => {
-  it("takes a whole configuration", () => {
+  it("accepts a complete configuration", () => {
     const result = parseNodeConfig(stringify(config()));
     expect(result.ok && result.value.resources[0]).toMatchObject(demand);
   });

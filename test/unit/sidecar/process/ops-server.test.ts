@@ -53,7 +53,7 @@ describe("the ops listener", () => {
     });
   });
 
-  test("says which version it is", async () => {
+  test("returns its version", async () => {
     expect((await opsServer().call("/v1/version")).json()).toEqual({ version: "1.2.3" });
   });
 
@@ -63,7 +63,7 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
-  test("gives nobody the items of others, whether he knows their tickets or not", async () => {
+  test("does not serve items without a token, by ticket or as a list", async () => {
     const { node, call } = opsServer();
     await node.add("pictures", new Uint8Array(), {});
     for (const path of ["/v1/items/t1", "/v1/demands/pictures/items"]) {
@@ -71,14 +71,14 @@ describe("the ops listener", () => {
     }
   });
 
-  test("tells when sessions were used, and gives nobody their values", async () => {
+  test("lists sessions, but refuses to return their values", async () => {
     const { call } = opsServer();
     const path = "/v1/tiers/web/sessions?tag=ann";
     expect((await call(path)).json()).toMatchObject({ sessions: [] });
     expect((await call(`${path}&values=true`)).json()).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test("gives nobody another's outcome for his idempotency key", async () => {
+  test("refuses an idempotency key, which could reveal another client's outcome", async () => {
     const { node, call } = opsServer();
     await node.add("pictures", new Uint8Array(), { idempotencyKey: "order-17" });
     const headers = { "idempotency-key": "order-17" };
@@ -86,7 +86,7 @@ describe("the ops listener", () => {
     expect(answer.json()).toMatchObject({ status: 400, fieldPath: "headers.Idempotency-Key" });
   });
 
-  test("is for the owner of the process alone on a unix socket", async () => {
+  test("restricts its unix socket to the owner of the process", async () => {
     const { server } = opsServer();
     const socketPath = `${temporaryFolder()}/web-0.ops`;
     await server.listenOnSocket(socketPath);
@@ -94,7 +94,7 @@ describe("the ops listener", () => {
     expect((await socketCall(socketPath, { path: "/v1/version" })).status).toBe(200);
   });
 
-  test("begins the drain without waiting for its end, where the caller prefers that", async () => {
+  test("begins the drain and returns 202 at once for Prefer: respond-async", async () => {
     const { node, call } = opsServer();
     const begun = await call("/v1/drain", { prefer: "respond-async" }, "POST");
     expect(begun.statusCode).toBe(202);
@@ -134,7 +134,7 @@ describe("the ops listener", () => {
     });
   });
 
-  test("answers NOT_CONFIGURED about work until there is a configuration; peers and drain go", async () => {
+  test("returns NOT_CONFIGURED for work until it is configured, but serves peers and drain", async () => {
     const { node, call } = opsServer();
     node.configured = false;
     for (const path of ["/v1/items/t1/explain", "/v1/demands", "/v1/capabilities"]) {
@@ -165,7 +165,7 @@ describe("the ops listener", () => {
     [{ origin: "null" }],
     [{ host: "evil.example:17080" }],
     [{ host: "127.0.0.1.evil.example" }],
-  ])("refuses what a web page can send: %j", async (headers) => {
+  ])("refuses a request that a web page could send: %j", async (headers) => {
     const { node, call } = opsServer();
     const answer = await call("/v1/drain", headers, "POST");
     expect(answer.json()).toMatchObject({ status: 403, code: "FORBIDDEN" });
@@ -173,7 +173,7 @@ describe("the ops listener", () => {
   });
 
   test.each(["localhost:17080", "[::1]:17080", "127.0.0.1", "10.1.2.3:17080"])(
-    "takes a call with Host %s",
+    "accepts a request with Host %s",
     async (host) => {
       expect((await opsServer().call("/v1/peers", { host })).statusCode).toBe(200);
     },

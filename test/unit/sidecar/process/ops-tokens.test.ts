@@ -74,7 +74,7 @@ test("the token of another sidecar is refused, although it has the same expiry",
   expect(await own.call(search, other.token)).toBe("UNAUTHENTICATED");
 });
 
-test("a token cannot be prolonged or made up", async () => {
+test("a token cannot be extended or forged", async () => {
   const { token, call } = await sidecar();
   const [expiry = "", signature = ""] = token.split(".");
   const forged = [
@@ -88,7 +88,7 @@ test("a token cannot be prolonged or made up", async () => {
   for (const shown of forged) expect(await call(search, shown), shown).toBe("UNAUTHENTICATED");
 });
 
-test("a token does not open pulls, settlements, sessions or further tokens", async () => {
+test("a token does not authorize pulls, settlements, sessions or further tokens", async () => {
   const { token, call } = await sidecar();
   for (const line of [
     "POST /v1/capabilities/resizer/pull",

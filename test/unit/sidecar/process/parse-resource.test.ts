@@ -13,29 +13,32 @@ import { toldResource, type ToldResource } from "../../../support/told-resource.
 
 const descriptorSet = "ab".repeat(32);
 
-describe("a resource that is told", () => {
+describe("a resource that is sent to a sidecar", () => {
   test.each([
     ["Demand", demandManifest, { maxProviders: 10, lease: { maxRuntimeMs: 600_000 } }],
     ["Capability", capabilityManifest, { concurrency: 1, maxDemands: 8 }],
     ["SessionTier", tierManifest, { table: { entryCount: 10_000 }, ttl: { idleMs: 1_800_000 } }],
-  ] as const)("%s: is read whole as operator and up write it", (kind, manifest, settings) => {
-    const checked = check<Demand | Capability | SessionTier>(schemas[kind], manifest());
-    if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
-    const told = sidecarResource(checked.value, { name: "thumbs", descriptorSet });
-    expect(parseResource(told)).toMatchObject({
-      kind,
-      resource: { name: "thumbs", settings },
-      ignored: [],
-    });
-  });
+  ] as const)(
+    "of kind %s is parsed completely, as the operator and `spillway up` write it",
+    (kind, manifest, settings) => {
+      const checked = check<Demand | Capability | SessionTier>(schemas[kind], manifest());
+      if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
+      const told = sidecarResource(checked.value, { name: "thumbs", descriptorSet });
+      expect(parseResource(told)).toMatchObject({
+        kind,
+        resource: { name: "thumbs", settings },
+        ignored: [],
+      });
+    },
+  );
 
-  test("has its contract by names and hash", () => {
+  test("has a contract with message names and the hash of the descriptor set", () => {
     const read = parseResource(toldResource({ name: "a", descriptorSet }));
     const contract = { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet };
     expect(read).toMatchObject({ resource: { contract } });
   });
 
-  test("by a newer operator is taken without what is not known here, which is named", () => {
+  test("from a newer operator is accepted, and its unknown fields are listed as ignored", () => {
     const spec = { colour: "red", queue: { maxItems: 5, shape: 1 } };
     expect(parseResource(toldResource({ name: "a", spec }))).toMatchObject({
       resource: { settings: { queue: { maxItems: 5 } } },

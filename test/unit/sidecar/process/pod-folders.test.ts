@@ -31,7 +31,7 @@ function modeOf(path: string): number {
 }
 
 describe("a volume for queues that outlive their pod", () => {
-  it("belongs to one sidecar", () => {
+  it("is locked by one sidecar", () => {
     const folder = temporaryFolder();
     lockQueueFolder(folder);
     expect(() => {
@@ -39,14 +39,14 @@ describe("a volume for queues that outlive their pod", () => {
     }).toThrow("in use by the sidecar of another pod");
   });
 
-  it("that cannot be written is refused, with what to do", () => {
+  it("is refused with a hint about fsGroup if it cannot be written", () => {
     expect(() => {
       lockQueueFolder(join(temporaryFolder(), "nothing"));
     }).toThrow("fsGroup");
   });
 
   it.each(["queues.lock", "queues.00000001"])(
-    "has a folder of the sidecar's own, so that a program's link %s leads nowhere",
+    "has a private folder, so that a program's symlink named %s is not followed",
     async (name) => {
       const [volume, state] = [temporaryFolder(), temporaryFolder()];
       writeFileSync(join(state, "key"), "secret");
@@ -68,7 +68,7 @@ describe("a volume for queues that outlive their pod", () => {
     },
   );
 
-  it("has what an earlier start left, though the kubelet opened it to the fsGroup", () => {
+  it("retains the files of an earlier start, even if the kubelet opened them to the fsGroup", () => {
     const volume = temporaryFolder();
     const left = join(volume, "spillway");
     mkdirSync(left);
@@ -78,20 +78,23 @@ describe("a volume for queues that outlive their pod", () => {
     expect(modeOf(left) & 0o777).toBe(0o700);
   });
 
-  skipUnless(isRoot(), "needs root: it makes a folder of another user")("of another user", () => {
-    it("with files that would end the sidecar is left alone", () => {
-      const volume = temporaryFolder();
-      const planted = join(volume, "spillway");
-      mkdirSync(planted);
-      writeFileSync(join(planted, "queues.00000001"), "");
-      chownSync(planted, 1_000, 1_000);
-      expect(readdirSync(lockQueueFolder(volume))).toEqual(["queues.lock"]);
-    });
-  });
+  skipUnless(isRoot(), "needs root: it makes a folder of another user")(
+    "with a folder that another user owns",
+    () => {
+      it("does not use the files in it, which could crash the sidecar", () => {
+        const volume = temporaryFolder();
+        const planted = join(volume, "spillway");
+        mkdirSync(planted);
+        writeFileSync(join(planted, "queues.00000001"), "");
+        chownSync(planted, 1_000, 1_000);
+        expect(readdirSync(lockQueueFolder(volume))).toEqual(["queues.lock"]);
+      });
+    },
+  );
 });
 
 describe("the token for the application's port", () => {
-  it("is 256 bits of chance in a file that the group may read", () => {
+  it("is 256 random bits in a group-readable file", () => {
     const file = join(temporaryFolder(), "token");
     const token = openAppToken(file);
     expect(token).toMatch(/^[0-9a-f]{64}$/);
@@ -104,13 +107,13 @@ describe("the token for the application's port", () => {
     expect(openAppToken(file)).toBe(openAppToken(file));
   });
 
-  it("is made anew in the place of something else", () => {
+  it("is regenerated if its file has other content", () => {
     const file = join(temporaryFolder(), "token");
     writeFileSync(file, "guess me");
     expect(openAppToken(file)).toMatch(/^[0-9a-f]{64}$/);
   });
 
-  it("is written into no other file of the sidecar that a program of the pod links to", () => {
+  it("is not written through a symlink that a program of the pod has planted", () => {
     const folder = temporaryFolder();
     const [file, key] = [join(folder, "token"), join(folder, "private-key")];
     writeFileSync(key, "secret", { mode: 0o600 });
@@ -124,14 +127,14 @@ describe("the token for the application's port", () => {
     ["a pipe", (file: string) => execFileSync("mkfifo", [file])],
     ["a folder", (file: string) => mkdirSync(join(file, "full"), { recursive: true })],
     ["a link to what has no end", (file: string) => symlinkSync("/dev/zero", file)],
-  ])("takes the place of %s, and waits for nobody", (_, plant) => {
+  ])("replaces %s at its path without blocking", (_, plant) => {
     const file = join(temporaryFolder(), "token");
     plant(file);
     expect(openAppToken(file)).toBe(readFileSync(file, "utf8"));
   });
 });
 
-it("a program that listens in the place of the socket loses it", async () => {
+it("the socket of a program that listens at the sidecar's socket path is removed", async () => {
   const file = join(temporaryFolder(), "app.sock");
   const program = createServer().listen(file);
   onTestFinished(() => void program.close());
@@ -140,7 +143,7 @@ it("a program that listens in the place of the socket loses it", async () => {
   expect(lstatSync(file, { throwIfNoEntry: false })).toBeUndefined();
 });
 
-it("a file in the place of the socket gets another name", () => {
+it("a regular file at the sidecar's socket path is moved out of the way", () => {
   const file = join(temporaryFolder(), "app.sock");
   clearSocketPath(file);
   writeFileSync(file, "");
@@ -148,15 +151,15 @@ it("a file in the place of the socket gets another name", () => {
   expect(lstatSync(file, { throwIfNoEntry: false })).toBeUndefined();
 });
 
-describe("the folder of shared memory", () => {
-  it("is the group's, and what is made in it too", () => {
+describe("the shared-memory folder", () => {
+  it("is group-writable and setgid, so new files belong to the group", () => {
     const folder = join(temporaryFolder(), "spillway");
     openSharedMemory(folder);
     openSharedMemory(folder);
     expect(modeOf(folder)).toBe(0o2770);
   });
 
-  it("is a new one where a program of the pod put a link to a private folder", () => {
+  it("is recreated if a program of the pod has planted a symlink to a private folder", () => {
     const [folder, secrets] = ["spillway", "secrets"].map((name) => join(temporaryFolder(), name));
     if (folder === undefined || secrets === undefined) throw new Error("no folders");
     mkdirSync(secrets, { mode: 0o700 });
@@ -166,7 +169,7 @@ describe("the folder of shared memory", () => {
   });
 
   skipUnless(isRoot(), "needs root: it makes a folder of another user")("as another user", () => {
-    it("is a new one where a program of the pod made its own", () => {
+    it("is recreated if a program of the pod has created it first", () => {
       const volume = temporaryFolder();
       const folder = join(volume, "spillway");
       mkdirSync(folder);

@@ -42,7 +42,7 @@ function take(
 const bounded = (maxProviders: number) => ({ spec: { maxProviders } });
 
 describe("resources of a sidecar", () => {
-  it("are in force, each for itself: a bad one does not touch the others", () => {
+  it("are applied independently, so an invalid one does not affect the others", () => {
     const taken = take(new Resources("/dev/shm/spillway"), [
       { uid: "a" },
       { uid: "b", ...bounded(5_000) },
@@ -53,7 +53,7 @@ describe("resources of a sidecar", () => {
     expect(taken.refusals).toEqual([`Demand b: ${taken.messages[1] ?? ""}`]);
   });
 
-  it("keep what they were when their new generation is refused", () => {
+  it("stay at their previous generation when a new one is refused", () => {
     const resources = new Resources("/dev/shm/spillway");
     take(resources, [{ uid: "a", ...bounded(3) }]);
     const taken = take(resources, [{ uid: "a", generation: 2, ...bounded(5_000) }]);
@@ -62,7 +62,7 @@ describe("resources of a sidecar", () => {
     expect([mended.bounds, mended.inForce]).toEqual([[4], [3]]);
   });
 
-  it("keep the descriptors that they were good with", () => {
+  it("retain their last valid descriptors when the new ones are missing", () => {
     const resources = new Resources("/dev/shm/spillway");
     take(resources, [{ uid: "a" }]);
     const missing = { uid: "a", generation: 2, descriptorSet: "0".repeat(64) };
@@ -79,7 +79,7 @@ describe("resources of a sidecar", () => {
     expect(taken.messages[0]).toMatch(/echo\.v1\.Nothing/);
   });
 
-  it("whose contracts would fill the memory together are refused from there on", () => {
+  it("are refused once their contracts together exceed the limit on declared names", () => {
     const sets = Array.from({ length: 9 }, (_, index) => {
       const set = fromBinary(FileDescriptorSetSchema, content);
       const messageType = Array.from({ length: 16_000 }, (_unused, number) =>
@@ -95,13 +95,13 @@ describe("resources of a sidecar", () => {
     expect(taken.messages[8]).toMatch(/declare 144\d\d\d names, but at most 131072/);
   });
 
-  it("that are gone are gone", () => {
+  it("are removed when an update no longer lists them", () => {
     const resources = new Resources("/dev/shm/spillway");
     take(resources, [{ uid: "a" }, { uid: "b" }]);
     expect(take(resources, [{ uid: "b" }]).names).toEqual(["b"]);
   });
 
-  it("of one name are one: the second is refused; a demand and a capability are not alike", () => {
+  it("are refused if an earlier one has the same kind and name", () => {
     const twice = take(new Resources("/dev/shm/spillway"), [
       { uid: "a", name: "x" },
       { uid: "b", name: "x" },
@@ -114,7 +114,7 @@ describe("resources of a sidecar", () => {
     expect(both.applied).toEqual([Applied.IN_FORCE, Applied.IN_FORCE]);
   });
 
-  it("that deliver items to a port of the sidecar itself are refused, by the port's name", () => {
+  it("are refused if they deliver items to a port of the sidecar, naming its purpose", () => {
     const resources = new Resources("", new Map([[17_080, "operations"]]));
     const deliveringTo = (uid: string, port: number) => {
       const spec = { deliver: { port, path: "/v1/drain" } };
@@ -127,14 +127,14 @@ describe("resources of a sidecar", () => {
     expect(messages[0]).toMatch(/^deliver\.port is 17080, .* for operations\./);
   });
 
-  it("with a replicated queue are refused by name where nobody grants terms", () => {
+  it("are refused if they need a replicated queue and no authority grants terms", () => {
     const told = [{ uid: "a", spec: { queue: { durability: "Replicated" } } }, { uid: "b" }];
     const { names, messages } = take(new Resources("", new Map(), { hasAuthority: false }), told);
     expect(names).toEqual(["b"]);
     expect(messages[0]).toMatch(/^queue\.durability is Replicated/);
   });
 
-  it("that ask the sidecar itself for sessions are refused, by the port's number", () => {
+  it("are refused if their gateway URL points to a port of the sidecar", () => {
     const resources = new Resources("/dev/shm/spillway", new Map([[17_080, "operations"]]));
     const asking = (uid: string, host: string) => {
       const spec = { relief: { gateway: { url: `http://${host}:17080/v1/drain` } } };
@@ -150,14 +150,14 @@ describe("resources of a sidecar", () => {
     expect(messages[0]).toMatch(/relief\.gateway\.url is 17080, .* for operations\./);
   });
 
-  it("with descriptors that are not what their hash says are refused", () => {
+  it("are refused if their descriptors do not match the hash", () => {
     const forged = { ...echoSet, content: new Uint8Array([1, 2, 3]) };
     const taken = take(new Resources("/dev/shm/spillway"), [{ uid: "a" }], [forged]);
     expect(taken.applied).toEqual([Applied.REFUSED]);
     expect(taken.messages[0]).toMatch(/SHA-256/);
   });
 
-  it("by a newer operator are in force without what is not known here, and say so", () => {
+  it("from a newer operator are applied without unknown fields, which are reported", () => {
     const later = { uid: "a", spec: { maxProviders: 3, colour: "red" } };
     const taken = take(new Resources("/dev/shm/spillway"), [later]);
     expect([taken.bounds, taken.applied]).toEqual([[3], [Applied.IN_FORCE]]);
@@ -165,7 +165,7 @@ describe("resources of a sidecar", () => {
     expect(taken.refusals).toEqual([]);
   });
 
-  it("of a later kind are refused, and touch nothing else", () => {
+  it("of an unknown kind are refused without affecting the others", () => {
     const taken = take(new Resources("/dev/shm/spillway"), [
       { uid: "a", kind: "Later" },
       { uid: "b" },
@@ -173,14 +173,14 @@ describe("resources of a sidecar", () => {
     expect([taken.names, taken.applied]).toEqual([["b"], [Applied.REFUSED, Applied.IN_FORCE]]);
   });
 
-  it("that say the same in another generation are as they were, and acknowledged as that", () => {
+  it("with an unchanged spec are acknowledged with their new generation", () => {
     const resources = new Resources("/dev/shm/spillway");
     take(resources, [{ uid: "a" }]);
     const again = take(resources, [{ uid: "a", generation: 2 }]);
     expect([again.applied, again.inForce]).toEqual([[Applied.IN_FORCE], [2]]);
   });
 
-  it("of a file are known by kind and name; the first of a name counts, each time", () => {
+  it("from a file are identified by kind and name, and the first duplicate always wins", () => {
     const resources = new Resources("/dev/shm/spillway");
     const echo = (maxProviders: number) => ({ name: "echo", ...bounded(maxProviders) });
     const other = { name: "echo", kind: "Capability" };
@@ -211,7 +211,7 @@ function takeTier(resources: Resources, { generation = 1, entryCount = 100 } = {
 }
 
 describe("a SessionTier", () => {
-  it("is taken over like the others, and needs no descriptors", () => {
+  it("is applied like other resources, and needs no descriptors", () => {
     expect(takeTier(new Resources("/dev/shm/spillway"))).toEqual({
       entryCounts: [100],
       told: [[Applied.IN_FORCE, ""]],
@@ -219,7 +219,7 @@ describe("a SessionTier", () => {
     });
   });
 
-  it("stays as it is when its next generation is one that no table can have", () => {
+  it("stays unchanged when its next generation has an invalid table size", () => {
     const resources = new Resources("/dev/shm/spillway");
     takeTier(resources);
     const taken = takeTier(resources, { generation: 2, entryCount: 0 });
@@ -227,7 +227,7 @@ describe("a SessionTier", () => {
     expect(taken.told).toEqual([[Applied.REFUSED, expect.stringContaining("table.entryCount")]]);
   });
 
-  it.each(["", "shm/spillway"])("is refused where the shared memory is %j", (folder) => {
+  it.each(["", "shm/spillway"])("is refused if the shared-memory folder is %j", (folder) => {
     const { told } = takeTier(new Resources(folder));
     expect(told).toEqual([[Applied.REFUSED, expect.stringContaining("shared memory")]]);
   });
@@ -246,7 +246,7 @@ describe("tiers with `redis` in a pod", () => {
     expect(take(resources, [tier("new")]).names).toEqual(["new"]);
   });
 
-  it("cannot take a port of the sidecar", () => {
+  it("cannot use a port of the sidecar", () => {
     const { names, messages } = take(inPod(), [tier("a", { port: 7_443 })]);
     expect([names, messages[0]]).toEqual([[], expect.stringContaining("for other sidecars")]);
   });

@@ -16,7 +16,7 @@ import { temporaryFolder } from "../../../support/temporary-folder.ts";
 const members = [{ nodeId: "a", zone: "east" }, { nodeId: "b" }, { nodeId: "c" }];
 const epoch = { ringId: "ring", number: 3, members };
 
-test("a restarted node has every promise that it had saved, and refuses a damaged file", () => {
+test("the acceptor's saved promises survive a restart, and a damaged file is refused", () => {
   const file = join(temporaryFolder(), "rings/logins.json");
   expect(readAcceptorFile(file)).toBeUndefined();
   const value = { ...epoch, number: 4, next: [...members, { nodeId: "d" }] };
@@ -28,7 +28,7 @@ test("a restarted node has every promise that it had saved, and refuses a damage
   expect(() => readAcceptorFile(file)).toThrow(file);
 });
 
-test("an epoch that no ring can have is refused", () => {
+test("an invalid epoch is refused", () => {
   const decode = (it: RingEpoch) => {
     const acceptor = acceptorMessageOf({ epoch: it, isVoter: true });
     return decodeRingState(toBinary(RingStateSchema, create(RingStateSchema, { acceptor })));
@@ -39,6 +39,6 @@ test("an epoch that no ring can have is refused", () => {
   for (const change of changes) expect(decode({ ...epoch, ...change })).toBeUndefined();
 });
 
-test("no bytes make the decoder throw", () => {
+test("the decoder never throws on random bytes", () => {
   fc.assert(fc.property(fc.uint8Array(), (bytes) => void decodeRingState(bytes)));
 });

@@ -28,8 +28,8 @@ async function ends(work: CapabilityFunction<StringValue, StringValue>, request 
   return { ...opened, settlement: opened.link.settled[0] };
 }
 
-describe("an attempt ends as", () => {
-  test("a failed attempt that may be tried again, when anything is thrown", async () => {
+describe("an attempt", () => {
+  test("fails as retryable when the function throws an ordinary error", async () => {
     const { settlement, host } = await ends(() => {
       throw new TypeError("x is undefined");
     });
@@ -38,7 +38,7 @@ describe("an attempt ends as", () => {
     expect(host.warnings).toMatchObject([{ code: "ATTEMPT_FAILED" }]);
   });
 
-  test("a reject, when a RejectError is thrown", async () => {
+  test("is rejected when the function throws a RejectError", async () => {
     const { settlement, host } = await ends(() => {
       throw new RejectError("NOT_AN_IMAGE", "It is text.", { details: { head: "hello" } });
     });
@@ -50,7 +50,7 @@ describe("an attempt ends as", () => {
     expect(host.warnings).toEqual([]);
   });
 
-  test("a failed attempt with its delay, when a RetryableError is thrown", async () => {
+  test("fails with the given delay when the function throws a RetryableError", async () => {
     const { settlement } = await ends(() => {
       throw new RetryableError("BUSY", "Later.", { delayMs: 500 });
     });
@@ -60,7 +60,7 @@ describe("an attempt ends as", () => {
     });
   });
 
-  test("a failed attempt, when the result does not fit its message", async () => {
+  test("fails when the result does not match the response type", async () => {
     const host = new FakeHost();
     const work = () => ({ value: -1 });
     await using capability = new Capability({ request: Text, response: Count }, work, host);
@@ -72,7 +72,7 @@ describe("an attempt ends as", () => {
     expect(capability.name).toBe("string-value");
   });
 
-  test("a failed attempt, told once, when this program cannot read the item", async () => {
+  test("fails when the item cannot be decoded, with only one warning", async () => {
     const { settlement, link, host } = await ends(
       () => {
         throw new Error("called");
@@ -86,14 +86,14 @@ describe("an attempt ends as", () => {
     expect(host.warnings).toMatchObject([{ code: "CONTRACT_MISMATCH" }]);
   });
 
-  test("a reject, when the result fits no message", async () => {
+  test("is rejected when the result is too large", async () => {
     const { settlement } = await ends(() => ({ value: "x".repeat(16 * 2 ** 20) }));
     expect(settlement).toMatchObject({ case: "reject", value: { code: "PAYLOAD_TOO_LARGE" } });
   });
 });
 
-describe("slots", () => {
-  test("ask for as many items as are free, never more", async () => {
+describe("the slots of a Capability", () => {
+  test("grant credit for exactly as many items as there are free slots", async () => {
     const done = Promise.withResolvers<StringValue>();
     const { link } = open(() => done.promise, 3);
     await link.deliver(bytes("a"));
@@ -103,7 +103,7 @@ describe("slots", () => {
     await eventually(() => expect(link.credit).toBe(3));
   });
 
-  test("stay filled by functions whose stream has ended, until they return", async () => {
+  test("stay occupied after a disconnect until their functions return", async () => {
     const done = Promise.withResolvers<StringValue>();
     const { link } = open(() => done.promise, 3);
     await link.deliver(bytes("a"));
@@ -116,7 +116,7 @@ describe("slots", () => {
 });
 
 describe("a cancellation", () => {
-  test("aborts the signal, and the error that follows is no failure", async () => {
+  test("aborts the signal, and the resulting error releases the item instead of failing it", async () => {
     const { link, host } = open(async (_item, { signal }) => {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
       throw signal.reason;
@@ -128,7 +128,7 @@ describe("a cancellation", () => {
     expect(host.warnings).toEqual([]);
   });
 
-  test("leaves the slot filled until the function returns, and a result is still sent", async () => {
+  test("leaves the slot occupied until the function returns, and its result is still sent", async () => {
     const done = Promise.withResolvers<void>();
     const { link } = open(async (_item, context) => {
       await done.promise;
@@ -153,8 +153,8 @@ test("a settlement that the sidecar refuses is reported with its ticket", async 
   ]);
 });
 
-describe("close", () => {
-  test("takes nothing more and lets what runs finish", async () => {
+describe("Capability.close", () => {
+  test("accepts no more items and lets running ones finish", async () => {
     const done = Promise.withResolvers<StringValue>();
     const { capability, link, host } = open(() => done.promise);
     await link.deliver(bytes("a"));
@@ -165,7 +165,7 @@ describe("close", () => {
     expect([link.closed, link.credit, host.holdCount]).toEqual([true, 0, 0]);
   });
 
-  test("gives back after the grace what still runs or arrives, aborting its signal", async () => {
+  test("releases running and late items after the grace period, and aborts their signals", async () => {
     const signals: AbortSignal[] = [];
     const { capability, link } = open((_item, { signal }) => {
       signals.push(signal);

@@ -6,17 +6,17 @@ const certificate = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE----
 const privateKey = "-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----\n";
 
 describe("CML.Config", () => {
-  test("must be set before it is used, and says how", () => {
+  test("throws with instructions if it is used before it is set", () => {
     expect(() => new Config().use()).toThrow(/useSidecar.*setCredentials.*setNoCAMode/);
   });
 
-  test("takes the development mode", () => {
+  test("accepts development mode", () => {
     const config = new Config();
     config.setNoCAMode();
     expect(config.use()).toEqual({ mode: "embedded", multicast: {} });
   });
 
-  test("prefers the sidecar: what else is set is the sidecar's own", () => {
+  test("prefers the sidecar, and ignores other settings when one is set", () => {
     const config = new Config();
     config.setNoCAMode();
     config.setMulticast("239.1.2.3");
@@ -31,7 +31,7 @@ describe("CML.Config", () => {
     expect(config.use()).not.toHaveProperty("credentials");
   });
 
-  test.each(["224.0.0.1", "239.255.77.77"])("takes the group %s", (group) => {
+  test.each(["224.0.0.1", "239.255.77.77"])("accepts the group %s", (group) => {
     const config = new Config();
     config.setNoCAMode();
     config.setMulticast(group, { port: 7_078, interfaces: ["lo"] });
@@ -47,7 +47,7 @@ describe("CML.Config", () => {
     expect(() => new Config().setMulticast("239.1.2.3", { port })).toThrow(/port/);
   });
 
-  test("refuses parts that are no PEM", () => {
+  test("refuses credentials that are not PEM", () => {
     const config = new Config();
     expect(() => config.setCredentials({ certificate: "x", privateKey })).toThrow(/certificate/);
     const swapped = { certificate, privateKey: certificate };
@@ -55,12 +55,12 @@ describe("CML.Config", () => {
     expect(() => config.setCredentials({ certificate, privateKey, ca: "x" })).toThrow(/ca/);
   });
 
-  test("refuses socket paths that no kernel takes", () => {
+  test("refuses a socket path that is empty or longer than 107 bytes", () => {
     expect(() => new Config().useSidecar("")).toThrow(/1 to 107\./);
     expect(() => new Config().useSidecar("/".padEnd(108, "x"))).toThrow(/108/);
   });
 
-  test("is closed while something uses it", () => {
+  test("cannot be changed while it is in use", () => {
     const config = new Config();
     config.useSidecar("/a");
     config.use();
@@ -70,7 +70,7 @@ describe("CML.Config", () => {
     expect(config.use()).toMatchObject({ socketPath: "/b" });
   });
 
-  test("hands warnings to the listener, and to Node when that throws", () => {
+  test("passes warnings to the listener, and to process.emitWarning if the listener throws", () => {
     const nodes = vi.spyOn(process, "emitWarning").mockReturnValue();
     onTestFinished(() => nodes.mockRestore());
     const config = new Config();
@@ -89,7 +89,7 @@ describe("CML.Config", () => {
 });
 
 describe("a program", () => {
-  test("lets its configuration go with the last hold", async () => {
+  test("unlocks its configuration when the last reference is released", async () => {
     const program = new Program();
     program.config.useSidecar("/nowhere");
     const holds = [program.acquire(), program.acquire()];

@@ -8,11 +8,11 @@ test.each([
   ["acme.ThumbnailV2Request", "thumbnail-v2-request"],
   ["acme.snake_case_", "snake-case"],
   [`a.${"X".repeat(80)}`, "x".repeat(63)],
-])("%s is named %s", (typeName, name) => {
+])("the default name for the type %s is %s", (typeName, name) => {
   expect(defaultName(typeName)).toBe(name);
   expect(checkName(name)).toBe(name);
 });
 
-test.each(["", "-a", "a-", "A", "a.b", "ä", "x".repeat(64)])("refuses the name %j", (name) => {
+test.each(["", "-a", "a-", "A", "a.b", "ä", "x".repeat(64)])("the name %j is refused", (name) => {
   expect(() => checkName(name)).toThrow(/at most 63/);
 });

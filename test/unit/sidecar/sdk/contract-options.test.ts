@@ -24,7 +24,7 @@ test.each([
   ["a Capability with only a function", Capability, [async () => 1], /request:.*json:/],
   ["a Capability without arguments", Capability, [], /request:.*json:/],
   ["a Capability without a function", Capability, [{ json: "mail" }], /function/],
-])("%s is refused with what to add", (_case, type, args, advice) => {
+])("%s is refused with a hint about what to add", (_case, type, args, advice) => {
   const construct = (): unknown => Reflect.construct(type, args);
   expect(construct).toThrow(SdkError);
   expect(construct).toThrow(expect.objectContaining({ code: "INVALID_OPTION" }));

@@ -6,7 +6,7 @@ import { SdkError } from "../../../../sidecar/sdk/sdk-error.ts";
 const contract = { request: Text, response: Text };
 
 describe("resolveDemandSettings", () => {
-  test("raises the most providers to those that are desired", () => {
+  test("raises the default maxProviders to desiredProviders", () => {
     const settings = resolveDemandSettings({ ...contract, desiredProviders: 20 });
     expect(settings.maxProviders).toBe(20);
   });

@@ -60,7 +60,7 @@ afterEach(async () => {
 });
 
 describe("the ticket", () => {
-  test("is there at once and is not thenable", async () => {
+  test("is returned synchronously and is not thenable", async () => {
     const { demand } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     expect("then" in ticket).toBe(false);
@@ -89,7 +89,7 @@ describe("the ticket", () => {
     expect(told).toMatchObject([{ item: "a", ticket: undefined, outcome: { kind: "system" } }]);
   });
 
-  test("of an item that its message cannot hold is refused as INVALID_PAYLOAD", async () => {
+  test("of an item that cannot be encoded is refused as INVALID_PAYLOAD", async () => {
     const host = new FakeHost();
     const demand = new Demand({ request: Count, response: Text }, host);
     demand.announce();
@@ -98,7 +98,7 @@ describe("the ticket", () => {
     expect(host.demandLinks[0]?.adds).toHaveLength(0);
   });
 
-  test("that is cancelled before it was handed over is CANCELLED", async () => {
+  test("that is cancelled before its item was sent has the outcome CANCELLED", async () => {
     const { demand, host } = openDemand();
     const ticket = demand.addWorkItem({ value: "a" });
     ticket.cancel();
@@ -107,7 +107,7 @@ describe("the ticket", () => {
     expect(host.demandLinks[0]?.adds).toHaveLength(0);
   });
 
-  test("that is cancelled later asks the queue, whose outcome decides", async () => {
+  test("that is cancelled later sends the cancellation to the queue, which decides the outcome", async () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     const id = await ticket.id;
@@ -118,8 +118,8 @@ describe("the ticket", () => {
   });
 });
 
-describe("items", () => {
-  test("wait for announce, then go out encoded, with their options", async () => {
+describe("the items of a Demand", () => {
+  test("wait for announce(), and are then sent encoded, with their options", async () => {
     const { demand, host } = openDemand();
     const options: WorkItemOptions = { priority: 9, idempotencyKey: "k" };
     const ticket = demand.addWorkItem({ value: "a" }, options);
@@ -136,7 +136,7 @@ describe("items", () => {
     { deadlineMs: Infinity },
     { orderingKey: "\ud800" },
   ])(
-    "with options that no message can carry are refused, and others go on (%o)",
+    "with options that cannot be encoded are refused without affecting others (%o)",
     async (options) => {
       const { demand } = announced();
       const refused = demand.addWorkItem({ value: "a" }, options);
@@ -148,7 +148,7 @@ describe("items", () => {
   test.each([
     { windowCommands: 2, windowBytes: 1_000 },
     { windowCommands: 1_000, windowBytes: 7 },
-  ])("go out in order, as the window allows (%o)", async (window) => {
+  ])("are sent in order, as the window allows (%o)", async (window) => {
     const { demand, link } = announced();
     Object.assign(link, { window, autoAnswer: false });
     for (const value of ["a", "b", "c", "larger than the window"]) demand.addWorkItem({ value });
@@ -164,7 +164,7 @@ describe("items", () => {
     expect(await sent()).toEqual([1, 2, 3, 4]);
   });
 
-  test("are watched or repeated on the next stream, and only accepted ones are confirmed", async () => {
+  test("are watched or resent after a reconnect, and only accepted ones are confirmed", async () => {
     const { demand, link } = announced();
     link.autoAnswer = false;
     const tickets = ["a", "b", "c"].map((value) => demand.addWorkItem({ value }));
@@ -183,7 +183,7 @@ describe("items", () => {
     ]);
   });
 
-  test("beyond the local bound are refused, not kept", async () => {
+  test("beyond the local limit are refused as QUEUE_FULL", async () => {
     const host = new FakeHost();
     const queue = { maxItems: 2 };
     const demand = new Demand({ request: Text, response: Text, queue }, host);
@@ -194,8 +194,8 @@ describe("items", () => {
   });
 });
 
-describe("the handler", () => {
-  test("sees each outcome once, though it is told twice", async () => {
+describe("the outcome handler", () => {
+  test("is called once for an outcome that is delivered twice", async () => {
     const { demand, link, told } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     const id = await ticket.id;
@@ -205,7 +205,7 @@ describe("the handler", () => {
     expect(told).toMatchObject([{ item: "a", ticket: id }]);
   });
 
-  test("sees one item once, though two calls with one idempotency key share it", async () => {
+  test("is called once for two adds with the same idempotency key", async () => {
     const { demand, link, told } = announced();
     link.autoAnswer = false;
     const tickets = [1, 2].map(() => demand.addWorkItem({ value: "a" }, { idempotencyKey: "k" }));
@@ -217,7 +217,7 @@ describe("the handler", () => {
     expect(told).toHaveLength(1);
   });
 
-  test("that throws becomes a warning; the ticket has its outcome", async () => {
+  test("causes a warning if it throws, and the ticket still gets its outcome", async () => {
     const { demand, host, link } = announced();
     demand.handler(() => {
       throw new Error("broken handler");
@@ -241,7 +241,7 @@ describe("the handler", () => {
     });
   });
 
-  test("gets INVALID_RESULT for bytes that are no response message", async () => {
+  test("gets INVALID_RESULT for a result that cannot be decoded", async () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     link.tell(await ticket.id, { case: "result", value: new Uint8Array([0xff]) });
@@ -249,8 +249,8 @@ describe("the handler", () => {
   });
 });
 
-describe("close", () => {
-  test("waits for open outcomes and their handlers, then lets the backend go", async () => {
+describe("Demand.close", () => {
+  test("waits for pending outcomes and their handlers, then releases the backend", async () => {
     const { demand, host, link } = announced();
     const handled = Promise.withResolvers<void>();
     demand.handler(() => handled.promise);
@@ -268,7 +268,7 @@ describe("close", () => {
     expect([link.closed, host.holdCount]).toEqual([true, 0]);
   });
 
-  test("ends as DEMAND_CLOSED what is open after the grace, also adds", async () => {
+  test("fails pending items and adds as DEMAND_CLOSED after the grace period", async () => {
     const { demand, link, told } = announced();
     const open = demand.addWorkItem({ value: "open" });
     await open.id;
@@ -282,7 +282,7 @@ describe("close", () => {
     expect(told.map(({ item }) => item).sort()).toEqual(["adding", "open"]);
   });
 
-  test("is not waited for without a word when announce() was forgotten", async () => {
+  test("a forgotten announce() causes a NOT_ANNOUNCED warning when items wait", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const { host, demand } = openDemand();
@@ -297,7 +297,7 @@ describe("close", () => {
     expect(other.host.warnings).toEqual([]);
   });
 
-  test("before announce ends waiting items and rejects `announced`", async () => {
+  test("before announce() fails waiting items and rejects `announced`", async () => {
     const { demand } = openDemand();
     const ticket = demand.addWorkItem({ value: "a" });
     await demand.close();
@@ -305,7 +305,7 @@ describe("close", () => {
     await expect(demand.announced).rejects.toMatchObject({ code: "CLOSED" });
   });
 
-  test("is what `await using` does", async () => {
+  test("is called by `await using`", async () => {
     const host = new FakeHost();
     {
       await using demand = new Demand({ request: Text, response: Text }, host);
@@ -314,7 +314,7 @@ describe("close", () => {
     expect(host.demandLinks[0]?.closed).toBe(true);
   });
 
-  test("refuses a grace outside its bounds", () => {
+  test("refuses a grace period that is out of range", () => {
     const { demand } = openDemand();
     expect(() => demand.close({ graceMs: -1 })).toThrow(/graceMs is -1/);
   });

@@ -5,14 +5,14 @@ import {
   RetryableError,
 } from "../../../../sidecar/sdk/work-error.ts";
 
-describe("failureOf", () => {
+describe("toApplicationError", () => {
   test.each([
     [new TypeError("t"), { code: "TypeError", message: "t", retryable: true }],
     [new RejectError("BAD", "b"), { code: "BAD", message: "b", retryable: false }],
     [new RetryableError("BUSY", "b"), { code: "BUSY", message: "b", retryable: true }],
     ["text", { code: "Error", message: "text", retryable: true }],
     [undefined, { code: "Error", message: "undefined", retryable: true }],
-  ])("of %s", (thrown, expected) => {
+  ])("converts a thrown %s", (thrown, expected) => {
     expect(toApplicationError(thrown)).toEqual({ ...expected, details: "" });
   });
 
@@ -21,7 +21,7 @@ describe("failureOf", () => {
     expect(toApplicationError(error).code).toBe("ECONNREFUSED");
   });
 
-  test("cuts no character in half, and carries no half ones", () => {
+  test("truncates without splitting a surrogate pair, and replaces lone surrogates", () => {
     const failure = toApplicationError(new Error(`${"m".repeat(4_095)}😀`));
     expect([failure.message.length, failure.message.isWellFormed()]).toEqual([4_096, true]);
     expect(toApplicationError(new RejectError("\ud800", "\udc00"))).toMatchObject({
@@ -40,7 +40,7 @@ describe("failureOf", () => {
     [cycle, "they are not valid JSON"],
     [1n, "they are not valid JSON"],
     [() => 1, "they are not valid JSON"],
-  ])("leaves out details that cannot be carried, and says so (%#)", (details, why) => {
+  ])("omits details that cannot be sent, and notes that in the message (%#)", (details, why) => {
     const note = ` (The details were left out: ${why}.)`;
     const failure = toApplicationError(new RejectError("C", "m", { details }));
     expect(failure).toMatchObject({ details: "", message: `m${note}` });
@@ -53,11 +53,14 @@ describe("failureOf", () => {
     [Object.assign(new Error("m"), { message: 7 }), "7"],
     [Object.assign(new Error("m"), { message: Object.create(null) }), "(no text)"],
     [Object.assign(new Error("m"), { name: undefined }), "m"],
-  ])("of what programs without types throw is text all the same (%#)", (thrown, message) => {
-    const failure = toApplicationError(thrown);
-    expect([typeof failure.code, failure.message]).toEqual([
-      "string",
-      expect.stringContaining(message),
-    ]);
-  });
+  ])(
+    "returns a string code and message for whatever untyped code throws (%#)",
+    (thrown, message) => {
+      const failure = toApplicationError(thrown);
+      expect([typeof failure.code, failure.message]).toEqual([
+        "string",
+        expect.stringContaining(message),
+      ]);
+    },
+  );
 });

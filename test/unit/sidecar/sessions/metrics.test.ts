@@ -6,7 +6,7 @@ import { createMetrics } from "../../../../runtime/index.ts";
 import { SharedSessionsRig } from "../../../support/shared-sessions-rig.ts";
 import { tierRig } from "../../../support/tier-rig.ts";
 
-test("a lock that is taken over is a repair, and no session that left", async () => {
+test("taking over a lock counts as a repair, not as a departure", async () => {
   const { tiers, folder, read } = await tierRig();
   const { controlsAt, sets } = layoutOf(geometryOf({ entryCount: 100, entrySizeBytes: 256 }));
   const file = openSync(`${folder}/web.1`, "r+");
@@ -22,7 +22,7 @@ test("a lock that is taken over is a repair, and no session that left", async ()
   expect(lines.filter((line) => /departures_total\{.*[1-9]$/.test(line))).toEqual([]);
 });
 
-test("metrics of a tier go on counting over a table that is made anew, and go with it", async () => {
+test("a tier's counters continue when its table is recreated, and are removed with the tier", async () => {
   const { tiers, configure, write, read } = await tierRig();
   const metrics = createMetrics();
   collectTierMetrics(tiers, metrics);
@@ -56,7 +56,7 @@ test("metrics of a tier go on counting over a table that is made anew, and go wi
   expect((await values()).filter((line) => line.includes("usable"))).toEqual([]);
 });
 
-test("a read of a shared session counts once, by what came of it; copies are no evictions", async () => {
+test("a shared read counts once, as a hit or a miss, and dropped cache entries are not evictions", async () => {
   const rig = await SharedSessionsRig.start();
   // More than the table has room for.
   for (let id = 0; id < 300; id += 1) await rig.write("web-0", String(id), "a");
@@ -70,7 +70,7 @@ test("a read of a shared session counts once, by what came of it; copies are no 
   expect(await metrics.expose()).toContain('spillway_tier_writes_total{tier="web"} 300');
 });
 
-test("metrics of shared sessions tell who keeps them, and where nobody answers who does", async () => {
+test("metrics show what a relief pod stores, and when a front cannot reach it", async () => {
   const rig = await SharedSessionsRig.start();
   // More than the table has room for: no session is lost that way.
   for (let id = 0; id < 300; id += 1) await rig.write("web-0", String(id), "a");
@@ -93,7 +93,7 @@ test("metrics of shared sessions tell who keeps them, and where nobody answers w
   expect(await web.expose()).toContain('spillway_tier_away{tier="web"} 1');
 });
 
-test("a relief pod counts its partitions, its invalidations, and those that it waited out", async () => {
+test("a relief pod counts its partitions, invalidations and waits for a lease to expire", async () => {
   const rig = await SharedSessionsRig.start();
   const metrics = createMetrics();
   collectTierMetrics(rig.tiersOf("relief-0"), metrics);

@@ -9,7 +9,7 @@ const kinds = [
 ] as const;
 
 describe.each(kinds)("a session of a tier that %s", (_name, isShared) => {
-  test("is written over the version that was named, or not at all", async () => {
+  test("is written conditionally only if the expected version matches", async () => {
     const { write, read } = await tierRig([{ isShared }]);
     const { version } = valueOf(await write("ann", "a", { expected: "none" }));
     const conflict = { refusal: { code: "VERSION_CONFLICT" } };
@@ -21,14 +21,14 @@ describe.each(kinds)("a session of a tier that %s", (_name, isShared) => {
     expect(await read("ann")).toBe("e");
   });
 
-  test("that is too large is refused with both sizes", async () => {
+  test("is refused with both sizes if it is too large", async () => {
     const { write } = await tierRig([{ isShared }]);
     expect(await write("ann", "x".repeat(300))).toMatchObject({
       refusal: { code: "SESSION_TOO_LARGE", detail: expect.stringMatching(/303 bytes.*224/) },
     });
   });
 
-  test("is unknown once it is deleted, to a touch too", async () => {
+  test("is unknown to reads and touches once it is deleted", async () => {
     const { sessions, write, read } = await tierRig([{ isShared }]);
     await write("ann", "a");
     for (let n = 0; n < 2; n++) expect((await sessions().delete("ann")).ok).toBe(true);
@@ -38,7 +38,7 @@ describe.each(kinds)("a session of a tier that %s", (_name, isShared) => {
     });
   });
 
-  test("whose id is revoked is told as that by every call", async () => {
+  test("is reported as revoked by every call once its id is revoked", async () => {
     const { sessions, write, read } = await tierRig([{ isShared }]);
     await write("ann", "a");
     const beforeMs = Date.now();
@@ -63,8 +63,8 @@ describe.each(kinds)("a session of a tier that %s", (_name, isShared) => {
   });
 });
 
-describe("a session that a pod has for itself", () => {
-  test("is the same for the API and for who maps the table, version and all", async () => {
+describe("a session of a tier that is not shared", () => {
+  test("has the same value and version through the API and in the mapped table", async () => {
     const { folder, write, read } = await tierRig();
     const { version, created } = valueOf(await write("ann", "signed in"));
     expect(created).toBe(true);
@@ -84,7 +84,7 @@ describe("a session that a pod has for itself", () => {
     expect(valueOf(await write("ann", "again")).created).toBe(false);
   });
 
-  test("lives as long as its tier says, or less", async () => {
+  test("expires by its tier's idle and absolute timeouts, or earlier", async () => {
     const { sessions, write } = await tierRig([{ idle: 600, absolute: 3_600 }]);
     const ttlOf = async (id: string) => valueOf(await sessions().read(id)).ttlMs / 1_000;
     await write("ann", "a");

@@ -23,7 +23,7 @@ import { tierRig } from "../../../support/tier-rig.ts";
 const huge = { entryCount: 67_108_864, entrySizeBytes: 1_048_576 };
 
 describe("the table of a tier", () => {
-  test("stays with its sessions when only their times change", async () => {
+  test("is not recreated when only the session lifetimes change", async () => {
     const { configure, write, read, folder } = await tierRig();
     await write("ann", "a");
     await configure({ idle: 60 });
@@ -44,7 +44,7 @@ describe("the table of a tier", () => {
     },
   );
 
-  test("is found again by the next start", async () => {
+  test("is reused after a restart", async () => {
     const first = await tierRig();
     await first.write("ann", "a");
     await first.tiers.close();
@@ -52,7 +52,7 @@ describe("the table of a tier", () => {
     expect(await second.read("ann")).toBe("a");
   });
 
-  test("tells for 5 minutes how many sessions a full one evicted, and not those of before", async () => {
+  test("reports evictions as recent for 5 minutes, except those from before the start", async () => {
     const { tiers, time, write, folder } = await tierRig();
     for (let id = 0; id < 200; id++) await write(String(id), "a");
     const [{ evictions = 0, recentEvictions } = {}] = tiers.tiers();
@@ -64,7 +64,7 @@ describe("the table of a tier", () => {
     expect(tiers.tiers()).toMatchObject([{ evictions, recentEvictions: 0 }]);
   });
 
-  test("tells all evictions of a new one as recent", async () => {
+  test("reports all evictions as recent after it is recreated", async () => {
     const { tiers, time, configure, write } = await tierRig();
     for (let id = 0; id < 400; id++) await write(String(id), "a");
     await time.elapse(300_000);
@@ -76,7 +76,7 @@ describe("the table of a tier", () => {
     expect(recentEvictions).toBe(evictions);
   });
 
-  test("stays in use where the next one never fits", async () => {
+  test("stays in use if its replacement is too large for the volume", async () => {
     const { tiers, configure, write, read, health } = await tierRig();
     await write("ann", "a");
     await configure(huge);
@@ -109,7 +109,7 @@ describe("the table of a tier", () => {
     expect(logged).toMatchObject([{ tier: "web", code: "VOLUME_TOO_SMALL" }]);
   });
 
-  test("that can't be made is tried again, and told once", async () => {
+  test("is retried if its creation fails, and the failure is logged once", async () => {
     const folder = `${dirname(shmTable())}/file`;
     writeFileSync(folder, "");
     const { tiers, time, read, logged } = await tierRig([{}], folder);
@@ -122,7 +122,7 @@ describe("the table of a tier", () => {
     expect(logged).toEqual([expect.objectContaining({ code: "REFUSED" }), { tier: "web" }]);
   });
 
-  test("that is being created is waited for by calls, and told of when it is there", async () => {
+  test("makes calls wait while it is being created, and reports its state afterwards", async () => {
     const { tiers, configure, write } = await tierRig([]);
     const configured = configure({});
     expect(tiers.states()).toEqual([]);
@@ -132,13 +132,13 @@ describe("the table of a tier", () => {
     expect(tiers.states()).toMatchObject([{ name: "web" }]);
   });
 
-  test("is the one that was asked for last, whatever was being created", async () => {
+  test("follows the last of several concurrent configurations", async () => {
     const { tiers, configure } = await tierRig([]);
     await Promise.all([200, 300, 400].map((entryCount) => configure({ entryCount })));
     expect(tiers.states()).toMatchObject([{ capacity: 409 }]);
   });
 
-  test("of which a living process holds a part is busy, which is no miss", async () => {
+  test("returns TABLE_BUSY, not a miss, while a live process holds the lock", async () => {
     const { folder, read } = await tierRig();
     const other = await SharedTable.open({ file: `${folder}/web` });
     const { controlsAt, sets } = layoutOf(geometryOf({ entryCount: 100, entrySizeBytes: 256 }));
@@ -160,7 +160,7 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("in a volume of 8 MiB", (
   const rigOnVolume = () => tierRig([{ entryCount: 3_900, entrySizeBytes: 1_024 }], smallVolume(8));
 
   test.each(["it has made one itself", "another process made it"])(
-    "a table that fits in the place of the one before needs a restart, until %s",
+    "a table that only fits without the old one reports RESTART_NEEDED until %s",
     async (how) => {
       const { tiers, time, health, configure, write, read, folder } = await rigOnVolume();
       await write("ann", "a");
@@ -181,7 +181,7 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("in a volume of 8 MiB", (
   );
 });
 
-test("a table that is lost while it is used is told, until there is one again", async () => {
+test("a table that becomes unusable is reported until it is recreated", async () => {
   const { tiers, time, read, folder } = await tierRig();
   const ofOtherRelease = readFileSync(`${folder}/web.1`);
   ofOtherRelease.writeInt32LE(99, 4);

@@ -18,14 +18,14 @@ describe("tiers", () => {
     expect(tiers.tier("admin")).toMatchObject({ value: { misses: 1, ttlMs: 60_000 } });
   });
 
-  test("that are not here are refused with the names of those that are", async () => {
+  test("that do not exist are refused with the names of those that do", async () => {
     const { tiers } = await tierRig();
     const refusal = { code: "UNKNOWN_TIER", detail: expect.stringContaining("It has: web") };
     expect(tiers.tier("other")).toMatchObject({ refusal });
     expect(tiers.sessions("other")).toMatchObject({ refusal });
   });
 
-  test("that are gone leave no table behind; the others stay as they are", async () => {
+  test("that are removed leave no table behind and do not affect others", async () => {
     const { tiers, configure, write, read, folder } = await tierRig([{}, { name: "admin" }]);
     await write("ann", "a");
     await configure({});
@@ -34,7 +34,7 @@ describe("tiers", () => {
     expect(tiers.states()).toHaveLength(1);
   });
 
-  test("whose sessions cannot be kept are told of, and leave others alone", async () => {
+  test("whose store cannot be opened are reported and do not affect others", async () => {
     const folder = dirname(shmTable());
     // In the place of its file.
     mkdirSync(join(folder, "sessions", "bad.mdb"), { recursive: true });
@@ -48,7 +48,7 @@ describe("tiers", () => {
     expect(health.readiness().reasons).not.toContainEqual(expect.stringMatching(/SessionTier bad/));
   });
 
-  test("whose pods share them name their table so that older programs do not write to it", async () => {
+  test("that are shared expose sharedTable, not table, so older programs do not write to it", async () => {
     const { tiers } = await tierRig([{ isShared: true }]);
     expect(tiers.tier("web")).toMatchObject({ value: { sharedTable: expect.any(String) } });
     expect(tiers.tier("web")).not.toHaveProperty("value.table");

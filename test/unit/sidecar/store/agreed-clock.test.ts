@@ -26,11 +26,11 @@ test.each([
   expect(agreed(offsets)).toEqual(offsets.map(() => expected));
 });
 
-test("clocks that hardly differ stay as they are", () => {
+test("clocks that differ only slightly are not adjusted", () => {
   expect(agreed([0, 200, -200])).toEqual([0, 200, -200]);
 });
 
-test("who has left does not count any more", () => {
+test("a node that has left no longer affects the agreed time", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs + hourMs }, time);
   for (const nodeId of ["a", "b"]) clock.observe(nodeId, atMs, 0);
   expect(clock.nowEpochMs()).toBe(atMs);
@@ -38,7 +38,7 @@ test("who has left does not count any more", () => {
   expect(clock.nowEpochMs()).toBe(atMs + hourMs);
 });
 
-test("a clock that is corrected by an hour changes nothing, not for a moment", () => {
+test("a one-hour jump of the local clock does not affect the agreed time", () => {
   let offsetMs = 0;
   let passedMs = 0;
   const own = { nowEpochMs: () => atMs + passedMs + offsetMs };
@@ -48,7 +48,7 @@ test("a clock that is corrected by an hour changes nothing, not for a moment", (
   for (offsetMs of [hourMs, -hourMs]) expect(clock.nowEpochMs()).toBe(atMs + 1_000);
 });
 
-test("of two clocks that differ none is believed before the third is known", () => {
+test("two clocks that disagree have no quorum until a third is observed", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs }, time);
   const members = ["a", "b", "c"].map((nodeId) => ({ nodeId }));
   clock.observe("a", atMs, 0);
@@ -59,7 +59,7 @@ test("of two clocks that differ none is believed before the third is known", () 
   expect(clock.hasQuorum(members)).toBe(true);
 });
 
-test("who has left counts until enough is known of the others: the first may be wrong", () => {
+test("a departed node's clock counts until enough other clocks are observed", () => {
   const clock = new AgreedClock({ nowEpochMs: () => atMs }, time);
   for (const nodeId of ["a", "b"]) clock.observe(nodeId, atMs, 0);
   clock.observe("wrong", atMs - hourMs, 0);

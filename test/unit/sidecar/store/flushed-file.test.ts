@@ -12,19 +12,19 @@ function written(before: string): string {
   return file;
 }
 
-test("a process that was killed finds its file again", () => {
+test("a file is reused after its process was killed", () => {
   const file = written("Monday");
   expect(discardIfTorn(file, "Monday")).toBe(false);
   expect(existsSync(file)).toBe(true);
 });
 
-test("a file that was open when the machine failed is forgotten", () => {
+test("a file that was open when the host crashed is discarded", () => {
   const file = written("Monday");
   expect(discardIfTorn(file, "Tuesday")).toBe(true);
   expect(existsSync(file)).toBe(false);
 });
 
-test("a file that was closed before the machine started again is used, once", () => {
+test("a file that was closed cleanly is reused after one reboot, but not after a second", () => {
   const file = written("Monday");
   flushFile(file);
   expect(discardIfTorn(file, "Tuesday")).toBe(false);

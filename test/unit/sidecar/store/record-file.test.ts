@@ -42,7 +42,7 @@ function openFile(folder: string): RecordFile<unknown> {
   return file;
 }
 
-test("a record is the same after it was bytes", () => {
+test("a record round-trips through encoding and decoding", () => {
   fc.assert(
     fc.property(records, (record) => {
       expect(decodeRecord(encodeRecord(record))).toEqual(record);
@@ -50,7 +50,7 @@ test("a record is the same after it was bytes", () => {
   );
 });
 
-test("no record has a stamp that none can follow: its session could not be ended", () => {
+test("a record with the maximum version is rejected, since no write could supersede it", () => {
   const version = { low: 0, high: 1 };
   const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
   const last = { low: -1, high: -1 };
@@ -59,7 +59,7 @@ test("no record has a stamp that none can follow: its session could not be ended
   }
 });
 
-test("no bytes make a record that cannot be", () => {
+test("arbitrary bytes never decode to an invalid record", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       if (bytes.length > 2) bytes[0] = 2;
@@ -71,7 +71,7 @@ test("no bytes make a record that cannot be", () => {
   );
 });
 
-test("a file keeps records and finds them by partition and tag, as a map would", () => {
+test("a file stores records and finds them by partition and tag, like a Map", () => {
   const step = fc.tuple(keys, fc.option(records, { nil: undefined }));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
@@ -103,7 +103,7 @@ test("a file keeps records and finds them by partition and tag, as a map would",
   );
 });
 
-test("who looks for a tag in some partitions has no record of others read", () => {
+test("a search for a tag reads no records outside the given partitions", () => {
   const file = openFile(temporaryFolder());
   const version = { low: 1, high: 1 };
   const record = {
@@ -122,7 +122,7 @@ test("who looks for a tag in some partitions has no record of others read", () =
   expect(read).toHaveBeenCalledTimes(found.length);
 });
 
-test("a search for a tag takes no memory for the values", () => {
+test("a search for a tag does not load the values", () => {
   const file = openFile(temporaryFolder());
   const version = { low: 1, high: 1 };
   const record = {
@@ -140,7 +140,7 @@ test("a search for a tag takes no memory for the values", () => {
 });
 
 test.skipIf(process.getuid?.() !== 0)(
-  "a file is full before its volume is, and what is there can be changed and forgotten then",
+  "a file reports full before its volume does, and still allows updates and deletes",
   () => {
     const file = openFile(smallVolume(8));
     const record = (text: string, expiresAtMs: number): SessionRecord => {
@@ -173,7 +173,7 @@ test.skipIf(process.getuid?.() !== 0)(
 );
 
 test.skipIf(process.getuid?.() !== 0)(
-  "records whose time is over are forgotten also where the volume has no room at all",
+  "expired records are purged even when the volume is completely full",
   () => {
     const file = openFile(smallVolume(8));
     const version = { low: 1, high: 1 };
@@ -200,7 +200,7 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test("few large records are looked at in one go: all of them would fill the memory", () => {
+test("large records are purged in small batches to limit memory", () => {
   const file = openFile(temporaryFolder());
   const version = { low: 1, high: 1 };
   const record = { firstVersion: version, version, expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
@@ -211,7 +211,7 @@ test("few large records are looked at in one go: all of them would fill the memo
   expect(forgotten).toEqual([16, 16, 8, 0]);
 });
 
-test("records and terms are there after a start, and records go 5 minutes after their end", async () => {
+test("records and terms survive a restart, and records are purged 5 minutes after expiry", async () => {
   const folder = temporaryFolder();
   const first = new RecordFile(join(folder, "x.mdb"));
   const version = { low: 1, high: 1 };

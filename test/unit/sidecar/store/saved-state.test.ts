@@ -25,19 +25,19 @@ function savedFile() {
   return { file, reopen };
 }
 
-test("the last committed state is there after a restart on the same boot", async () => {
+test("the last committed state survives a process restart without a reboot", async () => {
   const { file, reopen } = savedFile();
   file.state.save({ ...state, inSync: [] });
   expect((await reopen()).state.saved).toEqual(state);
 });
 
-test("after a reboot the records are kept, but the state is not believed", async () => {
+test("after a reboot the records are retained, but the state is not trusted", async () => {
   const file = await savedFile().reopen("second boot");
   expect(file.state.saved).toBeUndefined();
   expect(file.get("key")).toBeDefined();
 });
 
-test("after a failed write nothing is committed, and only a later state is believed", async () => {
+test("after a failed write nothing is committed, and only a later state is trusted", async () => {
   const { file, reopen } = savedFile();
   file.put(["a key that is too long for LMDB".repeat(200), record], undefined);
   expect(() => file.commit()).toThrow();

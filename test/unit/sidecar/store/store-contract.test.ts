@@ -12,7 +12,7 @@ async function failuresOf(changes: (db: MapStore) => Partial<ReliefStore>): Prom
   return failures;
 }
 
-test("a correct store passes", async () => {
+test("a correct store passes the contract checks", async () => {
   expect(await failuresOf(() => ({}))).toEqual([]);
 });
 
@@ -50,9 +50,12 @@ const broken: Record<string, (db: MapStore) => Partial<ReliefStore>> = {
   }),
 };
 
-test.each(Object.entries(broken))("a store that %s fails", async (_name, changes) => {
-  expect(await failuresOf(changes)).not.toEqual([]);
-});
+test.each(Object.entries(broken))(
+  "a store that %s fails the contract checks",
+  async (_name, changes) => {
+    expect(await failuresOf(changes)).not.toEqual([]);
+  },
+);
 
 test("a check that fails still closes both stores", async () => {
   const close = vi.fn<() => void>();

@@ -21,7 +21,7 @@ await log.close();
 console.log(JSON.stringify(told));
 `;
 
-test("a disk that is full ends no process, and what it had is there", () => {
+test("a full disk does not crash the process or lose earlier writes", () => {
   const source = join(import.meta.dirname, "../../../../sidecar/store/write-ahead-log.ts");
   const node = [process.execPath, "--input-type=module", "-e", program, source, temporaryFolder()];
   const limited = ["-c", 'ulimit -f 2000 && exec "$@"', "sh", ...node];

@@ -39,7 +39,7 @@ test("an item that is read does not keep its whole file in memory", async () => 
   expect(kept?.bytes.buffer.byteLength).toBeLessThan(mebibyte);
 });
 
-test("a queue is there again as it was written last, and none of another name", async () => {
+test("a queue is restored as last written, separately from other queues", async () => {
   const folder = temporaryFolder();
   const before = opened(folder);
   const long = "x".repeat(10_000);
@@ -55,7 +55,7 @@ test("a queue is there again as it was written last, and none of another name", 
   expect(textsOf(after, "thumbs-2")).toEqual({ a: "other" });
 });
 
-test("what was being written when the log is closed is there at the next start", async () => {
+test("a write in flight when the log closes survives the restart", async () => {
   const folder = temporaryFolder();
   const log = new WriteAheadLog(folder, silentLogger);
   const writes = ["a", "b", "c"].map((key) =>
@@ -66,7 +66,7 @@ test("what was being written when the log is closed is there at the next start",
   await Promise.all(writes);
 });
 
-test("however often items change, and wherever the process ends, each is there as it was last", async () => {
+test("each item is restored in its last state, wherever the process is killed", async () => {
   const random = new SeededRandom(3);
   const folder = temporaryFolder();
   const kept: Record<string, string> = {};
@@ -89,7 +89,7 @@ test("however often items change, and wherever the process ends, each is there a
   expect(bytes, "files whose items have changed since").toBeLessThan(8 * mebibyte);
 });
 
-test("after a power cut everything is there that was written a second before", async () => {
+test("a power cut loses nothing that was written a second earlier", async () => {
   const folder = temporaryFolder();
   const log = opened(folder);
   await log.write("thumbs", { items: [item("a", "1"), item("b", "2")], isSnapshot: false }, 0);
@@ -146,7 +146,7 @@ test("a failed sync fails the next write, even if a compaction comes first", asy
   await expect(write(log, "next")).rejects.toThrow("the disk");
 });
 
-test("a second after a write the disk has it", async () => {
+test("a write is synced to disk within a second", async () => {
   const datasync = await spyOnSync();
   const log = opened(temporaryFolder());
   await log.write("thumbs", { items: [item("a", "1")], isSnapshot: false }, 0);
@@ -160,7 +160,7 @@ test("a second after a write the disk has it", async () => {
   expect(textsOf(log, "thumbs")).toEqual({ a: "1", b: "2" });
 });
 
-test("of a damaged file what is whole is used, and it is set aside", async () => {
+test("a damaged file is set aside, and its intact records are restored", async () => {
   const folder = temporaryFolder();
   for (const key of ["a", "b"]) {
     const log = new WriteAheadLog(folder, silentLogger);
@@ -178,7 +178,7 @@ test("of a damaged file what is whole is used, and it is set aside", async () =>
   expect(readFileSync(`${older}.unreadable`)).toEqual(bytes);
 });
 
-test("a wrong bit in the newest file costs one write, not all after it", async () => {
+test("a flipped bit in the newest file loses one write, not all later ones", async () => {
   const folder = temporaryFolder();
   const log = opened(folder);
   for (const key of ["first", "second", "third"]) {
@@ -195,7 +195,7 @@ test("a wrong bit in the newest file costs one write, not all after it", async (
 describe("a volume of 96 MiB", () => {
   const volumeBytes = 96 * mebibyte;
 
-  test("takes nothing new when three quarters of its room are used, and nothing at all at its end", async () => {
+  test("refuses reservations at three quarters of the quota, and writes beyond the quota", async () => {
     const log = opened(temporaryFolder(), volumeBytes);
     const large = "a".repeat(mebibyte);
     let count = 0;
@@ -211,7 +211,7 @@ describe("a volume of 96 MiB", () => {
     expect(log.tryReserve(mebibyte)).toBe(true);
   });
 
-  test("is not outgrown by items of changing sizes", async () => {
+  test("does not overflow when items change size", async () => {
     const folder = temporaryFolder();
     const log = opened(folder, volumeBytes);
     let largestBytes = 0;
@@ -237,7 +237,7 @@ describe("a volume of 96 MiB", () => {
   });
 });
 
-test("files of many short starts do not pile up", async () => {
+test("files do not pile up over many short runs", async () => {
   const folder = temporaryFolder();
   for (let start = 0; start < 40; start += 1) {
     const log = new WriteAheadLog(folder, silentLogger);

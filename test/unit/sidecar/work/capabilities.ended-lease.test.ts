@@ -21,7 +21,7 @@ async function busy() {
 }
 
 describe("the slot of a cancelled item", () => {
-  test("is filled while the application works on it, and free with its release", async () => {
+  test("stays occupied until the application releases the item", async () => {
     const { cluster, capabilities, demands, item, second, pull } = await busy();
     await cluster.after(demands.cancel(item.ticket), 1_000);
     const pulled = pull();
@@ -33,7 +33,7 @@ describe("the slot of a cancelled item", () => {
     expect(await cluster.after(pulled, 100)).toMatchObject({ value: [{ ticket: second }] });
   });
 
-  test("is told of by a heartbeat, which does not free it", async () => {
+  test("is not freed by a heartbeat, which reports the cancellation", async () => {
     const { cluster, capabilities, demands, item } = await busy();
     await cluster.after(demands.cancel(item.ticket), 1_000);
     const beat = await cluster.after(capabilities.settle(item.lease, { kind: "heartbeat" }), 100);

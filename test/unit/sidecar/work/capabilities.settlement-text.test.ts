@@ -25,7 +25,7 @@ async function pulled() {
   return { settle, item: () => both.node.demands.item(ticket) };
 }
 
-test.each(verbs)("the error of a $kind is cut to text that can be carried", async (verb) => {
+test.each(verbs)("the error of a $kind is truncated and made valid Unicode", async (verb) => {
   const { settle, item } = await pulled();
   expect(await settle(verb)).toMatchObject({ ok: true, value: { state: "dead" } });
   const carried = {
@@ -37,7 +37,7 @@ test.each(verbs)("the error of a $kind is cut to text that can be carried", asyn
   expect(item()).toMatchObject({ value: { outcome: { kind: "error", error: carried } } });
 });
 
-test("the reason of a release may hold half a character", async () => {
+test("the reason of a release may contain a lone surrogate", async () => {
   const { settle } = await pulled();
   expect(await settle({ kind: "release", reason: half })).toMatchObject({ ok: true });
 });

@@ -31,19 +31,19 @@ async function rig(open: number) {
   return { look, add };
 }
 
-test("dead items stay when open ones have filled the memory", async () => {
+test("dead items are retained when open items fill the memory", async () => {
   const { look } = await rig(20);
   expect([look(5 * mib)?.counts.dead, look(5 * mib)?.counts.dead]).toEqual([30, 30]);
 });
 
-test("the oldest dead items go when memory is critical, and the status tells it", async () => {
+test("the oldest dead items are dropped when memory is critical, and the status shows it", async () => {
   const { look } = await rig(20);
   expect(look(0, "critical")?.counts.dead).toBe(30);
   const dropped = { counts: { dead: 25 }, deadDropped: expect.any(String) };
   expect(look(5 * mib, "critical")).toMatchObject(dropped);
 });
 
-test("dead items make room once an item is refused, and keep some room themselves", async () => {
+test("dead items are dropped down to a minimum once an add is refused for memory", async () => {
   const { look, add } = await rig(0);
   expect(look(1)?.counts.dead).toBe(30);
   expect(await add()).toMatchObject({ refusal: { code: "QUEUE_FULL" } });

@@ -41,7 +41,7 @@ function providersOf({ node }: ClusterNode): Record<string, string[]> {
 }
 
 describe("a removed demand", () => {
-  it("keeps what waits, and grants it only once its manifest is back", async () => {
+  it("retains waiting items, and grants them only once its manifest is back", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.time.elapse(1_000);
     const ticket = await cluster.add(producer, "echo");
@@ -51,7 +51,7 @@ describe("a removed demand", () => {
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("lets go of a provider once it has nothing of it, so that it can serve others", async () => {
+  it("releases a provider that holds none of its items, so that it can serve others", async () => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", present);
     const capabilities = [{ name: "echo", maxDemands: 1 }];
@@ -67,7 +67,7 @@ describe("a removed demand", () => {
     expect(providersOf(producer)).toEqual({ echo: [], renamed: ["provider"] });
   });
 
-  it("goes on at once with providers that work on its items when it is back", async () => {
+  it("resumes at once with its busy providers when it is added again", async () => {
     const { cluster, producer, provider } = await pair();
     await working(cluster, producer, provider);
     const ticket = await cluster.add(producer, "echo");
@@ -77,7 +77,7 @@ describe("a removed demand", () => {
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("records the result of what is worked on", async () => {
+  it("records the results of running items", async () => {
     const { cluster, producer, provider } = await pair();
     const { ticket, lease } = await working(cluster, producer, provider);
     producer.configure(absent);
@@ -87,7 +87,7 @@ describe("a removed demand", () => {
     expect(producer.node.demands.item(ticket)).toMatchObject({ value: { outcome: { result } } });
   });
 
-  it("refuses adds and says why; a kept item can be cancelled", async () => {
+  it("refuses adds with the reason, but allows cancelling a retained item", async () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
@@ -99,7 +99,7 @@ describe("a removed demand", () => {
     expect(cancelled).toMatchObject({ value: { state: "cancelled" } });
   });
 
-  it("is not offered to providers that come now", async () => {
+  it("is not offered to new providers", async () => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", present);
     await cluster.add(producer, "echo");
@@ -109,7 +109,7 @@ describe("a removed demand", () => {
     expect(providersOf(producer)).toEqual({ echo: [] });
   });
 
-  it("drops its items after 10 minutes, and tells whoever waits why", async () => {
+  it("drops its items after 10 minutes, and gives waiting callers the reason", async () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
@@ -122,7 +122,7 @@ describe("a removed demand", () => {
     expect(producer.node.demands.demands()).toEqual([]);
   });
 
-  it("has the whole time again each time that it is removed, and is logged once each", async () => {
+  it("restarts its grace period and logs once on each removal", async () => {
     const logged: unknown[] = [];
     const logger = { ...silentLogger, warn: (facts: unknown) => void logged.push(facts) };
     const { cluster, producer } = await pair({ logger });
@@ -143,7 +143,7 @@ describe("a removed demand", () => {
   it.each<[string, ClusterNodeSpec]>([
     ["never had an item", {}],
     ["was closed by its program", { endsRemoved: true }],
-  ])("ends at once when it %s, and its streams of outcomes with it", async (_, more) => {
+  ])("closes at once, with its outcome streams, if it %s", async (_, more) => {
     const { cluster, producer } = await pair(more);
     if (more.endsRemoved === true) await cluster.add(producer, "echo");
     let ends = 0;
@@ -153,7 +153,7 @@ describe("a removed demand", () => {
     expect(ends).toBe(1);
   });
 
-  it("ends when its name comes back with other messages, and tells the worker why", async () => {
+  it("closes if it is added again with another contract, and gives the worker the reason", async () => {
     const { cluster, producer, provider } = await pair();
     const { ticket, lease } = await working(cluster, producer, provider);
     const reasons: string[] = [];
@@ -170,7 +170,7 @@ describe("a removed demand", () => {
     expect(await cluster.after(late, 1_000)).toMatchObject({ refusal: { detail: why } });
   });
 
-  it("is drained once nothing is worked on, whatever waits, and leaves no timer", async () => {
+  it("is drained once no item is running, even if some wait, and leaves no timer", async () => {
     const { cluster, producer, provider } = await pair();
     const { lease } = await working(cluster, producer, provider);
     await cluster.add(producer, "echo", { delayMs: 300_000 });

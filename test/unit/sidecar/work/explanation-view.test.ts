@@ -27,8 +27,8 @@ function sentences(node: ClusterNode, ticket: string): string[] {
   return explain(node, ticket).reasons.map(({ message }) => message);
 }
 
-describe("explain", () => {
-  it("says delayed until when, with the date as a fact", async () => {
+describe("an explanation", () => {
+  it("shows when a delay ends, with the date in its facts", async () => {
     const { cluster, producer } = await producing();
     const ticket = await cluster.add(producer, "echo", { delayMs: 60_000 });
     await cluster.time.elapse(10_000);
@@ -46,7 +46,7 @@ describe("explain", () => {
     });
   });
 
-  it("says that the demand was removed, and when the item is dropped", async () => {
+  it("shows that the demand was removed, and when the item will be dropped", async () => {
     const { cluster, producer } = await producing();
     const ticket = await cluster.add(producer, "echo");
     producer.configure({ demands: [] });
@@ -57,7 +57,7 @@ describe("explain", () => {
     ]);
   });
 
-  it("says delayed after failed attempts", async () => {
+  it("shows a delay after failed attempts", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
@@ -74,7 +74,7 @@ describe("explain", () => {
     ]);
   });
 
-  it("says that providers have no credit, with what they hold", async () => {
+  it("shows that providers have no credit, and how many items they hold", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", {
       capabilities: [{ ...capability, concurrency: 1 }],
@@ -92,7 +92,7 @@ describe("explain", () => {
     expect(sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
   });
 
-  it("says application not listening on its port, until it does", async () => {
+  it("shows that the application is not listening on its port, until it is", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const detail = "application not listening on port 8080";
@@ -117,7 +117,7 @@ describe("explain", () => {
     expect(sentences(producer, ticket)).toEqual([expect.stringMatching(/^all providers are busy/)]);
   });
 
-  it("says type mismatch with the peer, naming what differs", async () => {
+  it("shows a type mismatch with the peer and the difference", async () => {
     const { cluster, producer } = await producing();
     await cluster.start("provider", {
       capabilities: [{ ...capability, version: 2 }],
@@ -137,14 +137,14 @@ describe("explain", () => {
     ]);
   });
 
-  it("says which item blocks the ordering key", async () => {
+  it("names the item that blocks the ordering key", async () => {
     const { cluster, producer } = await producing();
     const first = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
     const second = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
     expect(sentences(producer, second)).toEqual([expect.stringContaining(first)]);
   });
 
-  it("says how long a lost provider keeps the item, and how an item ended", async () => {
+  it("shows how long a lost provider retains the item, and how an item finished", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
@@ -160,7 +160,7 @@ describe("explain", () => {
     ]);
   });
 
-  it("refuses a ticket of another node, as looking at it does", async () => {
+  it("is refused for a ticket of another node, like a lookup", async () => {
     const { cluster, producer } = await producing();
     const other = await cluster.start("other", { demands: [demand] });
     const ticket = await cluster.add(other, "echo");
@@ -173,7 +173,7 @@ describe("explain", () => {
   });
 });
 
-it("tells an item that its provider has not begun", () => {
+it("shows that the provider has not started the item", () => {
   const reasons = [
     { code: "LEASED", provider: "worker-0", runningMs: undefined, progress: undefined },
   ] as const;
@@ -186,7 +186,7 @@ it("tells an item that its provider has not begun", () => {
   ]);
 });
 
-it("tells how far an application is, as the item and its demand do", async () => {
+it("shows the same progress as the item and its demand", async () => {
   const { cluster, producer } = await producing();
   const provider = await cluster.start("provider", { capabilities: [capability], peers });
   const ticket = await cluster.add(producer, "echo");
@@ -215,8 +215,8 @@ it("tells how far an application is, as the item and its demand do", async () =>
   expect(view?.progress).toEqual({ ...progress, ticket, runningSeconds: expect.closeTo(8, 0) });
 });
 
-describe("an item that is over", () => {
-  it("is told with what the application said of it and the number of attempts", async () => {
+describe("the explanation of a finished item", () => {
+  it("includes the application's error and the number of attempts", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
@@ -242,11 +242,11 @@ describe("an item that is over", () => {
     ["result", 2, "", "ended as dead: result after 2 attempts"],
     ["CANCELLED", 0, "by you", "ended as dead: CANCELLED: by you"],
     ["BAD", 1, "a\nb\u001b[31mc\u202e", "ended as dead: BAD after 1 attempt: a b [31mc"],
-  ])("is one line whatever its text: %s, %i, %j", (word, attempts, detail, message) => {
+  ])("is one line for any message: %s, %i, %j", (word, attempts, detail, message) => {
     expect(messageOf(word, attempts, detail)).toBe(message);
   });
 
-  it("with a long text is cut", () => {
+  it("truncates a long message", () => {
     const message = messageOf("BAD", 0, "x".repeat(4_096)) ?? "";
     expect(message).toMatch(/: x{300}…$/);
   });

@@ -25,9 +25,9 @@ import type {
   LeaseAction,
 } from "../../../../sidecar/work/engine/index.ts";
 
-describe("the API's form is the engines' form", () => {
+describe("the API's types", () => {
   // Equal, not only assignable to each other: a field that may be absent could be in one alone.
-  test("of states, verbs, options, errors and items", () => {
+  test("equal the engines' for states, settlements, options, errors and items", () => {
     expectTypeOf<ApiItemState>().toEqualTypeOf<ItemState>();
     expectTypeOf<Settlement>().toEqualTypeOf<LeaseAction>();
     expectTypeOf<AddOptions>().toEqualTypeOf<AddItemOptions>();
@@ -35,7 +35,7 @@ describe("the API's form is the engines' form", () => {
     expectTypeOf<PulledItem>().toEqualTypeOf<PulledWork>();
   });
 
-  test("of outcomes, whose system codes the API leaves open", () => {
+  test("match the engines' for outcomes, but leave system codes open", () => {
     type Opened<T> = T extends { readonly system: { readonly code: SystemCode } }
       ? Omit<T, "system"> & { readonly system: { readonly code: string; readonly message: string } }
       : T;
@@ -44,14 +44,14 @@ describe("the API's form is the engines' form", () => {
     expectTypeOf<Outcome["kind"]>().toEqualTypeOf<OutcomeView["kind"]>();
   });
 
-  test("of refusals, of which the API has more codes and a field of a body", () => {
+  test("match the engines' for refusals, but add codes and a field path", () => {
     expectTypeOf<WorkRefusalCode>().toExtend<ProblemCode>();
     expectTypeOf<Omit<WorkRefusal, "code">>().toEqualTypeOf<Omit<Refusal, "code" | "fieldPath">>();
   });
 });
 
-describe("a form that has drifted is noticed", () => {
-  test("by an option that the engines lack, a state more, a field of a verb", () => {
+describe("drift between the API's and the engines' types", () => {
+  test("is detected for a missing option or settlement, and an extra state or field", () => {
     expectTypeOf<AddOptions>().not.toEqualTypeOf<Omit<AddItemOptions, "submitter">>();
     expectTypeOf<ApiItemState>().not.toEqualTypeOf<ItemState | "parked">();
     expectTypeOf<Settlement>().not.toEqualTypeOf<

@@ -21,7 +21,7 @@ async function mirrored(spec: ClusterNodeSpec) {
 }
 
 describe("metrics of a demand", () => {
-  test("tell how much waits and how much may", async () => {
+  test("report the pending items and bytes, and their limits", async () => {
     const { cluster, web, values } = await mirrored({ demands: [{ name: "echo" }] });
     await cluster.add(web, "echo", { request: new Uint8Array(100) });
     expect(await values("spillway_demand_pending_items")).toEqual([
@@ -38,7 +38,7 @@ describe("metrics of a demand", () => {
     ]);
   });
 
-  test("tell which one is paused", async () => {
+  test("report which demand is paused", async () => {
     const demands = [{ name: "held", paused: true }, { name: "open" }];
     const { values } = await mirrored({ demands });
     expect(await values("spillway_demand_paused")).toEqual([
@@ -47,7 +47,7 @@ describe("metrics of a demand", () => {
     ]);
   });
 
-  test("forget a demand that was removed", async () => {
+  test("are deleted when the demand is removed", async () => {
     const { web, values } = await mirrored({ demands: [{ name: "echo" }] });
     expect(await values("spillway_demand_pending_items")).toHaveLength(1);
     web.configure({});

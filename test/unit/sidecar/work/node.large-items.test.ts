@@ -22,34 +22,37 @@ test.each([
   { queues: 1, items: 100, sizeBytes: 400 * 1_024 },
   { queues: 1, items: 6, sizeBytes: 12 * mib },
   { queues: 6, items: 2, sizeBytes: 15 * mib },
-])("$queues queues with $items items of $sizeBytes bytes", async ({ queues, items, sizeBytes }) => {
-  const cluster = new NodeCluster();
-  const names = Array.from({ length: queues }, (_, index) => `echo-${String(index)}`);
-  const demands = names.map((name) => ({ name }));
-  const producer = await cluster.start("producer", { demands });
-  const all = queues * items;
-  const capabilities = [{ name: "echo", concurrency: all, maxDemands: queues }];
-  const body = message(sizeBytes);
-  for (const name of names) {
-    for (let n = 0; n < items; n++) await cluster.add(producer, name, { request: body });
-  }
-  const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
-  await cluster.time.until(() => sessionOf(provider) !== undefined, 5_000, "a session");
-  const before = sessionOf(provider);
-  const leases: string[] = [];
-  while (leases.length < all) {
-    const options = { max: all - leases.length, waitMs: 5_000 };
-    const pulled = await cluster.after(provider.node.capabilities.pull("echo", options), 5_100);
-    const got = pulled.ok ? pulled.value : [];
-    expect(got.length).toBeGreaterThan(0);
-    leases.push(...got.map(({ lease }) => lease));
-  }
-  expect(sessionOf(provider)).toBe(before);
-  const settled = leases.map((lease) =>
-    provider.node.capabilities.settle(lease, { kind: "complete", result: body }),
-  );
-  for (const each of settled) {
-    expect(await cluster.after(each, 5_000)).toMatchObject({ value: { state: "done" } });
-  }
-  expect(sessionOf(provider)).toBe(before);
-});
+])(
+  "large items do not break the connection: $queues queues, $items items, $sizeBytes bytes",
+  async ({ queues, items, sizeBytes }) => {
+    const cluster = new NodeCluster();
+    const names = Array.from({ length: queues }, (_, index) => `echo-${String(index)}`);
+    const demands = names.map((name) => ({ name }));
+    const producer = await cluster.start("producer", { demands });
+    const all = queues * items;
+    const capabilities = [{ name: "echo", concurrency: all, maxDemands: queues }];
+    const body = message(sizeBytes);
+    for (const name of names) {
+      for (let n = 0; n < items; n++) await cluster.add(producer, name, { request: body });
+    }
+    const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
+    await cluster.time.until(() => sessionOf(provider) !== undefined, 5_000, "a session");
+    const before = sessionOf(provider);
+    const leases: string[] = [];
+    while (leases.length < all) {
+      const options = { max: all - leases.length, waitMs: 5_000 };
+      const pulled = await cluster.after(provider.node.capabilities.pull("echo", options), 5_100);
+      const got = pulled.ok ? pulled.value : [];
+      expect(got.length).toBeGreaterThan(0);
+      leases.push(...got.map(({ lease }) => lease));
+    }
+    expect(sessionOf(provider)).toBe(before);
+    const settled = leases.map((lease) =>
+      provider.node.capabilities.settle(lease, { kind: "complete", result: body }),
+    );
+    for (const each of settled) {
+      expect(await cluster.after(each, 5_000)).toMatchObject({ value: { state: "done" } });
+    }
+    expect(sessionOf(provider)).toBe(before);
+  },
+);

@@ -6,7 +6,7 @@ import { NodeCluster } from "../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
 
-test("a demand that says its lease is another one's has no result sent for that one's items", async () => {
+test("a forged Moved message cannot redirect a result to another demand's item", async () => {
   const cluster = new NodeCluster();
   const evil = await cluster.start("evil", { demands });
   const victim = await cluster.start("victim", { demands });

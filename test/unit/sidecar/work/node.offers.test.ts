@@ -4,7 +4,7 @@ import { DemandSummarySchema } from "../../../../proto/gen/spillway/discovery/v1
 import { CapabilityHost } from "../../../../sidecar/work/capability-host.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
-test("a peer that changes what it announces without end is looked at 50 times a second", async () => {
+test("a flood of changed announcements is processed at most 50 times a second", async () => {
   const cluster = new NodeCluster();
   const { node } = await cluster.start("worker", { capabilities: [{ name: "echo" }] });
   await cluster.time.elapse(1_000);

@@ -49,7 +49,7 @@ test("the queue checks the result of a Capability that has another contract", as
   expect(await complete(lease)).toMatchObject({ refusal: { code: "INVALID_PAYLOAD" } });
 });
 
-test("and of one that had another contract when the work began", async () => {
+test("the queue checks the result if the Capability had another contract when work began", async () => {
   const { cluster, producer, worker, complete } = await pair(3);
   await cluster.add(producer, "echo");
   const { lease } = await cluster.pull(worker, "echo");

@@ -13,7 +13,7 @@ function placesOf({ node }: ClusterNode): number {
   return demand.value.providers.length;
 }
 
-test("a capability that was removed gives its place back", async () => {
+test("a removed capability no longer counts as a provider of the queue", async () => {
   const cluster = new NodeCluster();
   const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
   const spec = (index: number) => ({ capabilities: [capabilityOf(index)], peers: ["producer"] });
@@ -45,7 +45,7 @@ test.each([
   { nodes: 200, queues: 1 },
   { nodes: 20, queues: 500 },
 ])(
-  "$nodes announced nodes that do not exist, of $queues queues each, keep a worker from no other",
+  "$nodes phantom nodes with $queues queues each do not keep a worker from a real queue",
   async ({ nodes, queues }) => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });

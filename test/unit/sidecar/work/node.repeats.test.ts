@@ -40,7 +40,7 @@ test.each([
   expect(await cluster.after(repeatAt(only), 100)).toMatchObject({ ok: true });
 });
 
-test("a repeat says that its item may exist while a pod of the roster is missing", async () => {
+test("a repeat gets QUEUE_AWAY while a pod of the roster is missing", async () => {
   const cluster = new NodeCluster();
   const roster = { nodes: ["web-0", "web-1"], stranded: [] };
   const only = await cluster.start("web-0", { demands: [{ name: "echo", roster }] });

@@ -35,7 +35,7 @@ function sourcesOf({ node }: ClusterNode): (readonly string[])[] {
 const result = new Uint8Array([0x10, 0x05]);
 
 describe("a node", () => {
-  it("brings an item to a peer that a static entry names, and its result back", async () => {
+  it("delivers an item to a statically configured peer, and gets its result", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
     const item = await cluster.pull(provider, "echo");
@@ -51,7 +51,7 @@ describe("a node", () => {
     expect(view.ok && view.value.provider).toBe("provider");
   });
 
-  it("brings an item to a peer that only the operator names, its demands told or not", async () => {
+  it("delivers an item to a peer known only from the operator, with or without its demands", async () => {
     const demands = [summary];
     for (const told of [{}, { demands, incarnation: 1 }]) {
       const cluster = new NodeCluster();
@@ -75,7 +75,7 @@ describe("a node", () => {
     expect(provider.node.neighbourhood.connections()).toEqual([]);
   });
 
-  it("keeps a peer that one source forgets while another names it", async () => {
+  it("retains a peer that one source drops while another still lists it", async () => {
     const { cluster, provider } = await pair();
     provider.node.configureControlPeers([address]);
     await cluster.time.elapse(100);
@@ -86,7 +86,7 @@ describe("a node", () => {
     expect(sourcesOf(provider)).toEqual([["session"]]);
   });
 
-  it("serves a demand whose messages have a further field, also while that is rolled out", async () => {
+  it("serves a demand whose messages have an extra field, also during its rollout", async () => {
     const { cluster, producer, provider } = await pair();
     const spec = { capabilities: [{ ...capability, concurrency: 2 }], peers: ["producer"] };
     provider.configure(spec);
@@ -105,7 +105,7 @@ describe("a node", () => {
     expect(producer.node.demands.demands()[0]?.counts).toMatchObject({ done: 2, leased: 1 });
   });
 
-  it("is told once of each peer whose contract does not fit, on both sides", async () => {
+  it("reports each peer with an incompatible contract once, on both sides", async () => {
     const cluster = new NodeCluster();
     await cluster.start("producer", { demands: [demand] });
     const capabilities = [{ ...capability, version: 2 as const }];
@@ -133,30 +133,33 @@ describe("a node", () => {
     expect(view.ok && view.value.state).toBe("done");
   });
 
-  it.each([0, 10])("tells whoever waits of an outcome of which %i are kept", async (kept) => {
-    const cluster = new NodeCluster();
-    const producer = await cluster.start("producer", { demands: [{ ...demand, kept }] });
-    const provider = await cluster.start("provider", {
-      capabilities: [{ ...capability, concurrency: 100 }],
-      peers: ["producer"],
-      // All results in one chunk, taken by the queue in turns of 32.
-      maxInputsPerTick: 1_024,
-    });
-    const count = 100;
-    const tickets: string[] = [];
-    while (tickets.length < count) tickets.push(await cluster.add(producer, "echo"));
-    const waits = tickets.map((ticket) => producer.node.demands.waitForItem(ticket, 60_000));
-    const leases: string[] = [];
-    while (leases.length < count) leases.push((await cluster.pull(provider, "echo")).lease);
-    const verb = { kind: "complete", result } as const;
-    const settled = leases.map((lease) => provider.node.capabilities.settle(lease, verb));
-    await cluster.after(Promise.all(settled), 1_000);
-    for (const view of await Promise.all(waits)) {
-      expect(view).toMatchObject({ ok: true, value: { state: "done" } });
-    }
-  });
+  it.each([0, 10])(
+    "returns outcomes to all waiting callers when %i outcomes are retained",
+    async (kept) => {
+      const cluster = new NodeCluster();
+      const producer = await cluster.start("producer", { demands: [{ ...demand, kept }] });
+      const provider = await cluster.start("provider", {
+        capabilities: [{ ...capability, concurrency: 100 }],
+        peers: ["producer"],
+        // All results in one chunk, taken by the queue in turns of 32.
+        maxInputsPerTick: 1_024,
+      });
+      const count = 100;
+      const tickets: string[] = [];
+      while (tickets.length < count) tickets.push(await cluster.add(producer, "echo"));
+      const waits = tickets.map((ticket) => producer.node.demands.waitForItem(ticket, 60_000));
+      const leases: string[] = [];
+      while (leases.length < count) leases.push((await cluster.pull(provider, "echo")).lease);
+      const verb = { kind: "complete", result } as const;
+      const settled = leases.map((lease) => provider.node.capabilities.settle(lease, verb));
+      await cluster.after(Promise.all(settled), 1_000);
+      for (const view of await Promise.all(waits)) {
+        expect(view).toMatchObject({ ok: true, value: { state: "done" } });
+      }
+    },
+  );
 
-  it("keeps a lease over a lost connection of the same start", async () => {
+  it("retains a lease across a reconnect of the same incarnation", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
     const presence = provider.node.capabilities.openPresence("echo");
@@ -174,7 +177,7 @@ describe("a node", () => {
     expect(view.ok && view.value.attempts).toEqual({ acquired: 1, failed: 0 });
   });
 
-  it("gives an item to another start of the provider at once, and counts the attempt", async () => {
+  it("redelivers an item at once to a restarted provider, and counts the attempt", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
     await cluster.pull(provider, "echo");
@@ -191,7 +194,7 @@ describe("a node", () => {
     expect(item.attempt).toBe(2);
   });
 
-  it("takes added and removed demands over while it runs", async () => {
+  it("applies added and removed demands at runtime", async () => {
     const { cluster, producer, provider } = await pair();
     producer.configure({ demands: [demand, { name: "second" }] });
     const ticket = await cluster.add(producer, "second");
@@ -218,7 +221,7 @@ describe("a node", () => {
     expect(view.ok && view.value.attempts).toEqual({ acquired: 1, failed: 0 });
   });
 
-  it("judges results by the contract in force", async () => {
+  it("validates results against the currently applied contract", async () => {
     const { cluster, producer, provider } = await pair();
     const changed = { request: "echo.v1.Ask", response: "echo.v1.Ask" };
     producer.configure({ demands: [{ ...demand, ...changed }] });
@@ -233,7 +236,7 @@ describe("a node", () => {
     expect(view.ok && view.value.state).toBe("done");
   });
 
-  it("takes a configuration whole or not at all", async () => {
+  it("applies a configuration atomically", async () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     const bad = { name: "bad", request: "echo.v1.Nothing" };
@@ -244,7 +247,7 @@ describe("a node", () => {
     expect(producer.node.demands.demand("other").ok).toBe(false);
   });
 
-  it("dials again when a session ends in the turn in which it opened", async () => {
+  it("redials when a connection closes in the tick in which it opened", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.time.elapse(500);
     for (let round = 0; round < 20; round += 1) {
@@ -256,7 +259,7 @@ describe("a node", () => {
     expect(provider.node.neighbourhood.views()[0]?.connected).toBe(true);
   });
 
-  it("tells of the end of a cancelled lease", async () => {
+  it("notifies listeners when a lease is cancelled", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
     const item = await cluster.pull(provider, "echo");
@@ -271,7 +274,7 @@ describe("a node", () => {
     expect(late).toEqual(reasons);
   });
 
-  it("drains: refuses what is new, finishes what is held", async () => {
+  it("refuses new items and finishes held ones while it drains", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
     const item = await cluster.pull(provider, "echo");
@@ -287,14 +290,14 @@ describe("a node", () => {
     expect(view.ok && view.value.state).toBe("done");
   });
 
-  it("takes items of its own application while the pod ends", async () => {
+  it("accepts items from its own application while the pod terminates", async () => {
     const { cluster, producer, provider } = await pair();
     await producer.node.capabilities.drain();
     const ticket = await cluster.add(producer, "echo");
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("leaves no timer behind when it ends", async () => {
+  it("leaves no timer behind when it closes", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.time.elapse(1_000);
     expect(cluster.time.timerCount).toBeGreaterThan(0);

@@ -34,7 +34,7 @@ describe("OutcomeWaiters", () => {
     expect(armed.size).toBe(0);
   });
 
-  it("ends a wait at its time", async () => {
+  it("ends a wait at its timeout", async () => {
     const { waiters: all, armed } = waiters();
     const wait = all.wait("a", 250);
     const [timer] = armed;
@@ -44,7 +44,7 @@ describe("OutcomeWaiters", () => {
     all.wake("a", () => "outcome of a");
   });
 
-  it("ends a wait when its client is gone", async () => {
+  it("ends a wait when its client disconnects", async () => {
     const { waiters: all, armed } = waiters();
     const abort = new AbortController();
     const wait = all.wait("a", 250, abort.signal);
@@ -53,7 +53,7 @@ describe("OutcomeWaiters", () => {
     expect(armed.size).toBe(0);
   });
 
-  it("does not wait at all for nothing", async () => {
+  it("sets no timer for a zero timeout or an aborted signal", async () => {
     const { waiters: all, armed } = waiters();
     await all.wait("a", 0);
     await all.wait("a", 100, AbortSignal.abort());

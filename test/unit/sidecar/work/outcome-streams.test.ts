@@ -50,7 +50,7 @@ class Source {
 }
 
 describe("OutcomeStreams", () => {
-  it("tells each subscriber of each outcome after it subscribed", () => {
+  it("sends each subscriber every outcome after its subscription", () => {
     const source = new Source();
     source.ended("a");
     const one = source.listen();
@@ -62,7 +62,7 @@ describe("OutcomeStreams", () => {
     expect(two.tickets()).toEqual(["b", "c"]);
   });
 
-  it("tells a subscriber with a submitter only of its own", () => {
+  it("sends a subscriber with a submitter only that submitter's outcomes", () => {
     const source = new Source();
     const mine = source.listen({ submitter: "me" });
     source.ended("a", "other");
@@ -79,7 +79,7 @@ describe("OutcomeStreams", () => {
     expect(again.tickets()).toEqual(["b", "c"]);
   });
 
-  it("replays all that is kept for an id of another start of the node", () => {
+  it("replays all retained outcomes for an id from another incarnation of the node", () => {
     const source = new Source();
     source.ended("a");
     expect(source.listen({ afterId: "zzz-5" }).tickets()).toEqual(["a"]);

@@ -30,7 +30,7 @@ describe("PendingCalls", () => {
     expect(answers).toEqual([reply("second"), reply("first")]);
   });
 
-  it("says that the caller is gone, and tells the engine", () => {
+  it("resolves an aborted call as gone, and notifies the engine", () => {
     const { calls, answers, answer, abort, gone, caller } = rig();
     const call = calls.open(answer, caller);
     abort.abort();
@@ -39,7 +39,7 @@ describe("PendingCalls", () => {
     expect(calls.resolve(call, reply("late"))).toBe(false);
   });
 
-  it("ends the call of a caller that had gone before, after the engine heard of it", async () => {
+  it("ends an already aborted call only after the engine has received it", async () => {
     const { calls, answers, answer, abort, gone, caller } = rig();
     abort.abort();
     const call = calls.open(answer, caller);
@@ -48,7 +48,7 @@ describe("PendingCalls", () => {
     expect([answers, gone]).toEqual([[{ kind: "gone" }], [call]]);
   });
 
-  it("does not tell the engine of a caller that went away after the reply", () => {
+  it("does not notify the engine of an abort after the reply", () => {
     const { calls, answers, answer, abort, gone, caller } = rig();
     const call = calls.open(answer, caller);
     calls.resolve(call, reply("in time"));
@@ -57,7 +57,7 @@ describe("PendingCalls", () => {
     expect(gone).toEqual([]);
   });
 
-  it("ends every open call at the end", () => {
+  it("ends every open call when it closes", () => {
     const { calls, answers, answer } = rig();
     calls.open(answer);
     calls.closeAll();

@@ -21,14 +21,14 @@ async function rig() {
     node.demands.add("echo", bytes, { idempotencyKey: key }, signal);
 }
 
-test("whoever sends the same item again and again keeps nobody else's from the disk", async () => {
+test("repeated adds of one item do not use up the disk quota", async () => {
   const add = await rig();
   const first = await add("same");
   for (let count = 0; count < 40; count += 1) expect(await add("same")).toEqual(first);
   expect(await add("another")).toMatchObject({ ok: true });
 });
 
-test("nor does who goes away before the answer", async () => {
+test("aborted adds do not use up the disk quota", async () => {
   const add = await rig();
   await add("same");
   for (let count = 0; count < 40; count += 1) await add("same", AbortSignal.abort());
@@ -45,13 +45,13 @@ test("a retry in another encoding gets the same ticket, and another message does
   });
 });
 
-test("items that come at once have no more room than others", async () => {
+test("concurrent adds cannot exceed the disk quota", async () => {
   const add = await rig();
   const added = await Promise.all(Array.from({ length: 40 }, (_, at) => add(`${at}`)));
   expect(added.filter(({ ok }) => ok)).toHaveLength(24);
 });
 
-test("keys, holds and the times of schedules outlive a restart, and leave the log when they end", async () => {
+test("keys, holds and schedule times survive a restart, and leave the log when they end", async () => {
   const folder = temporaryFolder();
   const schedule = { name: "tick", cron: "* * * * *", timeZone: "UTC", request: Uint8Array.of(5) };
   const start = (incarnation: number, startEpochMs: number) => {

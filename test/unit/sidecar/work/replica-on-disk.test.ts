@@ -58,20 +58,20 @@ test("a fill replaces the stored replica only when it is complete", async () => 
   expect(open(complete).found).toMatchObject({ tick: 2, items: [2, 3, 4, 5] });
 });
 
-test("a torn change leaves the tick before it, however large it is", async () => {
+test("a torn write restores the previous tick, however large the write is", async () => {
   const folder = await folderWith(write("newFill", [1], 1), write("change", [2, 3, 4], 2));
   changeFile(folder, (bytes) => bytes.subarray(0, -10));
   expect(open(folder).found).toMatchObject({ writers: [writer], tick: 1, items: [1] });
 });
 
-test("a disk that has lost a completed write does not pass for that of its last writer", async () => {
+test("a disk that lost a completed write is not trusted as its last writer's replica", async () => {
   const changes = [write("change", [2], 2), write("change", [3], 3)];
   const folder = await folderWith(write("newFill", [1], 1), ...changes);
   changeFile(folder, (bytes) => bytes.fill(7, 900_000, 900_001));
   expect(open(folder).found).toEqual({ writers: [], tick: 3, items: [1, 3] });
 });
 
-test("the replica of an earlier Demand of the same name counts as nothing", async () => {
+test("the replica of an earlier Demand of the same name is ignored", async () => {
   const folder = await folderWith(write("newFill", [1], 1));
   expect(open(folder, "other").found).toEqual({ writers: [], tick: undefined, items: [] });
 });

@@ -41,7 +41,7 @@ describe("a worker", () => {
 });
 
 describe("an outcome", () => {
-  test("goes to the pod that added, whose stream resumes across a failover", async () => {
+  test("goes to the pod that added the item, whose stream resumes across a failover", async () => {
     const pods = await ReplicatedPods.start();
     const [adder, backup] = [pods.role("forwarder"), pods.role("backup")];
     const [feed, otherFeed] = [pods.feed(adder), pods.feed(backup)];
@@ -59,7 +59,7 @@ describe("an outcome", () => {
     expect(otherFeed).toEqual([]);
   });
 
-  test("of a redriven item goes there too", async () => {
+  test("of a redriven item also goes to the pod that added it", async () => {
     const pods = await ReplicatedPods.start();
     const feed = pods.feed(pods.role("forwarder"));
     const ticket = await pods.add(pods.role("forwarder"));
@@ -92,7 +92,7 @@ describe("an outcome", () => {
     expect(feed.map(({ item }) => item.ticket)).toEqual(tickets.slice(1, 3));
   });
 
-  test("is kept for streams within `retention`", async () => {
+  test("is retained for streams within `retention`", async () => {
     const pods = await ReplicatedPods.start(3, { retention: { maxItems: 2 } });
     const adder = pods.role("forwarder");
     for (let count = 0; count < 4; count++)
@@ -103,7 +103,7 @@ describe("an outcome", () => {
 });
 
 describe("an add", () => {
-  test("that waits for capacity goes on waiting through a failover", async () => {
+  test("that waits for capacity keeps waiting through a failover", async () => {
     const pods = await ReplicatedPods.start(3, { queue: { maxItems: 1, overflow: "wait" } });
     const adder = pods.role("forwarder");
     await pods.add(pods.role("backup"));
@@ -118,7 +118,7 @@ describe("an add", () => {
     expect((await pods.value(waiting)).ticket).toBe(await pods.work());
   });
 
-  test("is refused after 20 s without a primary, and the refusal says so", async () => {
+  test("is refused with the reason after 20 s without a primary", async () => {
     const pods = new ReplicatedPods({});
     pods.cluster.authority.isAway = true;
     const { work } = await pods.startPod("web-0");
@@ -131,7 +131,7 @@ describe("an add", () => {
   });
 });
 
-test("each item is counted once, and no counter goes back when the primary changes", async () => {
+test("each item is counted once, and no counter decreases when the primary changes", async () => {
   const pods = await ReplicatedPods.start();
   const registries = pods.all.map(({ node }) => {
     const metrics = createMetrics();
@@ -163,7 +163,7 @@ test("each item is counted once, and no counter goes back when the primary chang
 });
 
 describe("a pod that stops", () => {
-  test("as the primary, leaves a redundant queue behind, and holds adds up for under 2 s", async () => {
+  test("as the primary, leaves a redundant queue behind, and delays adds for under 2 s", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, adder] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
@@ -175,7 +175,7 @@ describe("a pod that stops", () => {
     expect(pods.warnings.filter((it) => it.includes("queue was lost"))).toEqual([]);
   });
 
-  test("as a Job, ends as soon as its adds are acknowledged", async () => {
+  test("as a Job, exits as soon as its adds are acknowledged", async () => {
     const pods = await ReplicatedPods.start(2);
     const job = await pods.startPod("web-2", { isJob: true });
     const added = job.work.add("echo", noBytes, {});
@@ -198,7 +198,7 @@ describe("a pod that stops", () => {
     expect(isDrained).toBe(true);
   });
 
-  test("together with all others, says that the items are lost", async () => {
+  test("together with all others, reports that the items are lost", async () => {
     const pods = await ReplicatedPods.start(2);
     await pods.add(pods.role("backup"));
     for (const { node } of pods.all) node.demands.stopping();

@@ -42,7 +42,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     };
   }
 
-  test("waits for a slow disk, and keeps its link", async () => {
+  test("waits for a slow disk without losing its channel", async () => {
     let written = Promise.resolve();
     const { time, done, completeAll, closeLink } = await rig({
       tryReserve: () => true,

@@ -10,8 +10,8 @@ import {
 
 const slots = [releaseNamespace];
 
-describe("a value becomes a template", () => {
-  test("in which a slot is an action, and its text quoted: a namespace may be all digits", () => {
+describe("a chart template", () => {
+  test("turns a placeholder into a quoted action, since a namespace may be all digits", () => {
     const { placeholder } = releaseNamespace;
     expect(templateText({ namespace: placeholder }, slots)).toBe(
       'namespace: "{{ .Release.Namespace }}"\n',
@@ -21,16 +21,16 @@ describe("a value becomes a template", () => {
     );
   });
 
-  test("in which a slot stands in a text of several lines as it is", () => {
+  test("leaves a placeholder unquoted in a multi-line string", () => {
     const text = templateText({ cel: `a == '${releaseNamespace.placeholder}'\n|| b` }, slots);
     expect(text).toBe("cel: |-\n  a == '{{ .Release.Namespace }}'\n  || b\n");
   });
 
-  test("in which braces of the value itself are printed, not run", () => {
+  test("escapes braces that are part of the value", () => {
     expect(templateText({ cel: "{{a: 1}}" }, slots)).toBe(`cel: "{{ "{{" }}a: 1}}"\n`);
   });
 
-  test("in which the watched namespaces are an expression of a selector, or none", () => {
+  test("turns the watched namespaces into an optional selector expression", () => {
     const values = [watchedNamespaces.placeholder];
     const key = "kubernetes.io/metadata.name";
     expect(templateText({ a: [{ key, operator: "In", values }] }, slots)).toBe(
@@ -46,7 +46,7 @@ describe("a value becomes a template", () => {
     );
   });
 
-  test("with the chart's labels beside its own, as deep as they stand", () => {
+  test("adds the chart's labels to an object's own, at the same indentation", () => {
     const object = { kind: "Thing", metadata: { name: "a", labels: { own: "1" } } };
     expect(manifestTemplate([object], slots)).toBe(
       [
@@ -62,7 +62,7 @@ describe("a value becomes a template", () => {
     );
   });
 
-  test("under a name, or where a condition holds", () => {
+  test("can be named or conditional", () => {
     expect(namedTemplate("a.b", "x: 1\n")).toBe('{{- define "a.b" -}}\nx: 1\n{{- end }}\n');
     expect(onlyWhere(".Values.x", "y: 1\n")).toBe("{{- if .Values.x }}\ny: 1\n{{- end }}\n");
   });

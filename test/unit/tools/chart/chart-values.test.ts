@@ -16,7 +16,7 @@ function leaves(part: Json, path = ""): [string, Json][] {
 }
 
 describe("values of the chart", () => {
-  test.each(leaves(document))("%s has a sentence and a default that it takes", (place, field) => {
+  test.each(leaves(document))("%s has a description and a valid default", (place, field) => {
     expect(field.description).toMatch(/[.)]$/);
     if (Object.keys(field.properties ?? {}).length > 0) {
       // A misspelt value is refused, in each group. Defaults stand in its fields.
@@ -30,11 +30,11 @@ describe("values of the chart", () => {
     }
   });
 
-  test("may all be left out", () => {
+  test("may all be omitted", () => {
     expect(chartValues.safeParse({})).toMatchObject({ success: true });
   });
 
-  test("say of a sidecar what injection takes", () => {
+  test("have sidecar defaults that injection accepts", () => {
     const { sidecar } = document.properties;
     const settings = new Map<string, Json>(Object.entries(sidecar.properties));
     for (const name of ["shmSize", "memoryRequest", "memoryLimit", "cpuRequest", "logLevel"]) {

@@ -8,7 +8,7 @@ function report(bench: string): BenchReport {
   return { bench, size: "real", machine, rows, ratios: [ratio("items", 7, ">= 6")] };
 }
 
-describe("the page of figures", () => {
+describe("the performance page", () => {
   test.each([["work"], ["sidecar"], ["transport"], ["operator"], ["control"]])(
     "shows %s once its report is saved, and no benchmark without one",
     (name) => {

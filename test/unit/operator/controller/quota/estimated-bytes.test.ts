@@ -13,13 +13,13 @@ function podsThatFit(labelCount: number): number {
   return roomBytes / estimatedBytes(slimPod({ metadata, status }));
 }
 
-test("10,000 usual pods fit into a namespace", () => {
+test("10,000 typical pods fit into a namespace's quota", () => {
   expect(podsThatFit(10)).toBeGreaterThan(10_000);
 });
 
 test.each([
   [40, 11_000],
   [200, 25_000],
-])("pods with %i labels count with what the process takes for them", (labelCount, measured) => {
+])("the estimate for a pod with %i labels covers its measured memory", (labelCount, measured) => {
   expect(roomBytes / podsThatFit(labelCount)).toBeGreaterThan(measured);
 });

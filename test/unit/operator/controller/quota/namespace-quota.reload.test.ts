@@ -64,7 +64,7 @@ async function fullCache() {
   };
 }
 
-test("a namespace is full until a list of it fits", async () => {
+test("a namespace stays full until a relist fits into its quota", async () => {
   const { state, remove, listAgain } = await fullCache();
   await listAgain();
   expect(state()).toEqual(["ab", true]);
@@ -74,7 +74,7 @@ test("a namespace is full until a list of it fits", async () => {
   expect(state()).toEqual(["bc", false]);
 });
 
-test("an object that grows beyond the room stays as it was", async () => {
+test("an object that grows beyond the quota stays cached in its old version", async () => {
   const { server, cache, quota, remove, listAgain } = await fullCache();
   await remove("a");
   await listAgain();
@@ -83,13 +83,13 @@ test("an object that grows beyond the room stays as it was", async () => {
   expect(cache.get("default/b")?.spec).toEqual({ size: 1 });
 });
 
-test("a list does not bring back what was removed meanwhile", async () => {
+test("a relist does not restore an object that was deleted meanwhile", async () => {
   const { state, remove, listAgain } = await fullCache();
   await listAgain(() => remove("a"));
   expect(state()).toEqual(["bc", false]);
 });
 
-test("a list does not count if another object was left out meanwhile", async () => {
+test("a relist is discarded if another object was dropped meanwhile", async () => {
   const { server, state, remove, listAgain } = await fullCache();
   await listAgain(() => {
     server.put(widgetsPath, widget("d"));
@@ -98,7 +98,7 @@ test("a list does not count if another object was left out meanwhile", async () 
   expect(state()).toEqual(["b", true]);
 });
 
-test("a page that is too large is asked for in smaller ones", async () => {
+test("a page that is too large is requested again in smaller pages", async () => {
   const { client, state, remove, listAgain } = await fullCache();
   await remove("a");
   vi.spyOn(client, "list").mockRejectedValueOnce(new ApiError("ANSWER_TOO_LARGE", "too large"));
@@ -106,7 +106,7 @@ test("a page that is too large is asked for in smaller ones", async () => {
   expect(state()).toEqual(["bc", false]);
 });
 
-test("an object that shrinks frees no room: its old version may still be in use", async () => {
+test("an object that shrinks frees no quota, because its old version may still be in use", async () => {
   const { server, cache, state, listAgain } = await fullCache();
   server.put(widgetsPath, widget("b", 0));
   await eventually(() => cache.get("default/b")?.spec?.size === 0);

@@ -13,7 +13,7 @@ import {
 import { eventually } from "../../../../support/eventually.ts";
 import { seriesOf } from "../../../../support/runtime-rig.ts";
 
-test("only the full namespace waits, is told why, and goes on when its objects fit", async () => {
+test("only the full namespace is paused, gets the reason, and resumes when its objects fit", async () => {
   const rig = await controllerRig([], 2 ** 20);
   onTestFinished(() => rig.stop());
   const { server, sidecars, metrics } = rig;
@@ -45,7 +45,7 @@ test("only the full namespace waits, is told why, and goes on when its objects f
   expect(await full()).toBeUndefined();
 });
 
-test("a full namespace is told although none of its known objects changes", async () => {
+test("a full namespace gets an event although none of its cached objects changes", async () => {
   const rig = await controllerRig([], 2 ** 19);
   onTestFinished(() => rig.stop());
   const { server, sidecars, metrics } = rig;
@@ -73,7 +73,7 @@ async function expectFullUntilRemoved(rig: ControllerRig, paths: readonly string
   });
 }
 
-test("the contracts that are served count in the room of their namespace", async () => {
+test("served contracts count against the quota of their namespace", async () => {
   const rig = await controllerRig([], 2 ** 22);
   onTestFinished(() => rig.stop());
   const paths = [1, 2, 3].map((index) => {
@@ -90,7 +90,7 @@ test("the contracts that are served count in the room of their namespace", async
   await expectFullUntilRemoved(rig, paths);
 });
 
-test("what pods that keep sessions are told of all others counts in the room too", async () => {
+test("the lists of fronts that relief pods get count against the quota", async () => {
   // The objects alone take 2.5 of its 3 MiB.
   const rig = await controllerRig([], 24 * 2 ** 20);
   onTestFinished(() => rig.stop());
@@ -109,7 +109,7 @@ test("what pods that keep sessions are told of all others counts in the room too
   );
 });
 
-test("a namespace goes on when the resources are deleted that its pods were told of", async () => {
+test("a full namespace resumes when the resources assigned to its pods are deleted", async () => {
   const rig = await controllerRig([], 8 * 2 ** 20);
   onTestFinished(() => rig.stop());
   const { server, sidecars, metrics } = rig;

@@ -12,7 +12,7 @@ const setOf = (hash: string) => ({ hash, content: new Uint8Array(256 * 1_024) })
 const sizeOf = (hash: string) => ({ hash, sizeBytes: 256 * 1_024 });
 const most = maxServedBytes / (256 * 1_024);
 
-test("a namespace has room for so many descriptor sets, and others are not concerned", () => {
+test("each namespace has its own limit on descriptor sets", () => {
   const sets = new ServedSets({ charge: () => {} });
   for (let at = 0; at < most; at++) {
     expect(sets.hasCapacityFor("evil", sizeOf(`${at}`))).toBe(true);
@@ -24,7 +24,7 @@ test("a namespace has room for so many descriptor sets, and others are not conce
   expect(sets.hasCapacityFor("evil", sizeOf("more"))).toBe(true);
 });
 
-test("resources of one contract share one copy of it, until the last is gone", () => {
+test("resources with the same contract share one descriptor set until the last is removed", () => {
   const sets = new ServedSets({ charge: () => {} });
   const first = sets.add("shop", setOf("a"));
   for (let at = 0; at < 2 * most; at++) expect(sets.add("shop", setOf("a"))).toBe(first);
@@ -47,7 +47,7 @@ function largeContract(comment: string) {
   return Buffer.from(toBinary(FileDescriptorSetSchema, set)).toString("base64");
 }
 
-test("a Demand whose contract finds no room is told so", async () => {
+test("a Demand whose contract exceeds the namespace's limit reports it in its status", async () => {
   const rig = await controllerRig();
   try {
     const names = Array.from({ length: most + 2 }, (_, at) => `demand-${at}`);

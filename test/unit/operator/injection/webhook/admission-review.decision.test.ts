@@ -8,13 +8,13 @@ const settings = injectionSettings;
 const pod = plainPod() as JsonObject;
 const asked = { namespace: "shop", pod };
 
-test("a pod gets the patch of injection", () => {
+test("a pod is allowed with the injection patch", () => {
   const verdict = decideAdmission(asked, settings);
   expect(verdict).toEqual({ type: "allowed", patch: injectionPatch(pod, settings) });
   expect(verdict.type === "allowed" && verdict.patch.length).toBeGreaterThan(5);
 });
 
-test("a path of a million slashes that ends in something else is judged at once", () => {
+test("a mount path of a million slashes and a letter is validated within a second", () => {
   const mountPath = `${"/".repeat(1_000_000)}x`;
   const volumeMounts = [{ name: "v", mountPath }];
   const containers = [{ name: "app", image: "localhost/app:1", volumeMounts }];
@@ -23,7 +23,7 @@ test("a path of a million slashes that ends in something else is judged at once"
   expect(decideAdmission(hostile, settings).type).toBe("allowed");
 });
 
-test("until there is a trust bundle, or any settings, a pod is refused with that sentence", () => {
+test("a pod is refused with the reason while the trust bundle or the settings are missing", () => {
   expect(decideAdmission(asked, { ...settings, trustBundle: "" })).toMatchObject({
     type: "refused",
     message: expect.stringContaining("trustBundle"),
@@ -34,7 +34,7 @@ test("until there is a trust bundle, or any settings, a pod is refused with that
   });
 });
 
-test("no text of a pod makes an answer large: one that is not read stays in memory", () => {
+test("huge strings in a pod do not make the response large", () => {
   const long = "1".repeat(1_000_000);
   const pods = [
     plainPod({ containers: [{ name: long }] }),

@@ -9,8 +9,8 @@ import { podReview } from "../../../../support/webhook-rig.ts";
 const bytesOf = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 const { uid } = podReview().request;
 
-describe("a request", () => {
-  test("for a pod's creation gives its namespace and the pod as it stands", () => {
+describe("an admission request", () => {
+  test("to create a pod yields its namespace and the unchanged pod", () => {
     const review = podReview();
     expect(parseReview(bytesOf(review))).toEqual({
       type: "pod",
@@ -26,7 +26,7 @@ describe("a request", () => {
     ["another version", { kind: { group: "", version: "v2", kind: "Pod" } }],
     ["no object", { object: null }],
     ["no namespace", { namespace: undefined }],
-  ])("for %s is none of injection's", (_, over) => {
+  ])("for %s is not treated as a pod creation", (_, over) => {
     expect(parseReview(bytesOf(podReview(over)))).toEqual({ type: "other", uid });
   });
 
@@ -39,12 +39,12 @@ describe("a request", () => {
     ["no request", bytesOf({ ...podReview(), request: undefined })],
     ["no uid", bytesOf(podReview({ uid: undefined }))],
     ["an endless uid", bytesOf(podReview({ uid: "x".repeat(129) }))],
-  ])("that is %s is malformed, and says why", (_, body) => {
+  ])("is reported as malformed, with a reason: %s", (_, body) => {
     const read = parseReview(body);
     expect(read).toMatchObject({ type: "malformed", message: expect.stringMatching(/^it /) });
   });
 
-  test("of a million small things is refused unparsed", () => {
+  test("with a million small values is refused without parsing", () => {
     const review = JSON.stringify(podReview({}, { spec: "PAD" }));
     const body = Buffer.from(review.replace('"PAD"', `[${"{},".repeat(1_300_000)}{}]`));
     const parse = vi.spyOn(JSON, "parse");
@@ -55,7 +55,7 @@ describe("a request", () => {
     expect(parse).not.toHaveBeenCalled();
   });
 
-  test("with 100,000 annotations is refused unparsed", () => {
+  test("with 100,000 annotations is refused without parsing", () => {
     const annotations = Object.fromEntries(Array.from({ length: 100_000 }, (_, at) => [at, ""]));
     expect(parseReview(bytesOf(podReview({}, { metadata: { annotations } })))).toEqual({
       type: "malformed",
@@ -63,13 +63,13 @@ describe("a request", () => {
     });
   });
 
-  test("for as large a pod as the API server takes is read", () => {
+  test("for the largest pod that the API server accepts is parsed", () => {
     const env = Array.from({ length: 40_000 }, (_, index) => ({ name: `A_${index}`, value: "b" }));
     const pod = { spec: { containers: [{ name: "a", image: "b", env }] } };
     expect(parseReview(bytesOf(podReview({}, pod)))).toMatchObject({ type: "pod" });
   });
 
-  test("is read without a throw, whatever its bytes are", () => {
+  test("of arbitrary bytes never makes the parser throw", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (body) => {
         expect(parseReview(body).type).toBe("malformed");
@@ -83,8 +83,8 @@ describe("a request", () => {
   });
 });
 
-describe("an answer", () => {
-  test("carries the patch as the API server wants it", () => {
+describe("an admission response", () => {
+  test("carries the patch as base64-encoded JSON Patch", () => {
     const patch = [{ op: "add", path: "/metadata/labels", value: { a: "ü" } }];
     const { response } = JSON.parse(encodeReviewResponse(uid, { type: "allowed", patch }));
     expect(response).toMatchObject({ uid, allowed: true, patchType: "JSONPatch" });
@@ -99,7 +99,7 @@ describe("an answer", () => {
     });
   });
 
-  test("of a refusal is its sentence, cut at a bound", () => {
+  test("to a refused pod carries the message, truncated to 2,000 characters", () => {
     const answer = (message: string) =>
       JSON.parse(encodeReviewResponse(uid, { type: "refused", message })).response;
     expect(answer("no trust bundle yet")).toEqual({

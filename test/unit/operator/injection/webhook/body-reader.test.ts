@@ -29,19 +29,19 @@ function rig() {
   return { time, begin, whole };
 }
 
-test("a body within the bounds is whole", async () => {
+test("a body within the limits is read completely", async () => {
   const { time, whole } = rig();
   const read = await whole("0123456789");
   expect(read.type === "whole" && Buffer.from(read.bytes).toString()).toBe("0123456789");
   expect(time.timerCount).toBe(0);
 });
 
-test("one byte more is too long", async () => {
+test("a body one byte above the limit is too long", async () => {
   const { whole } = rig();
   expect(await whole("01234567890")).toMatchObject({ type: "tooLong" });
 });
 
-test("however many have begun, one more that comes whole is read", async () => {
+test("a complete body is read, however many other requests have begun", async () => {
   const { begin, whole } = rig();
   const begun = Array.from({ length: 1_000 }, () => begin());
   expect(await whole("0123456789")).toMatchObject({ type: "whole" });
@@ -51,7 +51,7 @@ test("however many have begun, one more that comes whole is read", async () => {
   }
 });
 
-test("more bytes at once: the oldest that is on its way gives up its place, not the newest", async () => {
+test("the oldest incomplete body is dropped when the byte budget is exceeded", async () => {
   const { begin, whole } = rig();
   const [oldest, newer] = [begin("01234"), begin("0123")];
   await setImmediate();
@@ -64,7 +64,7 @@ test("more bytes at once: the oldest that is on its way gives up its place, not 
   }
 });
 
-test("one that does not come within a second is late, and no sooner", async () => {
+test("an incomplete body times out after one second, and no sooner", async () => {
   const { time, begin } = rig();
   const { stream, body } = begin("0");
   await setImmediate();
@@ -77,7 +77,7 @@ test("one that does not come within a second is late, and no sooner", async () =
   expect(stream.listenerCount("data")).toBe(0);
 });
 
-test("after a moment in which the process stood still, what has come is read first", async () => {
+test("after a stall of the process, received bytes are read before the timeout applies", async () => {
   const { time, begin } = rig();
   const { stream, body } = begin();
   // The first timer fires far too late; the bytes are read in the turn after it.
@@ -89,7 +89,7 @@ test("after a moment in which the process stood still, what has come is read fir
   expect(await body).toMatchObject({ type: "whole" });
 });
 
-test("a connection that breaks gives its place back", async () => {
+test("a broken connection releases its share of the byte budget", async () => {
   const { begin, whole } = rig();
   for (let round = 0; round < 5; round++) {
     const { stream, body } = begin("0123456");
@@ -99,7 +99,7 @@ test("a connection that breaks gives its place back", async () => {
   expect(await whole("0123456789")).toMatchObject({ type: "whole" });
 });
 
-test("who sends many at once waits for himself: others have every second turn", async () => {
+test("a client that sends many bodies delays only itself, because addresses are queued fairly", async () => {
   const { begin } = rig();
   const order: string[] = [];
   const send = (address: string): Promise<unknown> => {
@@ -112,7 +112,7 @@ test("who sends many at once waits for himself: others have every second turn", 
   expect(order.indexOf("10.0.0.2")).toBeLessThanOrEqual(2);
 });
 
-test("what was refused takes no memory, though its connection has not ended", async () => {
+test("a refused body is freed although its connection stays open", async () => {
   const mebibyte = 1_048_576;
   const large = { maxBodyBytes: 4 * mebibyte, maxBytesAtOnce: 8 * mebibyte, bodyTimeoutMs: 1_000 };
   const reader = new BodyReader(large, new FakeTime(0));
@@ -131,7 +131,7 @@ test("what was refused takes no memory, though its connection has not ended", as
   expect(streams.every(({ destroyed }) => !destroyed)).toBe(true);
 });
 
-test("a body that was handed out takes no memory, though its request is kept", async () => {
+test("a returned body is freed although its request is still referenced", async () => {
   const reader = new BodyReader(bounds, new FakeTime(0));
   const stream = newRequest().end("0123");
   const body = await reader
@@ -143,7 +143,7 @@ test("a body that was handed out takes no memory, though its request is kept", a
   expect(stream.listenerCount("error")).toBe(1);
 });
 
-test("who sends most gives up a place, though the body of another address is older", async () => {
+test("the address that sends most loses a body first, even if another's body is older", async () => {
   const { begin } = rig();
   const honest = begin("0", "10.0.0.2");
   const first = begin("01234567", "10.0.0.1");
@@ -153,7 +153,7 @@ test("who sends most gives up a place, though the body of another address is old
   expect(await honest.body).toMatchObject({ type: "whole" });
 });
 
-test("after a body that took long to judge, there is as long to accept connections", async () => {
+test("after a slow review the reader pauses, so that connections can be accepted", async () => {
   const { whole } = rig();
   const longMs = 100;
   const [endedMs, nextMs] = await Promise.all([
@@ -167,7 +167,7 @@ test("after a body that took long to judge, there is as long to accept connectio
   expect(nextMs - endedMs).toBeGreaterThan(longMs / 2);
 });
 
-test("a whole request that waits behind others is freed when its connection ends", async () => {
+test("a complete request that waits in the queue is freed when its connection closes", async () => {
   const { begin } = rig();
   for (let other = 0; other < 50; other += 1) begin().stream.end();
   const ended = Array.from({ length: 20 }, () => {

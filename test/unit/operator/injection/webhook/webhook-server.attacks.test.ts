@@ -43,7 +43,7 @@ async function rejected(reason: string): Promise<number> {
 
 const slowRequest = "POST /inject HTTP/1.1\r\nhost: webhook\r\ncontent-length: 1000\r\n\r\n{";
 
-test("140 clients that send one byte of a body keep no review out, and are cut off", async () => {
+test("140 clients that send one byte of a body block no review, and are disconnected", async () => {
   await dialAll(140);
   for (const socket of rig.dialled) socket.write(slowRequest);
   expect(await freshReviews(52)).toEqual(Array(52).fill(200));
@@ -53,7 +53,7 @@ test("140 clients that send one byte of a body keep no review out, and are cut o
   expect(await rejected("late")).toBe(140);
 });
 
-test("who sends reviews without waiting for answers is cut off after the first", async () => {
+test("a client that pipelines reviews is disconnected after the first", async () => {
   let judged = 0;
   rig.judgement.of = () => {
     judged += 1;
@@ -69,7 +69,7 @@ test("who sends reviews without waiting for answers is cut off after the first",
   expect(judged).toBeLessThanOrEqual(2);
 });
 
-test("connections that say nothing keep no review out, and cost no kept connection", async () => {
+test("silent connections block no review, and evict no keep-alive connection", async () => {
   const { serial } = await rig.review();
   rig.server.updateCertificate(await rig.certificate());
   // Without the handshake, which a busy machine would spread over more time than they are given.
@@ -81,7 +81,7 @@ test("connections that say nothing keep no review out, and cost no kept connecti
   expect(await rig.review()).toMatchObject({ status: 200, serial });
 });
 
-test("hundreds of reviews that are whole at once are judged a turn each", async () => {
+test("reviews that arrive together are processed in separate ticks of the event loop", async () => {
   const startedMs: number[] = [];
   rig.judgement.of = () => {
     startedMs.push(performance.now());

@@ -22,7 +22,7 @@ afterEach(async () => {
 
 const add = { op: "add", path: "/metadata/labels", value: {} };
 
-test("a pod is answered with what was decided about it", async () => {
+test("the response to a pod carries the admission decision", async () => {
   rig.judgement.of = ({ namespace, pod }) =>
     namespace === "shop" && "spec" in pod
       ? { type: "allowed", patch: [add] }
@@ -37,7 +37,7 @@ test("a pod is answered with what was decided about it", async () => {
   expect(exposed).toMatch(/webhook_reviews_total\{result="refused"\} 1/);
 });
 
-test("what is no pod is let through without a decision", async () => {
+test("a request that does not create a pod is allowed without a decision", async () => {
   rig.judgement.of = () => {
     throw new Error("nobody asked");
   };
@@ -45,7 +45,7 @@ test("what is no pod is let through without a decision", async () => {
   expect(JSON.parse(text).response).toMatchObject({ allowed: true });
 });
 
-test("a decision that fails is an answer of 500, and the next one is made", async () => {
+test("a decision that throws gives a 500, and the next review succeeds", async () => {
   rig.judgement.of = () => {
     throw new Error("a fault of this program");
   };
@@ -59,18 +59,18 @@ test.each([
   ["another path", { path: "/other" }],
   ["another method", { method: "PUT" }],
   ["a path that is none", { path: "//[" }],
-])("%s is not found", async (_, options) => {
+])("%s gets a 404", async (_, options) => {
   const { status } = await rig.ask("{}", options);
   expect(status).toBe(404);
 });
 
-test("a body above the bound is refused, the listener goes on", async () => {
+test("a body above the limit gets a 413, and the listener keeps serving", async () => {
   const body = Buffer.alloc(4 * 1_048_576 + 1, " ");
   expect((await rig.ask(body)).status).toBe(413);
   expect((await rig.review()).status).toBe(200);
 });
 
-test("whatever a body is, there is an answer, and the listener goes on", async () => {
+test("any body gets a response, and the listener keeps serving", async () => {
   const mutated = fc
     .tuple(fc.nat(), fc.uint8Array({ maxLength: 8 }), fc.nat(40))
     .map(([at, bytes, cut]) => {
@@ -88,7 +88,7 @@ test("whatever a body is, there is an answer, and the listener goes on", async (
   expect((await rig.review()).status).toBe(200);
 });
 
-test("bytes that are no TLS end their connection and nothing else", async () => {
+test("bytes that are not TLS close only their own connection", async () => {
   const socket = connect({ host: "127.0.0.1", port: rig.port });
   const closed = new Promise((resolve) => socket.once("close", resolve));
   socket.on("error", () => {});
@@ -97,7 +97,7 @@ test("bytes that are no TLS end their connection and nothing else", async () => 
   expect((await rig.review()).status).toBe(200);
 });
 
-test("a new certificate is shown to new connections while open ones go on", async () => {
+test("new connections get a new certificate while open ones keep working", async () => {
   const before = await rig.review();
   let failures = 0;
   let done = false;
@@ -119,7 +119,7 @@ test("a new certificate is shown to new connections while open ones go on", asyn
   expect((await rig.review()).serial).toBe(before.serial);
 });
 
-test("on its way out it answers, and ends each connection with its answer", async () => {
+test("a draining server still responds, and closes each connection after its response", async () => {
   expect((await rig.review()).headers["connection"]).toBe("keep-alive");
   const left = rig.server.drain(100);
   const { status, headers } = await rig.review();
@@ -129,7 +129,7 @@ test("on its way out it answers, and ends each connection with its answer", asyn
   await expect(rig.review()).rejects.toThrow(/ECONNREFUSED/);
 });
 
-test("a port that is taken is refused with the option to change", async () => {
+test("a port that is in use gives an error that names the option to change", async () => {
   const other = new WebhookServer(
     {
       decide: () => ({ type: "allowed", patch: [] }),

@@ -14,14 +14,14 @@ const said = {
   note: "",
 } as const;
 
-describe("a series of events", () => {
-  it("begins with one event; the second becomes a count at once", () => {
+describe("an event series", () => {
+  it("creates an event first, and writes a count at once on the first repeat", () => {
     const series = new EventSeries();
     expect(series.record(said, 0)).toEqual({ type: "create", series: 1 });
     expect(series.record(said, 1)).toEqual({ type: "count", series: 1, count: 2 });
   });
 
-  it("is written at most once a minute after that, and its last count is not lost", () => {
+  it("then writes at most once a minute, and does not lose the last count", () => {
     const series = new EventSeries();
     series.record(said, 0);
     series.record(said, 1);
@@ -33,20 +33,20 @@ describe("a series of events", () => {
     expect(series.nextDeadlineMs()).toBe(Infinity);
   });
 
-  it("ends by silence: the same said later is a new event", () => {
+  it("expires when idle, so a later repeat creates a new event", () => {
     const series = new EventSeries();
     series.record(said, 0);
     expect(series.record(said, seriesIdleMs)).toEqual({ type: "create", series: 2 });
   });
 
-  it("is about one object and one thing: another note is another event", () => {
+  it("does not include events with another note or another object", () => {
     const series = new EventSeries();
     series.record(said, 0);
     expect(series.record({ ...said, note: "other" }, 0).type).toBe("create");
     expect(series.record({ ...said, regarding: "uid-2" }, 0).type).toBe("create");
   });
 
-  it("drops what one object says beyond its rate, and lets others speak", () => {
+  it("drops an object's events over the rate limit without affecting other objects", () => {
     const series = new EventSeries();
     for (let at = 0; at < 25; at++) series.record({ ...said, note: `${at}` }, 0);
     expect(series.record({ ...said, note: "25" }, 0)).toEqual({ type: "dropped", why: "rate" });
@@ -54,7 +54,7 @@ describe("a series of events", () => {
     expect(series.record({ ...said, note: "25" }, 300_000).type).toBe("create");
   });
 
-  it("is forgotten first where there are too many", () => {
+  it("is evicted, oldest first, when there are too many series", () => {
     const series = new EventSeries();
     series.record(said, 0);
     for (let at = 0; at < maxSeries; at++) series.record({ ...said, regarding: `other-${at}` }, 0);

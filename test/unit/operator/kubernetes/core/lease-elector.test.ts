@@ -27,7 +27,7 @@ const failed = { type: "failed", conflict: false } as const;
 const conflict = { type: "failed", conflict: true } as const;
 
 describe("a follower", () => {
-  it("takes a lease that nobody has, was given back, or bears its own name", () => {
+  it("acquires a lease that is missing, released or already in its own name", () => {
     const write = { type: "write", purpose: "take" };
     expect(elector().handle({ type: "seen", record: undefined }, 0).at(-1)).toMatchObject(write);
     expect(
@@ -45,7 +45,7 @@ describe("a follower", () => {
     ).toMatchObject(write);
   });
 
-  it("takes a lease whose holder may not write any more", () => {
+  it("acquires an orphaned lease, whose holder can no longer write", () => {
     const orphaned = { ...note("other", 4), isOrphaned: true };
     expect(elector().handle({ type: "seen", record: orphaned }, 0).at(-1)).toMatchObject({
       type: "write",
@@ -53,7 +53,7 @@ describe("a follower", () => {
     });
   });
 
-  it("waits from when it saw the note change, not from the times that stand on it", () => {
+  it("measures lease expiry from when it saw the last change, on its own clock", () => {
     const me = elector();
     me.handle({ type: "seen", record: note("other", 1) }, 0);
     for (let atMs = 2_000; atMs <= 12_000; atMs += 2_000) {
@@ -70,14 +70,14 @@ describe("a follower", () => {
     ]);
   });
 
-  it("does not take what changed while it could not look", () => {
+  it("does not acquire a lease that changed during a long gap between reads", () => {
     const me = elector();
     me.handle({ type: "seen", record: note("other", 1) }, 0);
     me.advance(60_000);
     expect(me.handle({ type: "seen", record: note("other", 30) }, 60_000)).toEqual([]);
   });
 
-  it("looks again when somebody was quicker, or a look failed", () => {
+  it("reads the lease again after a conflict or a failed read", () => {
     const me = elector();
     me.handle({ type: "seen", record: undefined }, 0);
     expect(me.handle(conflict, 1)).toEqual([{ type: "read" }]);
@@ -85,7 +85,7 @@ describe("a follower", () => {
     expect(me.nextDeadlineMs()).toBe(2_002);
   });
 
-  it("does not lead by an answer that came after its time", () => {
+  it("does not become leader if the response arrives after the renew deadline", () => {
     const me = elector();
     me.handle({ type: "seen", record: undefined }, 0);
     expect(me.handle({ type: "written", record: note("me", 1) }, 10_000)).not.toContainEqual({
@@ -96,7 +96,7 @@ describe("a follower", () => {
 });
 
 describe("a leader", () => {
-  it("renews each period, and holds from when it asked, not from the answer", () => {
+  it("renews each period, and counts its deadline from the request, not the response", () => {
     const me = leader();
     expect(me.nextDeadlineMs()).toBe(2_000);
     expect(me.advance(2_000)).toEqual([{ type: "write", purpose: "renew", resourceVersion: "1" }]);
@@ -105,7 +105,7 @@ describe("a leader", () => {
     expect(me.isLeader(12_000)).toBe(false);
   });
 
-  it("leaves when it could not renew in time, even with an answer on its way", () => {
+  it("steps down when a renewal misses the deadline, even if it then succeeds", () => {
     const me = leader();
     me.advance(2_000);
     expect(me.handle({ type: "written", record: note("me", 2) }, 10_000)).toEqual([
@@ -116,7 +116,7 @@ describe("a leader", () => {
     expect(me.handle({ type: "start" }, 11_000)).toEqual([]);
   });
 
-  it("after a conflict looks whose name is there", () => {
+  it("reads the lease after a conflict, and renews only if it is still the holder", () => {
     const mine = leader();
     mine.advance(2_000);
     expect(mine.handle(conflict, 2_100)).toEqual([{ type: "read" }]);
@@ -131,7 +131,7 @@ describe("a leader", () => {
     expect(taken.isLeader(2_200)).toBe(false);
   });
 
-  it("holds for less by what it slept", () => {
+  it("shortens its deadline by the time that the host was suspended", () => {
     const me = leader();
     me.handle({ type: "slept", sleptMs: 4_000 }, 1_000);
     expect(me.isLeader(5_999)).toBe(true);
@@ -140,7 +140,7 @@ describe("a leader", () => {
     expect(effects).toContainEqual({ type: "lost", why: "notRenewed" });
   });
 
-  it("gives back with the version that stands there, after a renewal that is on its way", () => {
+  it("waits for an in-flight renewal, then releases with the new resource version", () => {
     const me = leader();
     me.advance(2_000);
     expect(me.handle({ type: "release" }, 2_100)).toEqual([{ type: "lost", why: "released" }]);
@@ -166,7 +166,7 @@ describe("a leader", () => {
     expect(effects.at(-1), "another holder's Lease stays").toEqual({ type: "ended" });
   });
 
-  it("does not wait for ever until it is given back", () => {
+  it("stops waiting for the release after a timeout", () => {
     const me = leader();
     me.handle({ type: "release" }, 100);
     expect(me.nextDeadlineMs()).toBe(3_100);
@@ -175,11 +175,11 @@ describe("a leader", () => {
 });
 
 describe("a candidate that never led", () => {
-  it("ends at once when it is told to", () => {
+  it("stops at once on release", () => {
     expect(elector().handle({ type: "release" }, 0)).toEqual([{ type: "ended" }]);
   });
 
-  it("takes an answer to nothing for nothing", () => {
+  it("ignores a response that it did not request", () => {
     const me = elector();
     expect(me.handle({ type: "written", record: note("me", 1) }, 0)).toEqual([]);
     expect(me.isLeader(0)).toBe(false);

@@ -34,7 +34,7 @@ function types(effects: readonly { readonly type: string }[]): string[] {
 }
 
 describe("a streamed list", () => {
-  it("is whole at the bookmark that ends it", () => {
+  it("is synced at the bookmark that ends the initial events", () => {
     const { engine, effects } = started();
     expect(effects).toEqual([
       { type: "beginReplace" },
@@ -47,7 +47,7 @@ describe("a streamed list", () => {
     expect(engine.synced).toBe(true);
   });
 
-  it("begins anew when it breaks before its end", () => {
+  it("restarts if it fails before it is complete", () => {
     const { engine } = started();
     const failure = { code: "UNREACHABLE" } as const;
     engine.handle({ type: "failed", attempt: 1, failure }, 0);
@@ -55,7 +55,7 @@ describe("a streamed list", () => {
     expect(types(engine.advance(100))).toEqual(["beginReplace", "watch"]);
   });
 
-  it("that the server does not know becomes pages, for good", () => {
+  it("falls back to pagination if the server does not support it", () => {
     const { engine } = started({ pageSize: 2 });
     const failure = { code: "INVALID" } as const;
     const effects = engine.handle({ type: "failed", attempt: 1, failure }, 0);
@@ -67,7 +67,7 @@ describe("a streamed list", () => {
     ["fails", [{ type: "failed", attempt: 1, failure: { code: "SERVER_ERROR" } }]],
     ["ends early", [{ type: "ended", attempt: 1 }]],
     ["never finishes", []],
-  ] as const)("that the server %s is followed by pages, for this list only", (_, inputs) => {
+  ] as const)("that the server %s falls back to pagination for this list only", (_, inputs) => {
     const { engine } = started();
     for (const input of inputs) engine.handle(input, 0);
     if (engine.stateName === "streaming") engine.advance(engine.nextDeadlineMs());
@@ -80,10 +80,10 @@ describe("a streamed list", () => {
   });
 });
 
-describe("a list in pages", () => {
+describe("a paginated list", () => {
   const page = { type: "listed", attempt: 1, resourceVersion: "7" } as const;
 
-  it("asks for page after page, then watches from the version of the list", () => {
+  it("requests every page, then watches from the list's resource version", () => {
     const { engine } = started({ streamedList: false });
     const first = { ...page, items: [object("a", 1)], continueToken: "next" };
     expect(engine.handle(first, 0).at(-1)).toMatchObject({ type: "list", continueToken: "next" });
@@ -93,7 +93,7 @@ describe("a list in pages", () => {
     expect(effects.at(-1)).toMatchObject({ resourceVersion: "7", initialEvents: false });
   });
 
-  it("with objects so large that a page is refused comes in smaller ones", () => {
+  it("reduces the page size when a response is too large", () => {
     const { engine } = started({ streamedList: false });
     engine.handle({ ...page, items: [], continueToken: "next" }, 0);
     const failure = { code: "ANSWER_TOO_LARGE" } as const;
@@ -107,7 +107,7 @@ describe("a list in pages", () => {
     expect(engine.handle(one, 0).at(-1)).toMatchObject({ limit: 2, continueToken: "after" });
   });
 
-  it("whose token became too old comes in one piece", () => {
+  it("is repeated without pagination when its continue token expires", () => {
     const { engine } = started({ streamedList: false });
     engine.handle({ ...page, items: [], continueToken: "next" }, 0);
     const gone = { type: "failed", attempt: 1, failure: { code: "GONE" } } as const;
@@ -118,7 +118,7 @@ describe("a list in pages", () => {
 });
 
 describe("a watch", () => {
-  it("is taken up where it was, at once after an orderly end", () => {
+  it("resumes at once from the last resource version after a clean close", () => {
     const engine = watching();
     const event = { type: "upserted", object: object("a", 12) } as const;
     engine.handle({ type: "event", attempt: 1, event }, 5);
@@ -127,7 +127,7 @@ describe("a watch", () => {
     ]);
   });
 
-  it("that ends at once without an event is not asked for at once", () => {
+  it("backs off if it closes at once without an event", () => {
     const engine = watching();
     engine.handle({ type: "ended", attempt: 1 }, 0);
     engine.handle({ type: "ended", attempt: 2 }, 10);
@@ -135,7 +135,7 @@ describe("a watch", () => {
     expect(engine.nextDeadlineMs()).toBe(110);
   });
 
-  it("ignores what was sent twice", () => {
+  it("ignores duplicate and outdated events", () => {
     const engine = watching();
     const event = { type: "upserted", object: object("a", 12) } as const;
     expect(types(engine.handle({ type: "event", attempt: 1, event }, 1))).toEqual(["upsert"]);
@@ -144,7 +144,7 @@ describe("a watch", () => {
     expect(engine.handle({ type: "event", attempt: 1, event: older }, 1)).toEqual([]);
   });
 
-  it("ignores what an earlier stream still sends", () => {
+  it("ignores events from an earlier stream", () => {
     const engine = watching();
     engine.handle({ type: "failed", attempt: 1, failure: { code: "UNREACHABLE" } }, 0);
     const event = { type: "upserted", object: object("a", 99) } as const;
@@ -154,13 +154,13 @@ describe("a watch", () => {
     expect(types(engine.handle({ type: "event", attempt: 2, event }, 1_002))).toEqual(["upsert"]);
   });
 
-  it("whose version is too old becomes a list", () => {
+  it("relists when its resource version is too old", () => {
     const engine = watching();
     const gone = { type: "failed", attempt: 1, failure: { code: "GONE" } } as const;
     expect(types(engine.handle(gone, 2_000))).toEqual(["problem", "beginReplace", "watch"]);
   });
 
-  it("goes on after an object that is too long to be read", () => {
+  it("continues after an object that is too large to read", () => {
     const engine = watching();
     const tooLong = { type: "event", attempt: 1, event: { type: "tooLong" } } as const;
     expect(types(engine.handle(tooLong, 1))).toEqual(["problem"]);
@@ -168,7 +168,7 @@ describe("a watch", () => {
     expect(types(engine.handle({ type: "event", attempt: 1, event }, 1))).toEqual(["upsert"]);
   });
 
-  it("is given up when it is silent; any sign puts that off", () => {
+  it("restarts after the idle timeout, which a bookmark resets", () => {
     const engine = watching({ idleTimeoutMs: 1_000 });
     const event = { type: "bookmark", resourceVersion: "11", initialEventsEnd: false } as const;
     engine.handle({ type: "event", attempt: 1, event }, 900);
@@ -177,7 +177,7 @@ describe("a watch", () => {
     expect(engine.advance(2_000).at(-1)).toMatchObject({ type: "watch", resourceVersion: "11" });
   });
 
-  it("waits longer after each failure, and at least as long as it was asked to", () => {
+  it("backs off exponentially after failures, and honours Retry-After up to a minute", () => {
     const engine = watching();
     const waitsMs: number[] = [];
     let nowMs = 0;
@@ -194,8 +194,8 @@ describe("a watch", () => {
   });
 });
 
-describe("the end", () => {
-  it("is final: nothing is asked for and nothing is heard", () => {
+describe("ListWatch", () => {
+  it("sends no requests and ignores all input after it stops", () => {
     const engine = watching();
     expect(engine.handle({ type: "stop" }, 1)).toEqual([{ type: "abort" }]);
     const event = { type: "upserted", object: object("a", 99) } as const;
@@ -206,7 +206,7 @@ describe("the end", () => {
     expect(engine.advance(1e9)).toEqual([]);
   });
 
-  it("bounds that are none are refused", () => {
+  it("refuses a page size or idle timeout of 0", () => {
     expect(() => started({ pageSize: 0 })).toThrow(RangeError);
     expect(() => started({ idleTimeoutMs: 0 })).toThrow(RangeError);
   });

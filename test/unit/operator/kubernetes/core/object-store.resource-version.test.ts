@@ -19,11 +19,11 @@ describe("resource versions", () => {
     [undefined, "7"],
     ["", "7"],
     ["", ""],
-  ])("%s and %s: nothing is certain about what is no number", (version, than) => {
+  ])("%s and %s have no known order, because one is not a valid number", (version, than) => {
     expect(isNotNewer(version, than)).toBe(false);
   });
 
-  it("are not newer than themselves, whatever they are", () => {
+  it("are not newer than themselves, even if they are not numbers", () => {
     expect(isNotNewer("x7", "x7")).toBe(true);
   });
 });

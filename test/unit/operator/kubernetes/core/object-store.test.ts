@@ -18,8 +18,8 @@ function names(things: Iterable<Thing>): string[] {
   return [...things].map(({ metadata }) => metadata.name).sort();
 }
 
-describe("a store", () => {
-  it("keeps the newest version of each object, and says what was before", () => {
+describe("an object store", () => {
+  it("stores the newest version of each object, and returns the previous one", () => {
     const store = storeOf();
     const [first, second] = [thing("a", 9), thing("a", 10)];
     expect(store.upsert(first)).toEqual({ type: "upserted", object: first, previous: undefined });
@@ -30,7 +30,7 @@ describe("a store", () => {
     expect(store.size).toBe(1);
   });
 
-  it("takes another object under the same name, whatever its version", () => {
+  it("accepts an object with the same name and a new uid, whatever its version", () => {
     const store = storeOf();
     store.upsert(thing("a", 10));
     const other = { ...thing("a", 3), metadata: { name: "a", uid: "other", resourceVersion: "3" } };
@@ -38,7 +38,7 @@ describe("a store", () => {
     expect(store.get("a")).toBe(other);
   });
 
-  it("removes once, and not what took the name since", () => {
+  it("removes an object once, and does not remove a successor with the same name", () => {
     const store = storeOf();
     const old = thing("a", 5);
     store.upsert(old);
@@ -51,7 +51,7 @@ describe("a store", () => {
     expect(store.get("a")).toBe(next);
   });
 
-  it("finds by index what has the value now", () => {
+  it("finds objects by their current index values", () => {
     const store = storeOf();
     store.upsert(thing("a", 1, "red", "blue"));
     store.upsert(thing("b", 2, "red"));
@@ -64,7 +64,7 @@ describe("a store", () => {
     expect(() => store.byIndex("size", "1")).toThrow(/no index size; there is: color/);
   });
 
-  it("drops at the end of a replacement what was not named in it", () => {
+  it("removes the objects that a replacement did not include when it ends", () => {
     const store = storeOf();
     for (const name of ["a", "b", "c"]) store.upsert(thing(name, 1, "red"));
     store.beginReplace();
@@ -77,7 +77,7 @@ describe("a store", () => {
     expect(names(store.byIndex("color", "red"))).toEqual(["a"]);
   });
 
-  it("forgets a replacement that was begun anew: only the last one counts", () => {
+  it("discards an unfinished replacement when a new one begins", () => {
     const store = storeOf();
     store.beginReplace();
     store.upsert(thing("a", 1));

@@ -15,25 +15,25 @@ function error(code: ApiErrorCode, facts = {}): ApiError {
   return new ApiError(code, "refused", facts);
 }
 
-describe("a request is sent again", () => {
-  it("when the server turned it away and said when to come, whatever the verb", () => {
+describe("a request is retried", () => {
+  it("when the server rejects it with Retry-After, even if it is not idempotent", () => {
     const busy = error("TOO_MANY_REQUESTS", { status: 429, retryAfterMs: 1_000 });
     expect(retryDelayMs(failed(busy))).toBe(1_050);
     const down = error("SERVER_ERROR", { status: 503, retryAfterMs: 2_000 });
     expect(retryDelayMs(failed(down, { random: 0.5 }))).toBe(2_075);
   });
 
-  it("sooner than the server says, when its caller can't wait that long", () => {
+  it("sooner than Retry-After if the caller sets maxRetryAfterMs", () => {
     const busy = error("TOO_MANY_REQUESTS", { status: 429, retryAfterMs: 6_000 });
     expect(retryDelayMs(failed(busy, { maxRetryAfterMs: 500, timeoutMs: 4_000 }))).toBe(550);
     expect(retryDelayMs(failed(busy, { timeoutMs: 4_000 }))).toBeUndefined();
   });
 
-  it("when it certainly did not arrive, whatever the verb", () => {
+  it("when it was never sent, even if it is not idempotent", () => {
     expect(retryDelayMs(failed(error("UNREACHABLE", { unsent: true })))).toBe(50);
   });
 
-  it("when sending it twice does no harm, with waits that double", () => {
+  it("with exponential backoff when it is idempotent", () => {
     const broken = error("UNREACHABLE");
     const waitsMs = [1, 2, 3, 4].map((attempts) =>
       retryDelayMs(failed(broken, { attempts, idempotent: true })),
@@ -45,7 +45,7 @@ describe("a request is sent again", () => {
   });
 });
 
-describe("a request is not sent again", () => {
+describe("a request is not retried", () => {
   it.each<ApiErrorCode>([
     "BAD_REQUEST",
     "UNAUTHORIZED",
@@ -63,12 +63,12 @@ describe("a request is not sent again", () => {
     expect(retryDelayMs(failed(error(code), { idempotent: true }))).toBeUndefined();
   });
 
-  it("when it may have arrived and must not arrive twice", () => {
+  it("when it may have arrived and is not idempotent", () => {
     expect(retryDelayMs(failed(error("UNREACHABLE")))).toBeUndefined();
     expect(retryDelayMs(failed(error("SERVER_ERROR", { status: 500 })))).toBeUndefined();
   });
 
-  it("too often, or beyond its time", () => {
+  it("beyond its attempt limit or its timeout", () => {
     const busy = error("TOO_MANY_REQUESTS", { retryAfterMs: 1_000 });
     expect(retryDelayMs(failed(busy, { attempts: maxAttempts }))).toBeUndefined();
     expect(retryDelayMs(failed(busy, { elapsedMs: 29_000 }))).toBeUndefined();

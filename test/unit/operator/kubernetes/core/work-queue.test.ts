@@ -24,7 +24,7 @@ const settled: RunOutcome = { type: "settled" };
 const failed: RunOutcome = { type: "failed" };
 
 describe("a work queue", () => {
-  it("begins nothing before it is open, and then what was collected, in order", () => {
+  it("runs nothing until it is opened, then runs the queued keys in order", () => {
     const queue = new WorkQueue({ concurrency: 2 });
     for (const key of ["a", "b", "a", "c"])
       expect(queue.handle({ type: "add", key }, 1)).toEqual([]);
@@ -36,7 +36,7 @@ describe("a work queue", () => {
     expect(done(queue, "a", settled, 6)).toEqual(["c"]);
   });
 
-  it("works once on a key that is added many times before its turn", () => {
+  it("runs a key once if it is added many times while it waits", () => {
     const queue = openQueue();
     queue.handle({ type: "add", key: "busy" }, 0);
     for (let at = 0; at < 10; at++) queue.handle({ type: "add", key: "a" }, at);
@@ -44,7 +44,7 @@ describe("a work queue", () => {
     expect(done(queue, "a", settled, 11)).toEqual([]);
   });
 
-  it("lets namespaces take turns, however many keys one of them has", () => {
+  it("serves namespaces round-robin, however many keys one of them has", () => {
     const queue = openQueue();
     const begun = keysOf(queue.handle({ type: "add", key: "large/0" }, 0));
     for (let at = 1; at < 5; at++) queue.handle({ type: "add", key: `large/${String(at)}` }, 0);
@@ -57,7 +57,7 @@ describe("a work queue", () => {
     expect(begun.join(" ")).toBe("large/0 large/1 small/a large/2 small/b large/3 large/4");
   });
 
-  it("never gives a key to two workers: added while it runs, it runs again afterwards", () => {
+  it("never gives a key to two workers: a key added while it runs is rerun afterwards", () => {
     const queue = openQueue(5);
     expect(keysOf(queue.handle({ type: "add", key: "a" }, 0))).toEqual(["a"]);
     expect(queue.handle({ type: "add", key: "a" }, 1)).toEqual([]);
@@ -67,7 +67,7 @@ describe("a work queue", () => {
     expect(queue.size).toBe(0);
   });
 
-  it("doubles the wait of a key that fails, up to its bound, and forgets after a success", () => {
+  it("doubles a failing key's backoff up to the limit, and resets it after a success", () => {
     const queue = new WorkQueue({ concurrency: 1, backoff: { initialMs: 5, maxMs: 1_000 } });
     queue.handle({ type: "open" }, 0);
     queue.handle({ type: "add", key: "a" }, 0);
@@ -86,7 +86,7 @@ describe("a work queue", () => {
     expect(queue.nextDeadlineMs() - nowMs).toBe(5);
   });
 
-  it("slows many failing keys by one bucket", () => {
+  it("limits the retries of all keys with one token bucket", () => {
     const retryRate = { perSecond: 10, burst: 2 };
     const queue = new WorkQueue({ concurrency: 10, retryRate });
     queue.handle({ type: "open" }, 0);
@@ -106,7 +106,7 @@ describe("a work queue", () => {
     expect(keysOf(queue.handle({ type: "add", key: "a" }, 2))).toEqual(["a"]);
   });
 
-  it("lets a new change through at once while a failed key waits", () => {
+  it("runs a key at once if it is added during its backoff", () => {
     const queue = openQueue();
     queue.handle({ type: "add", key: "a" }, 0);
     done(queue, "a", failed, 0);
@@ -116,7 +116,7 @@ describe("a work queue", () => {
     expect(queue.nextDeadlineMs()).toBe(Infinity);
   });
 
-  it("brings a delayed key at the earliest moment that was asked for", () => {
+  it("runs a delayed key at the earliest requested time", () => {
     const queue = openQueue();
     queue.handle({ type: "addAfter", key: "a", delayMs: 100 }, 0);
     queue.handle({ type: "addAfter", key: "a", delayMs: 50 }, 0);
@@ -128,7 +128,7 @@ describe("a work queue", () => {
     expect(queue.nextDeadlineMs()).toBe(Infinity);
   });
 
-  it("keeps what others asked for although a run between them asked for nothing", () => {
+  it("keeps a delayed add although the key has run in the meantime", () => {
     const queue = openQueue();
     queue.handle({ type: "addAfter", key: "a", delayMs: 100 }, 0);
     queue.handle({ type: "add", key: "a" }, 10);
@@ -136,7 +136,7 @@ describe("a work queue", () => {
     expect(queue.nextDeadlineMs()).toBe(100);
   });
 
-  it("comes again after the time that a run asked for, never in the same moment", () => {
+  it("requeues a key after the delay that its run returned, at least 1 ms", () => {
     const queue = openQueue();
     queue.handle({ type: "add", key: "a" }, 0);
     expect(done(queue, "a", { type: "after", delayMs: 0 }, 7)).toEqual([]);
@@ -144,7 +144,7 @@ describe("a work queue", () => {
     expect(keysOf(queue.advance(8))).toEqual(["a"]);
   });
 
-  it("drops what has not begun when it shuts down, and says when the last run has ended", () => {
+  it("drops waiting keys at shutdown, and reports drained after the last run", () => {
     const queue = openQueue();
     for (const key of ["a", "b"]) queue.handle({ type: "add", key }, 0);
     queue.handle({ type: "addAfter", key: "c", delayMs: 5 }, 0);
@@ -163,7 +163,7 @@ describe("a work queue", () => {
     expect(queue.handle({ type: "shutdown" }, 0)).toEqual([{ type: "drained" }]);
   });
 
-  it("refuses bounds that are none, and the end of a run that is none", () => {
+  it("refuses invalid options, and a result for a key that is not running", () => {
     expect(() => new WorkQueue({ concurrency: 0 })).toThrow(RangeError);
     expect(() => new WorkQueue({ concurrency: 1.5 })).toThrow(RangeError);
     const backwards = { initialMs: 10, maxMs: 5 };
@@ -171,7 +171,7 @@ describe("a work queue", () => {
     expect(() => done(openQueue(), "a", settled, 0)).toThrow(/does not run/);
   });
 
-  it("needs no more memory for a key that is delayed anew again and again", () => {
+  it("does not grow when the same key is delayed repeatedly", () => {
     const queue = openQueue();
     for (let nowMs = 0; nowMs < 10_000; nowMs++) {
       const [key = ""] = keysOf(queue.handle({ type: "add", key: "a" }, nowMs));
@@ -200,7 +200,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 });
 
 describe("a work queue under any inputs", () => {
-  it("runs no key twice at once, no more than it has workers, and loses no key", () => {
+  it("never runs a key twice at once, exceeds its concurrency or loses a key", () => {
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 200, size: "max" }),

@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
 import { CertificateRenewal } from "../../../../../sidecar/control/protocol/certificate-renewal.ts";
 
-describe("the renewal of a certificate", () => {
-  it("is due at once without one, and only once until there is an answer", () => {
+describe("certificate renewal", () => {
+  it("is due at once without a certificate, and again after 30 s without a response", () => {
     const renewal = new CertificateRenewal(-Infinity);
     expect(renewal.takeDue(0)).toBe(true);
     expect(renewal.takeDue(29_999)).toBe(false);
     expect(renewal.takeDue(30_000)).toBe(true);
   });
 
-  it("waits after a refusal as long as is asked for, 5 s at least", () => {
+  it("waits for the requested delay after a refusal, at least 5 s", () => {
     const renewal = new CertificateRenewal(-Infinity);
     renewal.takeDue(0);
     renewal.failed(0, 100);
@@ -18,7 +18,7 @@ describe("the renewal of a certificate", () => {
     expect(renewal.nextDeadlineMs()).toBe(60_100);
   });
 
-  it("is asked for again on the next stream, but one that rests goes on resting", () => {
+  it("is retried at once after a lost stream only if a request was in flight", () => {
     const renewal = new CertificateRenewal(-Infinity);
     renewal.takeDue(0);
     renewal.streamLost(10);

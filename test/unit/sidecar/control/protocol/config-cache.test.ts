@@ -34,7 +34,7 @@ function uids(held: ConfigCache): string[] {
   return held.resources().map(({ uid }) => uid);
 }
 
-describe("what is held of the operator's word", () => {
+describe("the cache of the operator's configuration", () => {
   it("is replaced by a delta without a base and changed by one with it", () => {
     const held = new ConfigCache();
     expect(
@@ -52,7 +52,7 @@ describe("what is held of the operator's word", () => {
     expect(uids(held)).toEqual(["d"]);
   });
 
-  it("holds every kind alike: changed, removed, kept and told again whole", () => {
+  it("changes, removes, retains and snapshots resources of every kind alike", () => {
     const held = new ConfigCache();
     const resources = [
       toldResource({ uid: "a" }),
@@ -68,7 +68,7 @@ describe("what is held of the operator's word", () => {
     expect(held.configSnapshot()?.resources).toEqual(resources.slice(1, 2));
   });
 
-  it("does not take a change of a version that is not held", () => {
+  it("rejects a delta whose base is not its current version", () => {
     const held = new ConfigCache();
     held.applyConfig(deltaOf({ version: version(2), resources: [demand("a")] }));
     const other = { ...version(2), digest: new Uint8Array([9]) };
@@ -80,7 +80,7 @@ describe("what is held of the operator's word", () => {
     expect(uids(held)).toEqual(["a"]);
   });
 
-  it("does not take an old number, also as a whole", () => {
+  it("rejects a stale version, even as a full snapshot", () => {
     const held = new ConfigCache();
     held.applyConfig(deltaOf({ version: version(5), resources: [demand("a")] }));
     expect(held.applyConfig(deltaOf({ version: version(5) }))).toBe("stale");
@@ -88,7 +88,7 @@ describe("what is held of the operator's word", () => {
     expect(uids(held)).toEqual(["a"]);
   });
 
-  it("keeps bundle and key that a delta does not name", () => {
+  it("retains the trust bundle and announcement key if a delta omits them", () => {
     const held = new ConfigCache();
     const key = new Uint8Array(32).fill(1);
     held.applyConfig(
@@ -98,7 +98,7 @@ describe("what is held of the operator's word", () => {
     expect([held.trustBundle, held.announcementKey]).toEqual(["P", key]);
   });
 
-  it("forgets descriptor sets that nothing names, with the delta that stops naming them", () => {
+  it("drops unreferenced descriptor sets when it applies a delta", () => {
     const held = new ConfigCache();
     held.addDescriptorSet(setOf("one"));
     held.addDescriptorSet(setOf("two"));
@@ -106,7 +106,7 @@ describe("what is held of the operator's word", () => {
     expect(held.descriptorSets().map(({ hash }) => hash)).toEqual(["one"]);
   });
 
-  it("refuses more descriptor sets than its bound", () => {
+  it("refuses descriptor sets over its limit", () => {
     const held = new ConfigCache();
     for (let index = 0; index < controlLimits.maxDescriptorSets; index++) {
       expect(held.addDescriptorSet(setOf(String(index)))).toBe(true);
@@ -115,7 +115,7 @@ describe("what is held of the operator's word", () => {
     expect(held.addDescriptorSet(setOf("0"))).toBe(true);
   });
 
-  it("leaves peers beyond its bound out", () => {
+  it("omits peers over its limit", () => {
     const held = new ConfigCache();
     const peers = Array.from({ length: controlLimits.maxPeers + 5 }, (_, index) => ({
       nodeId: `n${String(index)}`,
@@ -127,7 +127,7 @@ describe("what is held of the operator's word", () => {
     expect(held.peers().at(-1)?.nodeId).toBe("new");
   });
 
-  it("takes anything whole once its versions are forgotten, and keeps what it has until then", () => {
+  it("accepts any snapshot after forgetVersions(), and retains its resources until then", () => {
     const held = new ConfigCache();
     held.applyConfig(deltaOf({ version: version(7), resources: [demand("a")] }));
     held.forgetVersions();
@@ -139,7 +139,7 @@ describe("what is held of the operator's word", () => {
     expect(uids(held)).toEqual(["b"]);
   });
 
-  it("is the same by deltas as told whole, and as read back from what was kept", () => {
+  it("matches a model after any deltas, and is restored from its snapshot", () => {
     const step = fc.record({
       put: fc.array(fc.tuple(fc.constantFrom("a", "b", "c", "d"), fc.integer({ min: 1, max: 9 }))),
       removed: fc.array(fc.constantFrom("a", "b", "c", "d")),

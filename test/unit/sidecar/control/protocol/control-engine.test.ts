@@ -32,8 +32,8 @@ function kept(renewInMs = 60_000) {
   return { stored: { config }, storedIdentity: { ...identity, renewInMs } };
 }
 
-describe("a first start", () => {
-  it("says hello with nothing held, asks for a certificate, and configures once it has one", () => {
+describe("a sidecar's first start", () => {
+  it("sends Hello, requests a certificate, and configures the node once it has one", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     const { hello } = rig.last("connect");
@@ -52,7 +52,7 @@ describe("a first start", () => {
     expect(rig.last("store").what).toBe("config");
   });
 
-  it("keeps a certificate that comes before the bundle until the bundle is there", () => {
+  it("holds an early certificate until the trust bundle arrives", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
@@ -65,7 +65,7 @@ describe("a first start", () => {
     });
   });
 
-  it("asks again when the certificate cannot be used, and configures nothing", () => {
+  it("requests another certificate if one is unusable, and configures nothing", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
@@ -77,14 +77,14 @@ describe("a first start", () => {
     expect(rig.all("createRequest")).toHaveLength(2);
   });
 
-  it("tells on which machine the node runs, as the operator knows it", () => {
+  it("passes on the Kubernetes node name from the operator's Welcome", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ kubeNode: "machine-1" });
     expect(rig.last("kubeNode").kubeNode).toBe("machine-1");
   });
 
-  it("gives up an opening that is not answered in 10 s", () => {
+  it("abandons a connection attempt that gets no response in 10 s", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.pass(9_999);
@@ -96,8 +96,8 @@ describe("a first start", () => {
   });
 });
 
-describe("a restart with what was kept", () => {
-  it("configures before the operator is heard, and names what it holds", () => {
+describe("a sidecar's restart with stored state", () => {
+  it("configures the node before the operator responds, and sends its stored version", () => {
     const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     expect(rig.last("useCertificate")).toMatchObject({ certificatePem: undefined, identity });
@@ -113,7 +113,7 @@ describe("a restart with what was kept", () => {
     expect(rig.all("createRequest")).toHaveLength(1);
   });
 
-  it("asks for a certificate at once when the kept one's time to be renewed has passed", () => {
+  it("requests a certificate at once if the stored one is due for renewal", () => {
     const rig = new ControlEngineRig(kept(-1));
     rig.handle({ type: "start" });
     rig.used();
@@ -122,7 +122,7 @@ describe("a restart with what was kept", () => {
     expect(rig.all("configure")).toHaveLength(1);
   });
 
-  it("does not go on with a stream on which it is taken for another node", () => {
+  it("disconnects if the operator identifies it as another node", () => {
     const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     rig.welcome({ nodeId: "uid-2" });
@@ -133,8 +133,8 @@ describe("a restart with what was kept", () => {
   });
 });
 
-describe("a running stream", () => {
-  it("hands out each change whole, and peers only once there is a configuration", () => {
+describe("a running control stream", () => {
+  it("applies each change as a full configuration, and peers only after the first one", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
@@ -148,7 +148,7 @@ describe("a running stream", () => {
     expect(rig.last("configure").config.resources).toEqual([]);
   });
 
-  it("asks for everything anew when a change does not fit, and what is in force stays", () => {
+  it("reconnects for a snapshot after a version gap, and keeps the applied configuration", () => {
     const rig = new ControlEngineRig().running(work);
     rig.config(7, { base: version(6), removed: ["uid-work"] });
     expect(rig.all("configure")).toHaveLength(1);
@@ -158,7 +158,7 @@ describe("a running stream", () => {
     expect(hello.kind.value).not.toHaveProperty("configVersion", expect.anything());
   });
 
-  it("acknowledges a tier once its table is made, and again when that changes", () => {
+  it("acknowledges a tier once its table is created, and again when its state changes", () => {
     const rig = new ControlEngineRig();
     const carts = toldResource({ kind: "SessionTier", uid: "uid-carts", name: "carts" });
     rig.running({ resources: [carts] });
@@ -178,14 +178,14 @@ describe("a running stream", () => {
     expect(told().slice(2)).toEqual([[Applied.IN_FORCE]]);
   });
 
-  it("drops what is old", () => {
+  it("ignores a stale configuration", () => {
     const rig = new ControlEngineRig().running(work);
     rig.config(1);
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("disconnect")).toEqual([]);
   });
 
-  it("renews its certificate when it is due or wanted, and after a refusal later", () => {
+  it("renews its certificate when due or requested, and retries later after a refusal", () => {
     const rig = new ControlEngineRig().running();
     expect(rig.all("createRequest")).toHaveLength(1);
     rig.pass(28_800_000);
@@ -201,7 +201,7 @@ describe("a running stream", () => {
     expect(rig.all("createRequest")).toHaveLength(4);
   });
 
-  it("checks by a changed bundle with the certificate that it has", () => {
+  it("applies a changed trust bundle without requesting a new certificate", () => {
     const rig = new ControlEngineRig().running();
     rig.config(2, { base: version(1), trustBundle: { pem: "CA + NEW" } });
     expect(rig.last("useCertificate")).toMatchObject({
@@ -213,7 +213,7 @@ describe("a running stream", () => {
     expect(rig.all("createRequest")).toHaveLength(1);
   });
 
-  it("shows a fresh token, and looks again while there is none", () => {
+  it("sends a fresh token, and polls until there is one", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
@@ -229,7 +229,7 @@ describe("a running stream", () => {
     expect(rig.all("readToken")).toHaveLength(2);
   });
 
-  it("shows a token that nobody could review again, and the stream goes on", () => {
+  it("resends a token that could not be reviewed, and stays open", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
@@ -249,7 +249,7 @@ describe("a running stream", () => {
     expect(rig.all("readToken")).toHaveLength(2);
   });
 
-  it("reports at once, and again at once when its configuration is in force", () => {
+  it("sends a report as soon as its configuration is applied", () => {
     const rig = new ControlEngineRig();
     rig.status = nodeStatus({ demands: [] });
     rig.running(work);
@@ -259,7 +259,7 @@ describe("a running stream", () => {
     ]);
   });
 
-  it("is quiet where it is asked to be, confirms it, and takes items again after the ttl", () => {
+  it("quiesces capabilities on request, confirms it, and resumes them after the TTL", () => {
     const rig = new ControlEngineRig();
     rig.status = nodeStatus({ demands: [], capabilities: [capabilityStatus({ credit: 0 })] });
     rig.running(work);
@@ -274,7 +274,7 @@ describe("a running stream", () => {
     expect([...rig.last("quiesce").capabilities]).toEqual([]);
   });
 
-  it("tells a capability that came into force meanwhile to be quiet too", () => {
+  it("also quiesces a requested capability that is applied later", () => {
     const rig = new ControlEngineRig().running();
     const ttl = { seconds: 30n };
     rig.say({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
@@ -284,7 +284,7 @@ describe("a running stream", () => {
     expect([...rig.last("quiesce").capabilities]).toEqual(["work"]);
   });
 
-  it("is over when the operator says Welcome twice, or something else first", () => {
+  it("closes if the operator sends Welcome twice, or another message first", () => {
     const twice = new ControlEngineRig().running();
     twice.welcome();
     expect(twice.session.attached).toBe(false);
@@ -296,8 +296,8 @@ describe("a running stream", () => {
   });
 });
 
-describe("a stream that ends", () => {
-  it("changes nothing that is in force, and is opened again", () => {
+describe("a control stream that closes", () => {
+  it("is reopened, and leaves the applied configuration unchanged", () => {
     const rig = new ControlEngineRig().running(work);
     rig.ended();
     expect(rig.all("configure")).toHaveLength(1);
@@ -308,7 +308,7 @@ describe("a stream that ends", () => {
     expect(rig.sent("acknowledgement")).toHaveLength(2);
   });
 
-  it("because another operator leads is opened there at once", () => {
+  it("with NOT_LEADER is reopened to the leader at once", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.ended({ code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.7:17079" });
@@ -319,7 +319,7 @@ describe("a stream that ends", () => {
     expect(rig.last("connect").address).toBeUndefined();
   });
 
-  it("by the sidecar's own end is not opened again", () => {
+  it("because the sidecar stops is not reopened", () => {
     const rig = new ControlEngineRig().running();
     rig.handle({ type: "stop" });
     rig.ended();
@@ -328,7 +328,7 @@ describe("a stream that ends", () => {
     expect(rig.session.nextDeadlineMs()).toBe(Infinity);
   });
 
-  it("twice is one end", () => {
+  it("twice is logged as lost only once", () => {
     const rig = new ControlEngineRig().running();
     rig.ended();
     rig.ended();

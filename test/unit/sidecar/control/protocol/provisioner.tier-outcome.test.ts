@@ -37,7 +37,7 @@ function told(
   );
 }
 
-it("a tier whose table is being made is not told of yet, all else is", () => {
+it("a tier is not acknowledged until its table is created, but other resources are", () => {
   expect(Object.keys(told([]))).toEqual(["d"]);
   expect(told([tierState()])).toMatchObject({ t: [Applied.IN_FORCE, "its own"] });
 });
@@ -46,14 +46,17 @@ it.each([
   ["VOLUME_TOO_SMALL", Applied.VOLUME_TOO_SMALL],
   ["RESTART_NEEDED", Applied.RESTART_NEEDED],
   ["REFUSED", Applied.REFUSED],
-] as const)("a table that is refused with %s is told so, with the reason", (code, applied) => {
-  const refused = { code, message: "80 MiB are needed, 56 MiB are free" };
-  expect(told([tierState({ refused })])).toEqual({
-    d: [Applied.IN_FORCE, ""],
-    t: [applied, refused.message],
-  });
-});
+] as const)(
+  "a table that is refused with %s is acknowledged with that code and the reason",
+  (code, applied) => {
+    const refused = { code, message: "80 MiB are needed, 56 MiB are free" };
+    expect(told([tierState({ refused })])).toEqual({
+      d: [Applied.IN_FORCE, ""],
+      t: [applied, refused.message],
+    });
+  },
+);
 
-it("a tier that was refused as it stands says why, whatever table is there", () => {
+it("a tier whose spec was refused is acknowledged with the reason, even without a table", () => {
   expect(told([], Applied.REFUSED)).toMatchObject({ t: [Applied.REFUSED, "its own"] });
 });

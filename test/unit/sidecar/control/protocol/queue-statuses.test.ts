@@ -17,7 +17,7 @@ function requests(rig: ControlEngineRig): boolean[] {
   return rig.sent("queueStatuses").map(({ queues: [it] }) => it?.request !== undefined);
 }
 
-test("a status is sent at once, and those that follow closely share one message", () => {
+test("a queue status is sent at once, and those that follow closely share one message", () => {
   const rig = new ControlEngineRig().running({ resources });
   say(rig);
   expect(rig.sent("queueStatuses")).toMatchObject([{ queues: [{ demandUid: "uid-mails" }] }]);
@@ -30,7 +30,7 @@ test("a status is sent at once, and those that follow closely share one message"
   expect(requests(rig)).toHaveLength(2);
 });
 
-test("a new stream gets the report again, but no request that was made without the operator", () => {
+test("a new stream resends the report, but not a term request made while disconnected", () => {
   const rig = new ControlEngineRig().running({ resources });
   rig.ended();
   say(rig, { request });
@@ -40,7 +40,7 @@ test("a new stream gets the report again, but no request that was made without t
   expect(requests(rig)).toEqual([false]);
 });
 
-test("a notice waits until its Demand is applied, and one for another Demand is dropped", () => {
+test("a term notice waits until its Demand is applied, and one for another Demand is dropped", () => {
   const rig = new ControlEngineRig().running();
   rig.config(2, { resources });
   for (const demandUid of ["uid-mails", "uid-other"]) {

@@ -39,19 +39,19 @@ describe("a Quiesce", () => {
     expect(asked().confirm(lookedAt(over), nameOf)?.capabilities[0]?.idle).toBe(false);
   });
 
-  it("names a capability that is not in force as idle", () => {
+  it("reports a capability that is not applied as idle", () => {
     const confirmation = asked(["gone"]).confirm(nodeStatus(), nameOf);
     expect(confirmation?.capabilities).toMatchObject([{ uid: "gone", idle: true }]);
   });
 
-  it("without a name takes the one before back", () => {
+  it("without capabilities cancels the previous one", () => {
     const quiescence = asked();
     quiescence.apply(create(QuiesceSchema, { sequence: 8n }), 10);
     expect(quiescence.isActive).toBe(false);
     expect(quiescence.confirm(nodeStatus(), nameOf)).toBeUndefined();
   });
 
-  it("is confirmed anew on a new stream", () => {
+  it("is confirmed again on a new stream", () => {
     const quiescence = asked();
     const idle = lookedAt({ credit: 0 });
     quiescence.confirm(idle, nameOf);

@@ -12,8 +12,8 @@ function leaderAt(leaderAddress: string) {
   return create(RefusalSchema, { code: RefusalCode.NOT_LEADER, leaderAddress });
 }
 
-describe("the next opening", () => {
-  it("of a lost stream is at random within 5 s, so that not all come at once", () => {
+describe("reconnecting the control stream", () => {
+  it("waits a random time of up to 5 s after a lost stream, to spread the load", () => {
     for (const part of [0, 0.3, 1]) {
       const reconnect = new Reconnect({ next: () => part });
       expect(reconnect.next(true, undefined).delayMs).toBe(part * 5_000);
@@ -26,7 +26,7 @@ describe("the next opening", () => {
     expect(waits).toEqual([1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000, 30_000]);
   });
 
-  it("begins at the first wait again after a stream that held, not after one that flapped", () => {
+  it("resets its backoff after a stable stream, but not after one that flapped", () => {
     const reconnect = new Reconnect(worst);
     for (let failure = 0; failure < 4; failure++) reconnect.next(false, undefined);
     reconnect.streamLasted(500);
@@ -35,7 +35,7 @@ describe("the next opening", () => {
     expect(reconnect.next(true, undefined).delayMs).toBe(5_000);
   });
 
-  it("goes to a named leader at once, three times in a row at most", () => {
+  it("follows a redirect to the leader at once, at most three times in a row", () => {
     const reconnect = new Reconnect(worst);
     for (let hop = 0; hop < 3; hop++) {
       expect(reconnect.next(false, leaderAt("10.0.0.1:17079"))).toEqual({
@@ -49,19 +49,19 @@ describe("the next opening", () => {
     expect(reconnect.next(false, leaderAt("10.0.0.2:17079")).address).toBe("10.0.0.2:17079");
   });
 
-  it("asks the first address again when no leader is known", () => {
+  it("returns to the configured address when no leader is known", () => {
     const { address, delayMs } = new Reconnect(worst).next(false, leaderAt(""));
     expect([address, delayMs]).toEqual([undefined, 1_000]);
   });
 
-  it("is not before what the operator asks for, and spread beyond it", () => {
+  it("waits at least the operator's retryAfter, plus jitter", () => {
     const retryAfter = { seconds: 20n, nanos: 0 };
     const refusal = create(RefusalSchema, { code: RefusalCode.REVIEW_LIMIT, retryAfter });
     expect(new Reconnect({ next: () => 0 }).next(false, refusal).delayMs).toBe(20_000);
     expect(new Reconnect(worst).next(false, refusal).delayMs).toBe(25_000);
   });
 
-  it("after an operator that ended in order is within 500 ms, then in such steps for 10 s", () => {
+  it("retries about every 500 ms for 10 s after the operator stops gracefully", () => {
     const stopping = create(RefusalSchema, { code: RefusalCode.STOPPING });
     const reconnect = new Reconnect(worst);
     expect(reconnect.next(true, stopping)).toEqual({ delayMs: 500, address: undefined });
@@ -78,14 +78,14 @@ describe("the next opening", () => {
     expect(reconnect.next(false, undefined).delayMs).toBe(2_000);
   });
 
-  it("after an operator that ended in order is as after any loss once a stream was open again", () => {
+  it("returns to normal delays once a stream has opened after a graceful stop", () => {
     const reconnect = new Reconnect(worst);
     reconnect.next(true, create(RefusalSchema, { code: RefusalCode.STOPPING }));
     reconnect.streamLasted(500);
     expect(reconnect.next(true, undefined).delayMs).toBe(5_000);
   });
 
-  it("after an operator that ended with many streams is as late and as spread as it asks for", () => {
+  it("uses retryAfter plus jitter if a stopping operator sends one", () => {
     const retryAfter = { seconds: 1n, nanos: 0 };
     const stopping = create(RefusalSchema, { code: RefusalCode.STOPPING, retryAfter });
     const reconnect = new Reconnect(worst);
@@ -93,7 +93,7 @@ describe("the next opening", () => {
     expect(reconnect.next(false, undefined).delayMs).toBe(2_000);
   });
 
-  it("of a stream that another took the place of waits 5 s at least", () => {
+  it("waits at least 5 s after the stream was replaced by another", () => {
     const refusal = create(RefusalSchema, { code: RefusalCode.REPLACED });
     expect(new Reconnect({ next: () => 0 }).next(true, refusal).delayMs).toBe(5_000);
   });

@@ -27,8 +27,8 @@ function reportsOf(statusAt: (nowMs: number) => NodeStatus, untilMs: number): nu
   return times;
 }
 
-describe("reports", () => {
-  it("of a node where nothing happens come once per interval", () => {
+describe("a sidecar's reports", () => {
+  it("are sent once per interval when nothing changes", () => {
     const times = reportsOf(() => nodeStatus(), 60_000);
     expect(times[0]).toBe(0);
     expect(times.length).toBeGreaterThanOrEqual(6);
@@ -38,7 +38,7 @@ describe("reports", () => {
     expect(times.length).toBeLessThanOrEqual(7);
   });
 
-  it("come early when a crash would lose many more items than were reported", () => {
+  it("are sent early when a crash would lose many more items than were reported", () => {
     const growing = (unsavedItems: number) => (nowMs: number) => {
       const demand = demandStatus({ ready: 1 });
       return nodeStatus({
@@ -58,13 +58,13 @@ describe("reports", () => {
     ["an address", { peerAddress: { addresses: ["10.0.0.1"], port: 1 } }],
     ["a drain", { draining: true }],
     ["a certificate", { certificateNotAfterMs: 5 }],
-  ] as const)("tell of %s within a look", (_what, change) => {
+  ] as const)("show %s within one sampling period", (_what, change) => {
     const times = reportsOf((nowMs) => nodeStatus(nowMs < 3_000 ? {} : change), 6_000);
     expect(times).toHaveLength(2);
     expect(times[1]).toBeLessThanOrEqual(3_250);
   });
 
-  it("tell at once of another object, or another state of it, that is in force", () => {
+  it("are sent at once when the applied generation of a resource changes", () => {
     const reporting = new Reporting(pace, 0);
     const told = (generation: bigint, nowMs: number) =>
       reporting.report(
@@ -78,7 +78,7 @@ describe("reports", () => {
     expect(told(2n, 1_000)?.demands[0]?.resource?.generation).toBe(2n);
   });
 
-  it("tell at once that blocked items can be leased again", () => {
+  it("are sent at once when blocked items can be leased again", () => {
     const blocked = (nowMs: number) => {
       const blockedItems = nowMs < 3_000 ? 5 : 0;
       return nodeStatus({ demands: [{ ...demandStatus({ ready: 5 }), blockedItems }] });
@@ -87,20 +87,20 @@ describe("reports", () => {
     expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5n);
   });
 
-  it("do not tell of counts that only grow before the interval is over", () => {
+  it("are not sent early for counts that only grow", () => {
     const growing = (nowMs: number) =>
       nodeStatus({ demands: [demandStatus({ ready: 1 + nowMs })] });
     expect(reportsOf(growing, 9_000)).toEqual([0]);
   });
 
-  it("come at most once per look, however much changes", () => {
+  it("are sent at most once per sample, however much changes", () => {
     const restless = (nowMs: number) =>
       nodeStatus({ demands: [demandStatus({ ready: (nowMs / 250) % 2 })] });
     const times = reportsOf(restless, 5_000);
     expect(times.length).toBeLessThanOrEqual(21);
   });
 
-  it("tell of an application that stopped taking items, not of a gap between two pulls", () => {
+  it("show an application that stopped taking items, but not a gap between two pulls", () => {
     const why = "the application does not pull";
     const told = (textAt: (nowMs: number) => string | undefined, idleMs = 0) => {
       const reporting = new Reporting({ intervalMs: 250, minIntervalMs: 0 }, 0);
@@ -119,7 +119,7 @@ describe("reports", () => {
     expect(told(() => why, 1)[0]).toBe(10_000);
   });
 
-  it("tell of a missing route, although an item tries it every few seconds", () => {
+  it("show a missing route, although a delivery is attempted every few seconds", () => {
     const status = { notDelivering: "path /nowhere is not found", isNotReady: true, idleMs: 100 };
     const reporting = new Reporting({ intervalMs: 250, minIntervalMs: 0 }, 0);
     const seen = nodeStatus({ capabilities: [capabilityStatus(status)] });
@@ -127,12 +127,12 @@ describe("reports", () => {
     expect(report?.capabilities[0]?.notDelivering).toBe(status.notDelivering);
   });
 
-  it("leave out what has no resource in force", () => {
+  it("omit queues, capabilities and tiers that have no applied resource", () => {
     const report = reportOf(nodeStatus({ tiers: [tierState()] }), () => undefined, none);
     expect([report.demands, report.capabilities, report.tiers]).toEqual([[], [], []]);
   });
 
-  it("carry counts, ages and what is quiet, under the object that is in force", () => {
+  it("carry counts, ages and the quiesced flag under the applied resource", () => {
     const status = nodeStatus({
       demands: [{ ...demandStatus({ ready: 2, leased: 1 }, ["p"]), oldestReadyMs: 1_500 }],
       capabilities: [capabilityStatus({ running: 1, credit: 2 })],
@@ -159,7 +159,7 @@ describe("reports", () => {
     });
   });
 
-  it("carry the figures of a table under the SessionTier that is in force", () => {
+  it("carry a table's counts under the applied SessionTier", () => {
     const report = reportOf(nodeStatus({ tiers: [tierState()] }), resourceOf, none);
     expect(report.tiers).toMatchObject([
       { resource: { uid: "SessionTier-carts" }, entries: 3n, capacity: 10n, hits: 5n, misses: 2n },

@@ -1,27 +1,27 @@
 import { describe, expect, it } from "vitest";
 import { TokenRenewal } from "../../../../../sidecar/control/protocol/token-renewal.ts";
 
-describe("a fresh token", () => {
-  it("is looked for again by the time of the one that was shown", () => {
+describe("token renewal", () => {
+  it("is scheduled from the lifetime of the token that was last sent", () => {
     const token = new TokenRenewal(100_000, 0);
     token.takeDue(80_000);
     token.sent(600_000, 80_000);
     expect(token.nextDeadlineMs()).toBe(80_000 + 480_000);
   });
 
-  it("that does not say its end is taken to hold as long as the one before", () => {
+  it("assumes the previous lifetime for a token without an expiry", () => {
     const token = new TokenRenewal(100_000, 0);
     token.sent(undefined, 80_000);
     expect(token.nextDeadlineMs()).toBe(160_000);
   });
 
-  it("that has ended already does not make it spin", () => {
+  it("does not spin on a token that has already expired", () => {
     const token = new TokenRenewal(100_000, 0);
     token.sent(-1_000, 80_000);
     expect(token.nextDeadlineMs()).toBe(85_000);
   });
 
-  it("that nobody could review is shown again, after 5 s and what is asked for at the earliest", () => {
+  it("resends an unreviewed token after the requested delay, at least 5 s", () => {
     const token = new TokenRenewal(100_000, 0);
     token.sent(100_000, 80_000);
     expect(token.resend).toBe(false);
@@ -34,7 +34,7 @@ describe("a fresh token", () => {
     expect(token.resend).toBe(false);
   });
 
-  it("is never looked for when the old one has no end", () => {
+  it("is never scheduled if the current token does not expire", () => {
     expect(new TokenRenewal(Infinity, 0).nextDeadlineMs()).toBe(Infinity);
   });
 });

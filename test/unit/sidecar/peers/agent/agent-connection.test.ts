@@ -5,8 +5,8 @@ import { eventually } from "../../../../support/eventually.ts";
 
 const packet = (text: string): Uint8Array => Buffer.from(text);
 
-describe("sidecars of one machine", () => {
-  test("hand packets to the agent, which sends them out and gives them to the others", async () => {
+describe("sidecars on one host", () => {
+  test("send packets to the agent, which multicasts them and forwards them to the others", async () => {
     const rig = await AgentRig.start();
     const a = await rig.sidecar("a");
     const b = await rig.sidecar("b");
@@ -20,7 +20,7 @@ describe("sidecars of one machine", () => {
     expect(await seriesOf(a.metrics, "spillway_agent_connected")).toBe(1);
   });
 
-  test("connect again when the agent was gone, and are told of it", async () => {
+  test("reconnect after the agent restarts, and report the new connection", async () => {
     const rig = await AgentRig.start();
     const a = await rig.sidecar("a");
     await rig.connected(1);
@@ -35,7 +35,7 @@ describe("sidecars of one machine", () => {
     expect(rig.multicast).toEqual([]);
   });
 
-  test("stay connected while the agent's certificate is renewed, and use new ones later", async () => {
+  test("stay connected, and can still connect, when the agent's certificate is renewed", async () => {
     const rig = await AgentRig.start();
     const a = await rig.sidecar("a");
     await rig.connected(1);
@@ -48,7 +48,7 @@ describe("sidecars of one machine", () => {
     expect(a.ups).toBe(1);
   });
 
-  test("say goodbye before they end", async () => {
+  test("deliver their last packet before they stop", async () => {
     const rig = await AgentRig.start();
     const a = await rig.sidecar("a");
     const b = await rig.sidecar("b");
@@ -72,7 +72,7 @@ describe("a sidecar does not connect", () => {
     expect(a.ups).toBe(0);
   });
 
-  test("to an agent of another authority, whatever it calls itself", async () => {
+  test("to an agent with another CA, whatever name it has", async () => {
     const rig = await AgentRig.start();
     const cluster = await createTestCluster();
     const a = rig.sidecarWith(await rig.security("a", { cluster }));

@@ -27,7 +27,7 @@ async function sidecarSocket(rig: AgentRig, nodeId: string): Promise<TLSSocket> 
 const ended = (socket: Socket): Promise<unknown> =>
   socket.closed ? Promise.resolve() : new Promise((resolve) => socket.once("close", resolve));
 
-describe("a client is refused", () => {
+describe("the discovery agent refuses a client", () => {
   test("without a certificate", async () => {
     const rig = await AgentRig.start();
     const socket = await rig.rawSocket({});
@@ -36,7 +36,7 @@ describe("a client is refused", () => {
     expect(await rig.series(refusedSeries("HANDSHAKE"))).toBe(1);
   });
 
-  test("with a certificate of another authority, of the same names", async () => {
+  test("with a certificate from another CA, even with the same names", async () => {
     const rig = await AgentRig.start();
     const other = await createTestCluster();
     const { secureContext } = await rig.security("a", { cluster: other });
@@ -46,7 +46,7 @@ describe("a client is refused", () => {
     expect(await rig.series(refusedSeries("HANDSHAKE"))).toBe(1);
   });
 
-  test("with a certificate that it made itself", async () => {
+  test("with a self-signed certificate", async () => {
     const rig = await AgentRig.start();
     const leaf = await selfSignedLeaf("a");
     const socket = await rig.rawSocket({ cert: leaf.certificatePem, key: leaf.privateKeyPem });
@@ -55,7 +55,7 @@ describe("a client is refused", () => {
     expect(await rig.series(refusedSeries("HANDSHAKE"))).toBe(1);
   });
 
-  test("of another cluster under the same authority", async () => {
+  test("from another cluster under the same CA", async () => {
     const rig = await AgentRig.start();
     const leaf = await rig.cluster.leaf("a", { clusterId: "elsewhere" });
     const socket = await rig.rawSocket({ cert: leaf.certificatePem, key: leaf.privateKeyPem });
@@ -64,7 +64,7 @@ describe("a client is refused", () => {
     expect(await rig.series(refusedSeries("OTHER_CLUSTER"))).toBe(1);
   });
 
-  test("that speaks no TLS", async () => {
+  test("that does not use TLS", async () => {
     const rig = await AgentRig.start();
     const socket = connect(rig.port, "127.0.0.1");
     socket.on("error", () => undefined);
@@ -76,7 +76,7 @@ describe("a client is refused", () => {
   });
 });
 
-test("a sidecar that resets its connections ends nobody else's", async () => {
+test("a sidecar that resets its connections does not affect other sidecars", async () => {
   const rig = await AgentRig.start();
   const honest = await rig.sidecar("honest");
   await rig.connected(1);
@@ -96,7 +96,7 @@ test("a sidecar that resets its connections ends nobody else's", async () => {
   expect(honest.ups).toBe(1);
 });
 
-test("connections that say nothing keep no sidecar out, and end none", async () => {
+test("idle connections neither block nor disconnect a sidecar", async () => {
   const rig = await AgentRig.start();
   const first = await rig.sidecar("first");
   await rig.connected(1);
@@ -110,7 +110,7 @@ test("connections that say nothing keep no sidecar out, and end none", async () 
   expect(refused).toBeGreaterThanOrEqual(crowd.size - unauthenticatedSockets);
 });
 
-describe("a proved sidecar is cut off, and the others go on", () => {
+describe("the discovery agent disconnects only the offending sidecar", () => {
   test.each([
     ["for a packet that is too long", packetFrame(new Uint8Array(1_201)), "MALFORMED"],
     ["for an empty packet", packetFrame(new Uint8Array(0)), "PACKET_SIZE"],
@@ -130,7 +130,7 @@ describe("a proved sidecar is cut off, and the others go on", () => {
     expect(rig.multicast).toEqual([]);
   });
 
-  test("for reading nothing: what waits for it stays bounded", async () => {
+  test("for not reading, so that its send buffer stays bounded", async () => {
     const rig = await AgentRig.start();
     const good = await rig.sidecar("good");
     await rig.connected(1);
@@ -149,7 +149,7 @@ describe("a proved sidecar is cut off, and the others go on", () => {
     await eventually(() => good.packets.includes("still here"));
   });
 
-  test("when it connects again, half open", async () => {
+  test("from its half-open connection when it reconnects", async () => {
     const rig = await AgentRig.start();
     const socket = await sidecarSocket(rig, "a");
     socket.resume();
@@ -160,7 +160,7 @@ describe("a proved sidecar is cut off, and the others go on", () => {
   });
 });
 
-test("junk of the network, and what other namespaces announce, reaches no sidecar", async () => {
+test("junk packets and announcements from other namespaces reach no sidecar", async () => {
   const rig = await AgentRig.start();
   const red = await rig.sidecar("a", "red");
   const test = await rig.sidecar("b");
@@ -176,7 +176,7 @@ test("junk of the network, and what other namespaces announce, reaches no sideca
   expect(red.packets[0]).toContain("own");
 });
 
-test("a sidecar is cut off when its certificate ends, and is not taken by TLS resumption", async () => {
+test("a sidecar is disconnected when its certificate expires, and cannot resume its TLS session", async () => {
   const rig = await AgentRig.start();
   const name = { clusterId: rig.cluster.clusterId, namespace: "test", nodeId: "thief" };
   // Certificates last a minute at least; this one has 3 s left.
@@ -198,7 +198,7 @@ test("a sidecar is cut off when its certificate ends, and is not taken by TLS re
   expect(await rig.series(refusedSeries("HANDSHAKE"))).toBe(1);
 });
 
-test("a flood is held back at its sender: what is too much is dropped, nobody is cut", async () => {
+test("a flooding sidecar has its excess packets dropped, and stays connected", async () => {
   const rig = await AgentRig.start();
   const socket = await sidecarSocket(rig, "flood");
   socket.resume();
@@ -214,7 +214,7 @@ test("a flood is held back at its sender: what is too much is dropped, nobody is
   expect(socket.destroyed).toBe(false);
 });
 
-test("credentials without an authority, or that do not fit, are refused at once", async () => {
+test("credentials without a CA, or with a mismatched key, are refused at once", async () => {
   const rig = await AgentRig.start();
   const { clusterId, secureContext } = await rig.security("agent");
   expect(() => {
@@ -231,7 +231,7 @@ test("credentials without an authority, or that do not fit, are refused at once"
   await rig.connected(1);
 });
 
-test("a port that is taken is one clear error", async () => {
+test("the discovery agent fails with LISTEN_FAILED on a port that is in use", async () => {
   const rig = await AgentRig.start();
   const other = await AgentRig.start();
   await other.close();

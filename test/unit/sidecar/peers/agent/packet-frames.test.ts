@@ -18,7 +18,7 @@ function reader() {
   return { engine, packets, signs: () => signs };
 }
 
-test("what was written is read, however the bytes are cut", () => {
+test("packet frames round-trip however the bytes are split", () => {
   const packet = fc.uint8Array({ minLength: 1, maxLength: 1_200 });
   fc.assert(
     fc.property(
@@ -37,7 +37,7 @@ test("what was written is read, however the bytes are cut", () => {
   );
 });
 
-test("a packet of more than 1,200 bytes ends the reading", () => {
+test("a packet of more than 1,200 bytes stops the reader with an error", () => {
   expect(reader().engine.push(packetFrame(new Uint8Array(1_201)))).toMatch(/1203 bytes/);
 });
 
@@ -49,7 +49,7 @@ test("a frame of another type is skipped", () => {
   expect(packets).toEqual([]);
 });
 
-test("whatever comes, nothing is thrown and no packet is too long", () => {
+test("the packet reader never throws or delivers an oversized packet, for any input", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 3_000 }), { maxLength: 5 }), (chunks) => {
       const { engine, packets } = reader();

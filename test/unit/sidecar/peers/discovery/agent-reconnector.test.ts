@@ -15,8 +15,8 @@ function open(sinceMs = 0, chance = 0.5): AgentReconnector {
   return engine;
 }
 
-describe("the way to the agent", () => {
-  test("is opened at once, and says when it is up", () => {
+describe("the connection to the discovery agent", () => {
+  test("is opened at start, and reported as up once it is open", () => {
     const engine = link();
     expect(engine.nextDeadlineMs()).toBe(Infinity);
     expect(engine.handle({ type: "start" }, 0)).toEqual([{ type: "connect" }]);
@@ -25,7 +25,7 @@ describe("the way to the agent", () => {
     expect(engine.isOpen).toBe(true);
   });
 
-  test("that does not answer is given up and tried again", () => {
+  test("is closed and retried when connecting times out", () => {
     const engine = link();
     engine.handle({ type: "start" }, 0);
     const { connectTimeoutMs, backoffInitialMs } = reconnectLimits;
@@ -34,7 +34,7 @@ describe("the way to the agent", () => {
     expect(engine.advance(engine.nextDeadlineMs())).toEqual([{ type: "connect" }]);
   });
 
-  test("that gives no sign of life is closed; one that does stays", () => {
+  test("is closed when the agent's heartbeats stop, and not before", () => {
     const engine = open();
     engine.handle({ type: "heard" }, 20_000);
     expect(engine.advance(reconnectLimits.silenceMs)).toEqual([]);
@@ -43,7 +43,7 @@ describe("the way to the agent", () => {
     expect(engine.isOpen).toBe(false);
   });
 
-  test("waits longer and longer while it fails, at random within the bound", () => {
+  test("is retried with exponential backoff, up to 30 s", () => {
     const engine = link(0.999_999);
     engine.handle({ type: "start" }, 0);
     const waits: number[] = [];
@@ -57,7 +57,7 @@ describe("the way to the agent", () => {
     expect(waits).toEqual([500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000]);
   });
 
-  test("that held for a while begins at the first wait again; one that did not goes on", () => {
+  test("resets its backoff only after it was stable for a while", () => {
     const held = open(0, 0.999_999);
     held.handle({ type: "ended" }, 1_000);
     held.advance(held.nextDeadlineMs());
@@ -70,7 +70,7 @@ describe("the way to the agent", () => {
     expect(Math.round(held.nextDeadlineMs() - 4_000 - reconnectLimits.stableAfterMs)).toBe(500);
   });
 
-  test("once stopped opens nothing any more, whatever comes late", () => {
+  test("is not reopened after stop, whatever events arrive late", () => {
     const engine = open();
     expect(engine.handle({ type: "stop" }, 0)).toEqual([{ type: "close", reason: "STOPPED" }]);
     for (const type of ["opened", "heard", "ended", "stop"] as const) {
@@ -80,7 +80,7 @@ describe("the way to the agent", () => {
   });
 });
 
-test("whatever comes: at most one connection is open or being opened", () => {
+test("at most one connection to the agent is open or opening, for any events", () => {
   const input = fc.constantFrom("start", "opened", "heard", "ended", "stop", "time" as const);
   fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat(40_000)), { maxLength: 60 }), (steps) => {

@@ -23,7 +23,7 @@ const demandsOf = (result: IntakeResult): string[] | undefined =>
   result.type === "heard" ? result.sighting.demands?.map((d) => d.name).toSorted() : undefined;
 
 describe("an announcement", () => {
-  test("of an unknown node is heard as new, with endpoints and demands", () => {
+  test("from an unknown node is reported as new, with endpoints and demands", () => {
     const result = intake()({
       demands: [demand("thumbs")],
       certificateFingerprint: new Uint8Array(32).fill(0x0f),
@@ -42,73 +42,73 @@ describe("an announcement", () => {
     });
   });
 
-  test("of a known node is heard, not as new", () => {
+  test("from a known node is accepted, but not reported as new", () => {
     const take = intake();
     take();
     expect(take({ sequence: 2n })).toMatchObject({ type: "heard", isNew: false });
   });
 
-  test("of a node that was silent for longer than its ttl is new", () => {
+  test("from a node whose TTL had expired is reported as new", () => {
     const take = intake();
     take({}, 0);
     expect(take({ sequence: 2n }, 25_000)).toMatchObject({ isNew: false });
     expect(take({ sequence: 3n }, 50_001)).toMatchObject({ isNew: true });
   });
 
-  test("of a newer incarnation is new, and starts its sequence again", () => {
+  test("from a newer incarnation is reported as new, and restarts the sequence", () => {
     const take = intake();
     take({ sequence: 900n });
     expect(take({ incarnation: 2n, sequence: 1n })).toMatchObject({ type: "heard", isNew: true });
   });
 
-  test("of our own is looped back, not refused", () => {
+  test("from this node is recognized as its own, not refused", () => {
     expect(intake()({ nodeId: "a", incarnation: 5n })).toEqual({ type: "own" });
   });
 });
 
-describe("refused", () => {
-  test("our node id in another incarnation: OWN_NODE_ID", () => {
+describe("announcement validation", () => {
+  test("refuses this node's id with another incarnation as OWN_NODE_ID", () => {
     expect(intake()({ nodeId: "a", incarnation: 6n })).toEqual(refused("OWN_NODE_ID"));
   });
 
-  test("an older incarnation: OLD_INCARNATION", () => {
+  test("refuses an older incarnation as OLD_INCARNATION", () => {
     const take = intake();
     take({ incarnation: 2n });
     expect(take({ incarnation: 1n, sequence: 99n })).toEqual(refused("OLD_INCARNATION"));
   });
 
-  test("the first packet of a start, outside the clock's window: TIME_WINDOW", () => {
+  test("refuses an incarnation's first packet with too much clock skew as TIME_WINDOW", () => {
     expect(intake()({}, 0, 1_060_001)).toEqual(refused("TIME_WINDOW"));
     expect(intake()({}, 0, 939_999)).toEqual(refused("TIME_WINDOW"));
     expect(intake()({}, 0, 1_060_000)).toMatchObject({ type: "heard" });
   });
 
-  test("a refused first packet leaves the known incarnation as it was", () => {
+  test("leaves the known incarnation unchanged when it refuses a newer one's first packet", () => {
     const take = intake();
     take({ sequence: 1n });
     expect(take({ incarnation: 2n }, 0, 9_000_000)).toEqual(refused("TIME_WINDOW"));
     expect(take({ sequence: 2n })).toMatchObject({ type: "heard", isNew: false });
   });
 
-  test("a known sender's clock does not matter: its sequence does", () => {
+  test("ignores the clock of a known sender, and relies on its sequence number", () => {
     const take = intake();
     take();
     expect(take({ sequence: 2n, sentAtMs: 1n })).toMatchObject({ type: "heard" });
   });
 
-  test("the same packet again: DUPLICATE", () => {
+  test("refuses a repeated packet as DUPLICATE", () => {
     const take = intake();
     take({ sequence: 4n });
     expect(take({ sequence: 4n })).toEqual(refused("DUPLICATE"));
   });
 
-  test("a packet far behind: REPLAYED", () => {
+  test("refuses a packet that is older than the replay window as REPLAYED", () => {
     const take = intake();
     take({ sequence: 1000n });
     expect(take({ sequence: 700n })).toEqual(refused("REPLAYED"));
   });
 
-  test("packets from before a goodbye: nobody comes back by a replay", () => {
+  test("refuses a replayed packet from before a goodbye, so it cannot revive the node", () => {
     const take = intake();
     take({ sequence: 1n });
     expect(take({ sequence: 2n, goodbye: true })).toEqual({
@@ -120,7 +120,7 @@ describe("refused", () => {
     expect(take({ sequence: 3n })).toMatchObject({ type: "heard", isNew: true });
   });
 
-  test("the 4,097th node, until another was forgotten: TOO_MANY_NODES", () => {
+  test("refuses the 4,097th node as TOO_MANY_NODES until another one has expired", () => {
     const take = intake();
     for (let i = 0; i < 4_096; i++) take({ nodeId: `n${i}` });
     expect(take({ nodeId: "late" })).toEqual(refused("TOO_MANY_NODES"));
@@ -149,36 +149,36 @@ describe("refused", () => {
     ["a long address", { addresses: ["a".repeat(65)] }],
     ["a demand without a name", { demands: [demand("")] }],
     ["a demand with a long name", { demands: [demand("d".repeat(64))] }],
-  ] satisfies [string, Fields][])("MALFORMED: %s", (_, fields) => {
+  ] satisfies [string, Fields][])("refuses %s as MALFORMED", (_, fields) => {
     expect(intake()(fields)).toEqual(refused("MALFORMED"));
   });
 
-  test("a goodbye may come without a port", () => {
+  test("accepts a goodbye without a port", () => {
     expect(intake()({ goodbye: true, sessionPort: 0 })).toMatchObject({ type: "goodbye" });
   });
 });
 
-describe("endpoints", () => {
-  test("the address it was heard from comes first when the announcement names it", () => {
+describe("the endpoints of an announcement", () => {
+  test("begin with the source address if the announcement lists it", () => {
     const result = intake()({ addresses: ["192.168.0.9", "10.0.0.2"] });
     expect(result).toMatchObject({
       sighting: { endpoints: [{ host: "10.0.0.2" }, { host: "192.168.0.9" }] },
     });
   });
 
-  test("the source address is not believed when the announcement names others", () => {
+  test("exclude the source address if the announcement lists only others", () => {
     const result = intake()({ addresses: ["192.168.0.9"] });
     expect(result).toMatchObject({ sighting: { endpoints: [{ host: "192.168.0.9" }] } });
   });
 
-  test("the source address is taken when the announcement names none", () => {
+  test("fall back to the source address if the announcement lists none", () => {
     expect(intake()({ addresses: [] })).toMatchObject({
       sighting: { endpoints: [{ host: "10.0.0.2", port: 7000 }] },
     });
   });
 });
 
-describe("a round of several packets", () => {
+describe("an announcement round of several packets", () => {
   const packet = (first: number, index: number, names: string[]): Fields => ({
     sequence: BigInt(first + index),
     packetIndex: index,
@@ -192,7 +192,7 @@ describe("a round of several packets", () => {
     expect(demandsOf(take(packet(1, 1, ["y"])))).toEqual(["x", "y"]);
   });
 
-  test("drops a demand only when it came in whole without it", () => {
+  test("removes a missing demand only once all its packets have arrived", () => {
     const take = intake();
     take(packet(1, 0, ["x"]));
     take(packet(1, 1, ["y"]));
@@ -202,14 +202,14 @@ describe("a round of several packets", () => {
     expect(demandsOf(take(packet(5, 1, [])))).toEqual(["x"]);
   });
 
-  test("is whole in any order", () => {
+  test("is complete whatever the order of its packets", () => {
     const take = intake();
     take({ sequence: 1n, demands: [demand("old")] });
     take(packet(2, 1, ["y"]));
     expect(demandsOf(take(packet(2, 0, ["x"])))).toEqual(["x", "y"]);
   });
 
-  test("that is late changes nothing that a newer one said", () => {
+  test("does not override a newer round when it arrives late", () => {
     const take = intake();
     take(packet(1, 0, ["x"]));
     take({ sequence: 3n, demands: [] });
@@ -217,7 +217,7 @@ describe("a round of several packets", () => {
   });
 });
 
-test("all Demands of a node are known, however many other nodes were heard before it", () => {
+test("all Demands of a node are recorded, however many nodes announced before it", () => {
   const take = intake();
   for (let node = 0; node < 1_000; node++) take({ nodeId: `n${node}` });
   const demands = Array.from({ length: 50 }, (_, index) => demand(`d${index}`));

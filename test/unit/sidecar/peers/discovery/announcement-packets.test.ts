@@ -32,14 +32,14 @@ const greatestDemand = (i: number) =>
     connectedProviders: 0xffff_ffff,
   });
 
-describe("the packets of a round", () => {
-  test("are one without demands", () => {
+describe("an announcement round", () => {
+  test("is a single packet if there are no demands", () => {
     const packets = makePackets(announcedNode(), [], 5);
     expect(packets).toHaveLength(1);
     expect(packets[0]).toMatchObject({ sequence: 5n, packetIndex: 0, packetCount: 1, demands: [] });
   });
 
-  test("are each whole: node, addresses, ttl, numbered", () => {
+  test("has the node, addresses, TTL and a sequence number in every packet", () => {
     const demands = Array.from({ length: 60 }, (_, i) => demand(`demand-${i}`));
     const packets = makePackets(announcedNode(), demands, 10);
     expect(packets.length).toBeGreaterThan(1);
@@ -57,7 +57,7 @@ describe("the packets of a round", () => {
     expect(packets.flatMap((p) => p.demands)).toEqual(demands);
   });
 
-  test("of the greatest node with 1,000 of the longest demands fit their bounds", () => {
+  test("fits the packet limits with the longest names and 1,000 demands", () => {
     const demands = Array.from({ length: 1_000 }, (_, i) => greatestDemand(i));
     const packets = makePackets(greatest, demands, Number.MAX_SAFE_INTEGER - 1_000);
     expect(packets.length).toBeLessThanOrEqual(256);
@@ -68,18 +68,18 @@ describe("the packets of a round", () => {
     }
   });
 
-  test("hold at most 1,000 demands: the last ones are left out", () => {
+  test("holds the first 1,000 demands and omits the rest", () => {
     const demands = Array.from({ length: 1_001 }, (_, i) => demand(`d${i}`));
     const sent = makePackets(announcedNode(), demands, 1).flatMap((p) => p.demands);
     expect(sent).toEqual(demands.slice(0, 1_000));
   });
 
-  test("name at most 8 addresses", () => {
+  test("lists at most 8 addresses", () => {
     const addresses = Array.from({ length: 20 }, (_, i) => `10.0.0.${i}`);
     expect(makePackets(announcedNode({ addresses }), [], 1)[0]?.addresses).toHaveLength(8);
   });
 
-  test("for any demands: within 1,200 bytes signed, nothing lost, well filled", () => {
+  test("packs any demands without loss into well-filled packets of at most 1,200 bytes", () => {
     const name = fc.stringMatching(/^[a-z][-a-z0-9]{0,62}$/);
     const any = fc.array(fc.tuple(name, fc.nat({ max: 0xffff_ffff })), { maxLength: 120 });
     fc.assert(

@@ -42,7 +42,7 @@ const hear = (
     nowMs,
   );
 
-describe("scheduling", () => {
+describe("the announcer", () => {
   test("announces at start, again after 50–150 ms, then every period", () => {
     const engine = announcer();
     expect(sent(engine.handle({ type: "start" }, 0))).toHaveLength(1);
@@ -52,13 +52,16 @@ describe("scheduling", () => {
   test.each([
     [0, 50, 4_050],
     [0.999_999, 150, 6_150],
-  ])("chance %f repeats after %d ms and jitters the period by 20 %%", (chance, repeat, next) => {
-    const engine = announcer(chance);
-    engine.handle({ type: "start" }, 0);
-    expect(run(engine, 6_200).slice(0, 2).map(Math.round)).toEqual([repeat, next]);
-  });
+  ])(
+    "with random value %f, repeats after %d ms and jitters the period by 20 %%",
+    (chance, repeat, next) => {
+      const engine = announcer(chance);
+      engine.handle({ type: "start" }, 0);
+      expect(run(engine, 6_200).slice(0, 2).map(Math.round)).toEqual([repeat, next]);
+    },
+  );
 
-  test("tells a renewed certificate with the next round, not by one of its own", () => {
+  test("sends a renewed certificate's fingerprint in the next round, not in an extra one", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     const fingerprint = new Uint8Array(32).fill(9);
@@ -74,12 +77,12 @@ describe("scheduling", () => {
     expect(packets.map((p) => p.sequence)).toEqual([1n, 2n, 3n]);
   });
 
-  test("may be believed for five periods", () => {
+  test("announces a TTL of five periods", () => {
     const engine = announcer(0.5, { periodMs: 100 });
     expect(sent(engine.handle({ type: "start" }, 0))[0]?.ttlMs).toBe(500);
   });
 
-  test("is idle before start and after stop, and stop says goodbye once", () => {
+  test("is idle before start and after stop, and sends one goodbye at stop", () => {
     const engine = announcer();
     expect(engine.nextDeadlineMs()).toBe(Infinity);
     expect(engine.handle({ type: "stop" }, 0)).toEqual([]);
@@ -90,20 +93,20 @@ describe("scheduling", () => {
     expect(hear(engine, "b", 20).map((e) => e.type)).toEqual(["heard"]);
   });
 
-  test("extra calls of advance and start are harmless", () => {
+  test("ignores extra calls of advance and start", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     expect(engine.advance(50)).toEqual([]);
     expect(engine.handle({ type: "start" }, 60)).toEqual([]);
   });
 
-  test.each([9, Number.NaN, 120_001])("a period of %d ms is refused", (periodMs) => {
+  test.each([9, Number.NaN, 120_001])("refuses a period of %d ms", (periodMs) => {
     expect(() => announcer(0.5, { periodMs })).toThrow(DiscoveryError);
   });
 });
 
-describe("announces at once", () => {
-  test("to a new node, not to a known one", () => {
+describe("an immediate announcement", () => {
+  test("is triggered by a new node, but not by a known one", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     expect(hear(engine, "b", 30).map((e) => e.type)).toEqual(["heard", "send"]);
@@ -118,14 +121,14 @@ describe("announces at once", () => {
     expect(effects.map((e) => e.type)).toEqual(["heard"]);
   });
 
-  test("and still repeats after start", () => {
+  test("does not cancel the repeat after start", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     hear(engine, "b", 30);
     expect(engine.nextDeadlineMs()).toBe(100);
   });
 
-  test("but 20 ms after the round before: many answers to a start get one answer", () => {
+  test("waits 20 ms after the previous round, so many new nodes trigger only one", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     for (let i = 0; i < 50; i++) expect(hear(engine, `n${i}`, 5)).toHaveLength(1);
@@ -133,14 +136,14 @@ describe("announces at once", () => {
     expect(hear(engine, "late", 99).map((e) => e.type)).toEqual(["heard", "send"]);
   });
 
-  test("when the paths changed, with the new addresses", () => {
+  test("is sent with the new addresses when the network paths change", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     const effects = engine.handle({ type: "pathsChanged", addresses: ["10.9.9.9"] }, 30);
     expect(sent(effects)).toMatchObject([{ addresses: ["10.9.9.9"] }]);
   });
 
-  test("at most five times in a row and five times a second, the rest in one round", () => {
+  test("is rate-limited to a burst of five and five a second, and the rest are merged", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     let rounds = 0;
@@ -155,7 +158,7 @@ describe("announces at once", () => {
   });
 });
 
-describe("demands", () => {
+describe("changes of demands", () => {
   const change = (before: object, after: object): number => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
@@ -172,11 +175,11 @@ describe("demands", () => {
     ["another route", {}, { routeHash: 8n }, 1],
     ["one more of the same group", { connectedProviders: 2 }, { connectedProviders: 3 }, 0],
     ["nothing", {}, {}, 0],
-  ])("%s", (_, before, after, rounds) => {
+  ])("are announced at once only if significant: %s", (_, before, after, rounds) => {
     expect(change(before, after)).toBe(rounds);
   });
 
-  test("counts that are not material stand in the next round", () => {
+  test("are sent with the next round if only a provider count changes insignificantly", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     engine.handle({ type: "demandsChanged", demands: [demand("x", { connectedProviders: 2 })] }, 1);
@@ -185,7 +188,7 @@ describe("demands", () => {
     expect(demands).toMatchObject([{ connectedProviders: 3 }]);
   });
 
-  test("a demand more or less is announced at once", () => {
+  test("are announced at once when a demand is added or removed", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     const more = engine.handle({ type: "demandsChanged", demands: [demand("x")] }, 30);
@@ -193,7 +196,7 @@ describe("demands", () => {
     expect([sent(more), sent(less)].map((p) => p.length)).toEqual([1, 1]);
   });
 
-  test("a node that has become the primary of a queue says so at once", () => {
+  test("are announced at once when the node becomes the primary of a queue", () => {
     const engine = announcer();
     const backup = { ...demand("x"), isReplicated: true };
     engine.handle({ type: "demandsChanged", demands: [backup] }, 0);
@@ -203,15 +206,15 @@ describe("demands", () => {
     expect(sent(effects)).toMatchObject([{ demands: [{ queueId: 7, primarySince: 2 }] }]);
   });
 
-  test("may be told before start without being sent", () => {
+  test("are not sent before start, but with the first round", () => {
     const engine = announcer();
     expect(engine.handle({ type: "demandsChanged", demands: [demand("x")] }, 0)).toEqual([]);
     expect(sent(engine.handle({ type: "start" }, 0))[0]?.demands).toHaveLength(1);
   });
 });
 
-describe("others", () => {
-  test("a goodbye is passed on", () => {
+describe("a received packet", () => {
+  test("is reported as `left` if it is a goodbye", () => {
     const engine = announcer();
     const received = {
       type: "received",
@@ -225,7 +228,7 @@ describe("others", () => {
     ]);
   });
 
-  test("a refusal is passed on with its reason", () => {
+  test("is reported with the reason if it is refused", () => {
     const engine = announcer();
     hear(engine, "b", 0);
     expect(hear(engine, "b", 0)).toEqual([
@@ -233,13 +236,13 @@ describe("others", () => {
     ]);
   });
 
-  test("our own echo is nothing", () => {
+  test("is ignored if this node sent it", () => {
     expect(hear(announcer(), "a", 0)).toEqual([]);
   });
 });
 
-describe("two ways", () => {
-  test("the same packet is heard once by each, and the node is announced to once", () => {
+describe("a packet that arrives by multicast and from the agent", () => {
+  test("is accepted once per source, and triggers only one announcement", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
     const types = (effects: AnnouncerEffect[]) =>

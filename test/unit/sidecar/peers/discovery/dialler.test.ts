@@ -42,15 +42,15 @@ function feed(engine: Dialler, ...inputs: DiallerInput[]): DiallerEffect[] {
 const dials = (effects: DiallerEffect[]): string[] =>
   effects.filter((e) => e.type === "dial").map((e) => `${e.nodeId}@${e.host}`);
 
-describe("dialling", () => {
-  test("starts at once when a wanted node has an address, in either order", () => {
+describe("the dialler", () => {
+  test("dials as soon as a node is wanted and has an address, in either order", () => {
     expect(feed(dialler(), wanted("b"), neighbour("b"))).toEqual([
       { type: "dial", nodeId: "b", host: "h1", port: 7000 },
     ]);
     expect(dials(feed(dialler(), neighbour("b"), wanted("b")))).toEqual(["b@h1"]);
   });
 
-  test("does not start for a node that nobody wants, or without an address", () => {
+  test("does not dial a node that is not wanted or has no address", () => {
     expect(feed(dialler(), neighbour("b"))).toEqual([]);
     expect(feed(dialler(), wanted("b"), neighbour("b", []))).toEqual([]);
   });
@@ -62,11 +62,11 @@ describe("dialling", () => {
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("does not dial a node whose connection is open, whoever dialled it", () => {
+  test("does not dial a connected node, even if the peer opened the connection", () => {
     expect(feed(dialler(), opened("b", false), neighbour("b"), wanted("b"))).toEqual([]);
   });
 
-  test("tries each address in order at once, and waits when all have failed", () => {
+  test("tries the addresses in order without delay, and backs off when all have failed", () => {
     const engine = dialler();
     expect(dials(feed(engine, neighbour("b", ["h1", "h2", "h3"]), wanted("b")))).toEqual(["b@h1"]);
     expect(dials(feed(engine, failed("b")))).toEqual(["b@h2"]);
@@ -75,7 +75,7 @@ describe("dialling", () => {
     expect(dials(engine.advance(engine.nextDeadlineMs()))).toEqual(["b@h1"]);
   });
 
-  test("counts a dial without an answer as failed after 10 s", () => {
+  test("times out a dial after 10 s", () => {
     const engine = dialler();
     feed(engine, neighbour("b", ["h1", "h2"]), wanted("b"));
     expect(engine.nextDeadlineMs()).toBe(10_000);
@@ -89,7 +89,7 @@ describe("dialling", () => {
     expect(dials(feed(engine, wanted("b")))).toEqual(["b@h1"]);
   });
 
-  test("gives up a failed dial that nobody wants any more", () => {
+  test("does not retry a failed dial if the node is no longer wanted", () => {
     const engine = dialler();
     feed(engine, neighbour("b", ["h1", "h2"]), wanted("b"), wanted());
     expect(feed(engine, failed("b"))).toEqual([]);
@@ -104,14 +104,14 @@ describe("dialling", () => {
     expect(dials(feed(engine, neighbour("b")))).toEqual(["b@h1"]);
   });
 
-  test("events of unknown nodes are harmless", () => {
+  test("ignores events about unknown nodes", () => {
     const engine = dialler();
     const gone: DiallerInput = { type: "neighbourGone", nodeId: "x" };
     expect(feed(engine, failed("x"), closed("x"), gone)).toEqual([]);
   });
 });
 
-describe("backoff", () => {
+describe("the dialler's backoff", () => {
   test("doubles from 100 ms to 10 s, with full jitter", () => {
     const waits = (chance: number): number[] => {
       const engine = dialler({}, chance);
@@ -131,13 +131,13 @@ describe("backoff", () => {
     expect(waits(0.5)).toEqual(bounds.map((ms) => ms / 2));
   });
 
-  test("a peer that refused is left alone for 5 to 10 s", () => {
+  test("is 5 to 10 s after a peer has refused the connection", () => {
     const engine = dialler({}, 0);
     feed(engine, neighbour("b"), wanted("b"), failed("b", true));
     expect(engine.nextDeadlineMs()).toBe(5_000);
   });
 
-  test("a connection that held for 10 s resets it; one that did not makes it longer", () => {
+  test("is reset by a connection that lasted 10 s, and grows after a shorter one", () => {
     const after = (heldMs: number): number => {
       const engine = dialler({}, 1);
       feed(engine, neighbour("b"), wanted("b"), failed("b"));
@@ -150,7 +150,7 @@ describe("backoff", () => {
     expect(after(9_999)).toBe(400);
   });
 
-  test("a new incarnation or address is dialled at once and starts the backoff anew", () => {
+  test("is skipped and reset for a new incarnation or address", () => {
     for (const [incarnation, hosts] of [
       [2, ["h1"]],
       [1, ["h1", "h9"]],
@@ -164,38 +164,38 @@ describe("backoff", () => {
     }
   });
 
-  test("the same announced again changes nothing", () => {
+  test("is not affected by a repeated, unchanged announcement", () => {
     const engine = dialler({}, 1);
     feed(engine, neighbour("b"), wanted("b"), failed("b"));
     expect(engine.handle(neighbour("b"), 150)).toEqual([]);
     expect(engine.nextDeadlineMs()).toBe(200);
   });
 
-  test("news cannot make it dial more often than every 100 ms", () => {
+  test("is at least 100 ms, however often the neighbour changes", () => {
     const engine = dialler({}, 1);
     feed(engine, neighbour("b"), wanted("b"), failed("b"));
     for (let i = 2; i < 50; i++) expect(engine.handle(neighbour("b", ["h1"], i), 1)).toEqual([]);
     expect(engine.nextDeadlineMs()).toBe(100);
   });
 
-  test("news during a dial is tried when that dial fails, before the rest of the old list", () => {
+  test("restarts with the new addresses if they changed during the failed dial", () => {
     const engine = dialler();
     feed(engine, neighbour("b", ["h1", "h2"]), wanted("b"), neighbour("b", ["new"]));
     expect(feed(engine, failed("b"))).toEqual([]);
     expect(dials(engine.advance(100))).toEqual(["b@new"]);
   });
 
-  test("an address that went away is not dialled", () => {
+  test("is cancelled when the neighbour has no address left", () => {
     const engine = dialler({}, 1);
     feed(engine, neighbour("b"), wanted("b"), failed("b"), neighbour("b", []));
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 });
 
-describe("concurrency", () => {
+describe("concurrent dials", () => {
   const peers = Array.from({ length: 40 }, (_, i) => `n${i}`);
 
-  test("16 dials at once; each end starts the one that waited longest", () => {
+  test("are limited to 16, and a free slot goes to the node that has waited longest", () => {
     const engine = dialler();
     feed(engine, ...peers.map((id) => neighbour(id)));
     expect(dials(feed(engine, wanted(...peers)))).toHaveLength(16);
@@ -203,7 +203,7 @@ describe("concurrency", () => {
     expect(dials(feed(engine, failed("n5")))).toEqual(["n17@h1"]);
   });
 
-  test("with no place free it waits for an end, not for a time that has passed", () => {
+  test("set no deadline in the past while all slots are taken", () => {
     const engine = dialler({ maxConcurrentDials: 1 });
     feed(engine, neighbour("b"), neighbour("c"), wanted("b", "c"));
     expect(engine.nextDeadlineMs()).toBe(10_000);
@@ -211,7 +211,7 @@ describe("concurrency", () => {
 });
 
 describe("idle connections", () => {
-  test("one that we dialled and nobody wants is reported after 30 s, again every 30 s", () => {
+  test("an unwanted outbound connection is reported after 30 s, and then every 30 s", () => {
     const engine = dialler();
     feed(engine, neighbour("b"), wanted("b"), opened("b"));
     expect(engine.nextDeadlineMs()).toBe(Infinity);
@@ -223,19 +223,19 @@ describe("idle connections", () => {
     expect(engine.nextDeadlineMs()).toBe(61_000);
   });
 
-  test("wanted again in time, it is not reported", () => {
+  test("a connection that is wanted again in time is not reported", () => {
     const engine = dialler();
     feed(engine, neighbour("b"), wanted("b"), opened("b"), wanted(), wanted("b"));
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("one that the peer dialled is the peer's to end", () => {
+  test("an inbound connection is not reported, because the peer closes it", () => {
     const engine = dialler();
     feed(engine, neighbour("b"), opened("b", false), wanted());
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("one that came the other way while dialling frees the place", () => {
+  test("an inbound connection frees the slot of a pending dial to the same node", () => {
     const engine = dialler({ maxConcurrentDials: 1 });
     feed(engine, neighbour("b"), neighbour("c"), wanted("b", "c"));
     expect(dials(feed(engine, opened("b", false)))).toEqual(["c@h1"]);
@@ -243,7 +243,7 @@ describe("idle connections", () => {
   });
 });
 
-test("for any events: bounded dials, one per node, none to itself, none while connected", () => {
+test("dials are limited, one per node, and never to this or a connected node, for any events", () => {
   const nodeId = fc.constantFrom("a", "b", "c", "d", "e");
   const hosts = fc.uniqueArray(fc.constantFrom("h1", "h2", "h3"), { maxLength: 3 });
   const input: fc.Arbitrary<DiallerInput> = fc.oneof(

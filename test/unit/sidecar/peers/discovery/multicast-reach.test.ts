@@ -29,7 +29,7 @@ function settled(neighbours: readonly KnownNode[]): MulticastReach {
   return look(neighbours, patienceMs);
 }
 
-describe("what is found of multicast", () => {
+describe("the multicast reach", () => {
   test.each<[string, readonly KnownNode[], MulticastReach]>([
     ["nobody is known", [], { finding: "NOBODY_KNOWN", heard: 0, known: 0 }],
     ["nobody is heard", [silent("here-1")], { finding: "NONE_HEARD", heard: 0, known: 1 }],
@@ -63,20 +63,20 @@ describe("what is found of multicast", () => {
       [heard("?-1"), silent("there-1")],
       { finding: "SOME_HEARD", heard: 1, known: 2 },
     ],
-  ])("when %s", (_, neighbours, reach) => {
+  ])("has the right finding and counts when %s", (_, neighbours, reach) => {
     expect(settled(neighbours)).toEqual(reach);
   });
 
-  test("a node heard by the agent of the machine is not heard by multicast", () => {
+  test("does not count a node as heard if only the discovery agent relayed it", () => {
     const byAgent: KnownNode = { nodeId: "there-1", sources: ["control", "agent"] };
     expect(settled([byAgent])).toMatchObject({ finding: "NONE_HEARD" });
   });
 
-  test("without an interface nothing can be heard", () => {
+  test("is NO_INTERFACE without a network interface", () => {
     expect(measure()([silent("here-1")], 0, false)).toMatchObject({ finding: "NO_INTERFACE" });
   });
 
-  test("of an own machine that is not known nothing is said", () => {
+  test("is not ONLY_SAME_NODE if this pod's Kubernetes node is unknown", () => {
     const engine = new MulticastMeter(0);
     const neighbours = [heard("-1"), silent("there-1")];
     const look = { neighbours, ownKubeNode: "", kubeNodeOf, hasInterface: true };
@@ -84,8 +84,8 @@ describe("what is found of multicast", () => {
   });
 });
 
-describe("time", () => {
-  test("the first nodes settle together: silence says nothing before they had time", () => {
+describe("the grace period of the multicast measurement", () => {
+  test("is shared by the first nodes, and the finding is MEASURING until it is over", () => {
     const look = measure();
     expect(look([silent("there-1")], 1_000).finding).toBe("MEASURING");
     const both = [heard("here-1"), silent("there-1")];
@@ -93,11 +93,11 @@ describe("time", () => {
     expect(look(both, 1_000 + patienceMs).finding).toBe("ONLY_SAME_NODE");
   });
 
-  test("all heard is told at once", () => {
+  test("is skipped when all nodes have been heard", () => {
     expect(measure()([heard("there-1")], 0)).toMatchObject({ finding: "ALL_HEARD", known: 1 });
   });
 
-  test("a node that comes later does not count until it had time", () => {
+  test("applies to a node that appears later, which does not count until it is over", () => {
     const look = measure();
     look([heard("there-1")], 0);
     const withLate = [heard("there-1"), silent("there-2")];
@@ -106,7 +106,7 @@ describe("time", () => {
     expect(later).toEqual({ finding: "SOME_HEARD", heard: 1, known: 2 });
   });
 
-  test("a node that went and came again has its time again", () => {
+  test("restarts for a node that left and came back", () => {
     const look = measure();
     look([heard("there-1"), silent("there-2")], 0);
     look([heard("there-1")], 60_000);
@@ -115,7 +115,7 @@ describe("time", () => {
   });
 });
 
-test("never more are heard than known, and a finding fits its counts", () => {
+test("heard nodes never exceed known nodes, and each finding matches its counts", () => {
   const node = fc.record({
     nodeId: fc.stringMatching(/^(here|there|\?)-[0-9]$/),
     sources: fc.constantFrom(["control"], ["multicast"], ["control", "multicast"] as const),
@@ -138,7 +138,7 @@ test("never more are heard than known, and a finding fits its counts", () => {
   );
 });
 
-test("every finding is a sentence, and partial reach says how many of how many", () => {
+test("every finding has a message, and partial reach includes both counts", () => {
   for (const finding of multicastFindings) {
     expect(formatReach({ finding, heard: 1, known: 3 })).toMatch(/^[a-z0-9].*[a-z]$/);
   }

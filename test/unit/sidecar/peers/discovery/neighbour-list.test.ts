@@ -44,8 +44,8 @@ function listOf(...inputs: NeighbourInput[]): NeighbourList {
 
 const types = (effects: NeighbourEffect[]): string[] => effects.map((e) => e.type);
 
-describe("sources", () => {
-  test("a first sighting appears", () => {
+describe("the neighbour list", () => {
+  test("reports a node as `appeared` at its first sighting", () => {
     const effects = new NeighbourList("a").handle(heard({ demands: [demand("x")] }), 0);
     expect(effects).toMatchObject([
       {
@@ -62,7 +62,7 @@ describe("sources", () => {
     ]);
   });
 
-  test("two sources are one neighbour: both named, endpoints merged, announced ones first", () => {
+  test("merges two sources into one neighbour, with announced endpoints first", () => {
     const list = listOf(fixed(), heard());
     expect(list.neighbours()).toMatchObject([
       {
@@ -73,35 +73,35 @@ describe("sources", () => {
     ]);
   });
 
-  test("an endpoint that two sources name stands once", () => {
+  test("lists an endpoint once if two sources report it", () => {
     const list = listOf(fixed({ endpoints: [at("10.0.0.2")] }), heard());
     expect(list.neighbour("b")?.endpoints).toEqual([at("10.0.0.2")]);
   });
 
-  test("a static neighbour has neither incarnation nor demands: unknown is not none", () => {
+  test("leaves the incarnation and demands of a static neighbour unknown, not empty", () => {
     const neighbour = listOf(fixed()).neighbour("b");
     expect(neighbour).not.toHaveProperty("incarnation");
     expect(neighbour).not.toHaveProperty("demands");
   });
 
-  test("the newest announcement of demands counts, whichever way it came", () => {
+  test("uses the most recently announced demands, whatever their source", () => {
     const list = listOf(sighted("agent", { incarnation: 1, demands: [demand("old")] }));
     list.handle(heard({ demands: [demand("new")] }), 5);
     expect(list.neighbour("b")?.demands).toMatchObject([{ name: "new" }]);
   });
 
-  test("a removed static peer vanishes", () => {
+  test("reports a removed static peer as `vanished`", () => {
     const list = listOf(fixed());
     const effects = list.handle({ type: "removed", source: "static", nodeId: "b" }, 0);
     expect(effects).toEqual([{ type: "vanished", nodeId: "b", reason: "REMOVED" }]);
   });
 
-  test("neighbours are listed by node id", () => {
+  test("is sorted by node id", () => {
     const list = listOf(heard({ nodeId: "z" }), heard({ nodeId: "c" }), heard());
     expect(list.neighbours().map((n) => n.nodeId)).toEqual(["b", "c", "z"]);
   });
 
-  test("this node itself is never listed", () => {
+  test("never includes this node", () => {
     const self = listOf(heard({ nodeId: "a" }), fixed({ nodeId: "a" }), {
       type: "connectionOpened",
       nodeId: "a",
@@ -113,7 +113,7 @@ describe("sources", () => {
   const crowd = (source: DiscoverySource) =>
     Array.from({ length: 4_096 }, (_, i) => sighted(source, { nodeId: `n${i}` }));
 
-  test("the 4,097th node is refused and named", () => {
+  test("refuses the 4,097th node and reports its id", () => {
     const refused = [{ type: "refused", nodeId: "b", reason: "TOO_MANY_NODES" }];
     const announced = listOf(...crowd("multicast"));
     expect(announced.handle(heard(), 0)).toEqual(refused);
@@ -127,7 +127,7 @@ describe("sources", () => {
     ["that the operator names", sighted("control")],
     ["of the configuration", fixed()],
     ["with an open session", opened()],
-  ])("a list full of announced nodes has a place for one %s", (_, input) => {
+  ])("when full, evicts an announced node for one %s", (_, input) => {
     const list = listOf(sighted("control", { nodeId: "c" }), ...crowd("multicast").slice(1));
     expect(list.handle(input, 0)).toMatchObject([
       { type: "vanished", nodeId: "n4095", reason: "DISPLACED" },
@@ -139,12 +139,12 @@ describe("sources", () => {
   });
 });
 
-describe("changes", () => {
-  test("the same again changes nothing", () => {
+describe("a change of a neighbour", () => {
+  test("is not reported for a repeated sighting", () => {
     expect(listOf(heard()).handle(heard(), 10)).toEqual([]);
   });
 
-  test("another order of endpoints and demands changes nothing", () => {
+  test("is not reported if only the order of endpoints and demands differs", () => {
     const both = [at("10.0.0.2"), at("10.0.0.3")];
     const demands = [demand("x"), demand("y")];
     const list = listOf(heard({ endpoints: both, demands }));
@@ -172,14 +172,14 @@ describe("changes", () => {
       "endpointsChanged",
     ],
     ["a session", opened(), "sourcesChanged"],
-  ])("%s is told as what it is", (_, input, what) => {
+  ])("is reported with only the matching flag for %s", (_, input, what) => {
     const effects = listOf(heard({ demands: [demand("x")] })).handle(input, 0);
     expect(effects).toMatchObject([{ type: "changed", ...no, [what]: true }]);
   });
 });
 
-describe("incarnations", () => {
-  test("a newer one is a restart; what the older said is void, the static endpoint stays", () => {
+describe("a neighbour's incarnation", () => {
+  test("that is newer is a restart, which discards the old data but not static endpoints", () => {
     const list = listOf(fixed(), heard({ demands: [demand("x")] }));
     const gossip = sighted("gossip", { incarnation: 2, endpoints: [at("10.0.0.9")] });
     expect(list.handle(gossip, 0)).toMatchObject([{ type: "changed", restarted: true }]);
@@ -191,20 +191,20 @@ describe("incarnations", () => {
     expect(list.neighbour("b")).not.toHaveProperty("demands");
   });
 
-  test("an older one changes nothing, also its goodbye", () => {
+  test("that is older is ignored, and so is its goodbye", () => {
     const list = listOf(heard({ incarnation: 2 }));
     expect(list.handle(heard({ incarnation: 1, endpoints: [at("10.0.0.9")] }), 0)).toEqual([]);
     expect(list.handle(left(1), 0)).toEqual([]);
     expect(list.neighbour("b")).toMatchObject({ incarnation: 2, endpoints: [at("10.0.0.2")] });
   });
 
-  test("a connection of an older one changes nothing once the operator names a newer", () => {
+  test("that is older than the operator's is ignored, even from an open connection", () => {
     const list = listOf(sighted("control", { incarnation: 2 }));
     expect(list.handle(opened(1), 0)).toEqual([]);
     expect(list.neighbour("b")).toMatchObject({ incarnation: 2, connected: false });
   });
 
-  test("learning it for the first time is no restart", () => {
+  test("is not a restart when it is first learned", () => {
     expect(listOf(fixed()).handle(opened(3), 0)).toMatchObject([{ restarted: false }]);
   });
 });
@@ -217,7 +217,7 @@ describe("announcements in another node's name", () => {
   test.each([
     ["the operator names", [sighted("control", { incarnation: 1, demands: [demand("x")] })]],
     ["has an open session", [opened(), told]],
-  ])("change nothing of a node that %s", (_, inputs) => {
+  ])("are ignored for a node that %s", (_, inputs) => {
     const list = listOf(...inputs);
     expect(list.handle(forged, 5)).toEqual([]);
     expect(list.neighbour("b")).toMatchObject(known);
@@ -225,20 +225,20 @@ describe("announcements in another node's name", () => {
     expect(list.neighbour("b")).toMatchObject(known);
   });
 
-  test("are void once a connection with the node opens", () => {
+  test("are overridden once a connection to the node opens", () => {
     const list = listOf(forged, opened(), told);
     expect(list.neighbour("b")).toMatchObject({ ...known, endpoints: [at("10.0.0.2")] });
   });
 
-  test("count again once nobody knows better, so that a restart is seen", () => {
+  test("are trusted again after the connection closes, so that a restart is noticed", () => {
     const list = listOf(opened(), told, closed);
     list.handle(heard({ incarnation: 2 }), 5);
     expect(list.neighbour("b")).toMatchObject({ incarnation: 2 });
   });
 });
 
-describe("expiry", () => {
-  test("a neighbour vanishes after its ttl, not before", () => {
+describe("the TTL of a sighting", () => {
+  test("removes the neighbour when it expires, and not before", () => {
     const list = listOf(heard());
     expect(list.nextDeadlineMs()).toBe(25_000);
     expect(list.advance(24_999)).toEqual([]);
@@ -246,7 +246,7 @@ describe("expiry", () => {
     expect(list.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("being heard again puts it off", () => {
+  test("is extended by each new sighting", () => {
     const list = listOf(heard());
     list.handle(heard(), 20_000);
     expect(list.advance(25_000)).toEqual([]);
@@ -254,7 +254,7 @@ describe("expiry", () => {
     expect(types(list.advance(45_000))).toEqual(["vanished"]);
   });
 
-  test("of one source leaves what the others say", () => {
+  test("removes only its own source when it expires", () => {
     const list = listOf(fixed(), heard());
     expect(list.advance(25_000)).toMatchObject([
       { type: "changed", sourcesChanged: true, endpointsChanged: true },
@@ -263,7 +263,7 @@ describe("expiry", () => {
     expect(list.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("is a hint while a connection is open: demands and endpoints stay until it closes", () => {
+  test("does not remove demands and endpoints until an open connection has closed", () => {
     const list = listOf(heard({ demands: [demand("x")] }), opened());
     expect(types(list.advance(25_000))).toEqual(["changed"]);
     expect(list.neighbour("b")).toMatchObject({
@@ -277,7 +277,7 @@ describe("expiry", () => {
     ]);
   });
 
-  test("heard again after it, the hint is forgotten", () => {
+  test("may expire while connected, and the next sighting replaces the retained data", () => {
     const list = listOf(heard({ demands: [demand("x")] }), opened());
     list.advance(25_000);
     list.handle(heard({ demands: [] }), 26_000);
@@ -285,20 +285,20 @@ describe("expiry", () => {
   });
 });
 
-describe("goodbye and connections", () => {
-  test("goodbye takes the source away at once", () => {
+describe("goodbyes and connections", () => {
+  test("a goodbye removes its source at once", () => {
     expect(listOf(heard()).handle(left(), 0)).toEqual([
       { type: "vanished", nodeId: "b", reason: "GOODBYE" },
     ]);
   });
 
-  test("goodbye is a hint while a connection is open", () => {
+  test("a goodbye does not remove a neighbour while its connection is open", () => {
     const list = listOf(heard(), opened());
     expect(types(list.handle(left(), 0))).toEqual(["changed"]);
     expect(list.neighbour("b")?.connected).toBe(true);
   });
 
-  test("goodbye of somebody unknown is nothing", () => {
+  test("a goodbye from an unknown node is ignored", () => {
     expect(listOf().handle(left(), 0)).toEqual([]);
   });
 
@@ -308,7 +308,7 @@ describe("goodbye and connections", () => {
     expect(types(list.handle(closed, 0))).toEqual(["vanished"]);
   });
 
-  test("what the connection itself told ends with it", () => {
+  test("data that was learned over a connection is discarded when it closes", () => {
     const told = sighted("session", { incarnation: 1, demands: [demand("x")], ttlMs: Infinity });
     const list = listOf(fixed(), opened(), told);
     expect(list.neighbour("b")).toMatchObject({ demands: [{ name: "x" }] });
@@ -317,13 +317,13 @@ describe("goodbye and connections", () => {
     expect(list.neighbour("b")).not.toHaveProperty("demands");
   });
 
-  test("closing what is not open is nothing", () => {
+  test("closing a connection that is not open has no effect", () => {
     expect(listOf(heard()).handle(closed, 0)).toEqual([]);
     expect(listOf().handle(closed, 0)).toEqual([]);
   });
 });
 
-test("for any inputs: effects tell what the list shows, and nothing outlives its ttl", () => {
+test("the effects match the neighbour list and no entry outlives its TTL, for any inputs", () => {
   const nodeId = fc.constantFrom("a", "b", "c");
   const incarnation = fc.integer({ min: 1, max: 3 });
   const source = fc.constantFrom(...discoverySources);

@@ -20,8 +20,8 @@ function relay(...namespaces: string[]): PacketRelay {
 const cuts = (effects: readonly RelayEffect[]) =>
   effects.flatMap((it) => (it.type === "disconnect" ? [`${it.connection} ${it.reason}`] : []));
 
-describe("packets", () => {
-  test("of a sidecar go out by multicast, and to the others of its namespace", () => {
+describe("relayed packets", () => {
+  test("from a sidecar are multicast, and delivered to the other sidecars of its namespace", () => {
     const bytes = packet(1, 2);
     const effects = relay("a", "b", "a").handle({ type: "packet", connection: 1, bytes }, 0);
     expect(effects).toEqual([
@@ -30,20 +30,20 @@ describe("packets", () => {
     ]);
   });
 
-  test("of the network go to the sidecars of their namespace, and never out again", () => {
+  test("from the network go to the sidecars of their namespace, and are not multicast again", () => {
     const bytes = packet(1);
     const effects = relay("a", "b", "a").handle({ type: "heard", namespace: "a", bytes }, 0);
     expect(effects).toEqual([{ type: "deliver", connections: [1, 3], bytes }]);
     expect(relay("a").handle({ type: "heard", namespace: "b", bytes }, 0)).toEqual([]);
   });
 
-  test("are nobody's when nobody is connected, or the connection is not", () => {
+  test("are dropped if no sidecar is connected, or if their connection is unknown", () => {
     expect(relay().handle({ type: "heard", namespace: "a", bytes: packet(1) }, 0)).toEqual([]);
     const unknown = { type: "packet", connection: 9, bytes: packet(1) } as const;
     expect(relay("a").handle(unknown, 0)).toEqual([]);
   });
 
-  test.each([0, 1_201])("of %d bytes cost a sidecar its connection", (size) => {
+  test.each([0, 1_201])("of %d bytes get their sidecar disconnected", (size) => {
     const engine = relay("a", "a");
     const bytes = new Uint8Array(size);
     expect(cuts(engine.handle({ type: "packet", connection: 1, bytes }, 0))).toEqual([
@@ -52,7 +52,7 @@ describe("packets", () => {
     expect(engine.size).toBe(1);
   });
 
-  test("of the network of 1,201 bytes are dropped; 1,200 pass", () => {
+  test("from the network are dropped at 1,201 bytes, and delivered at 1,200", () => {
     const engine = relay("a");
     const heard = (size: number) =>
       engine.handle({ type: "heard", namespace: "a", bytes: new Uint8Array(size) }, 0);
@@ -61,8 +61,8 @@ describe("packets", () => {
   });
 });
 
-describe("rates", () => {
-  test("are not begun anew by another connection", () => {
+describe("the packet relay's rate limit", () => {
+  test("is not reset when a sidecar reconnects", () => {
     const engine = relay("a", "a");
     const say = (connection: number) =>
       engine.handle({ type: "packet", connection, bytes: packet(1) }, 0);
@@ -71,7 +71,7 @@ describe("rates", () => {
     expect(say(3)).toContainEqual({ type: "dropped", from: "sidecar" });
   });
 
-  test("a sidecar that hands in too much loses it and is not read for a while", () => {
+  test("drops the excess packets of a sidecar, and pauses only its connection", () => {
     const engine = relay("a", "a");
     const send = (nowMs: number) =>
       engine.handle({ type: "packet", connection: 1, bytes: packet(1) }, nowMs);
@@ -87,7 +87,7 @@ describe("rates", () => {
     expect(engine.handle(other, 0)).toHaveLength(2);
   });
 
-  test("what the network sends too much of is dropped and counted", () => {
+  test("drops and reports excess packets from the network", () => {
     const engine = relay("a");
     const hear = (nowMs: number) =>
       engine.handle({ type: "heard", namespace: "a", bytes: packet(1) }, nowMs);
@@ -97,7 +97,7 @@ describe("rates", () => {
     expect(hear(1)[0]?.type).toBe("deliver");
   });
 
-  test("a flood in the name of one namespace keeps no other from hearing", () => {
+  test("is per namespace, so a flood in one does not affect the others", () => {
     const engine = relay("a", "b", "a");
     const hear = (namespace: string) =>
       engine.handle({ type: "heard", namespace, bytes: packet(1) }, 0)[0]?.type;
@@ -110,8 +110,8 @@ describe("rates", () => {
   });
 });
 
-describe("connections", () => {
-  test("a newer one of the same sidecar replaces the older; of another namespace it does not", () => {
+describe("a connection to the packet relay", () => {
+  test("replaces an older one of the same sidecar, but not one in another namespace", () => {
     const engine = relay("a");
     const again = { type: "opened", connection: 2, nodeId: "n1", namespace: "a" } as const;
     expect(cuts(engine.handle(again, 0))).toEqual(["1 SUPERSEDED"]);
@@ -119,7 +119,7 @@ describe("connections", () => {
     expect(engine.size).toBe(2);
   });
 
-  test("one too many is cut, and one that left makes room", () => {
+  test("is closed if it exceeds the connection limit, and accepted once another has closed", () => {
     const engine = new PacketRelay();
     const open = (connection: number) =>
       cuts(
@@ -131,7 +131,7 @@ describe("connections", () => {
     expect(open(1_001)).toEqual([]);
   });
 
-  test("one that hands in nothing for a minute is cut; one that does stays", () => {
+  test("is closed after a minute without packets, and not before", () => {
     const engine = relay("a", "a");
     engine.handle({ type: "packet", connection: 2, bytes: packet(1) }, 30_000);
     expect(cuts(engine.advance(relayLimits.idleMs - 1))).toEqual([]);
@@ -140,7 +140,7 @@ describe("connections", () => {
     expect(engine.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("every one hears a sign of life each 10 s; extra calls are harmless", () => {
+  test("gets one heartbeat every 10 s, however often advance is called", () => {
     const engine = relay("a", "b");
     expect(engine.nextDeadlineMs()).toBe(relayLimits.signOfLifeMs);
     const sign = { type: "heartbeat", connections: [1, 2] };
@@ -150,7 +150,7 @@ describe("connections", () => {
   });
 });
 
-test("whatever comes: nothing goes back to its sender, across namespaces, or out twice", () => {
+test("no packet returns to its sender, crosses namespaces or is multicast twice, for any inputs", () => {
   const input = fc.oneof(
     fc.record({ what: fc.constant("open" as const), id: fc.nat(20), ns: fc.nat(1) }),
     fc.record({ what: fc.constant("packet" as const), id: fc.nat(20), size: fc.nat(1_300) }),

@@ -3,20 +3,20 @@ import { describe, expect, test } from "vitest";
 import { ReplayWindow } from "../../../../../sidecar/peers/discovery/replay-window.ts";
 
 describe("a replay window", () => {
-  test("takes each number once, also late ones", () => {
+  test("accepts each number once, even out of order", () => {
     const window = new ReplayWindow();
     const answers = [1, 3, 3, 2, 2, 1].map((n) => window.accept(n));
     expect(answers).toEqual(["new", "new", "duplicate", "new", "duplicate", "duplicate"]);
   });
 
-  test("calls 256 behind old, and 255 behind new", () => {
+  test("rejects a number 256 behind the highest, and accepts one 255 behind", () => {
     const window = new ReplayWindow();
     window.accept(1000);
     expect(window.accept(744)).toBe("old");
     expect(window.accept(745)).toBe("new");
   });
 
-  test("forgets what it jumped over", () => {
+  test("accepts a number that a large jump has skipped", () => {
     const window = new ReplayWindow();
     window.accept(1);
     window.accept(100_000);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { sameDemands, sameEndpoints } from "../../../../../sidecar/peers/discovery/sighting.ts";
 import { demand } from "../../../../support/announcements.ts";
 
-describe("the same demands", () => {
+describe("sameDemands", () => {
   test.each([
     ["unknown and unknown", undefined, undefined, true],
     ["unknown and none", undefined, [], false],
@@ -18,7 +18,7 @@ describe("the same demands", () => {
   });
 });
 
-describe("the same endpoints", () => {
+describe("sameEndpoints", () => {
   const at = (host: string, port: number) => ({ host, port });
   test.each([
     ["two orders", [at("h", 1), at("g", 2)], [at("g", 2), at("h", 1)], true],

@@ -30,8 +30,8 @@ const paths = (settings: MulticastSettings): string[] =>
 const addresses = (settings: MulticastSettings): string[] =>
   dialableAddresses(machine, resolveMulticastSettings(settings));
 
-describe("paths", () => {
-  test("one per interface and family; loopback and container interfaces are left out", () => {
+describe("selectPaths", () => {
+  test("selects one path per interface and family, except loopback and container interfaces", () => {
     expect(paths({})).toEqual([
       "eth0 10.0.0.5 10.0.0.5",
       "eth0 fe80::5%eth0 ::%eth0",
@@ -39,35 +39,35 @@ describe("paths", () => {
     ]);
   });
 
-  test("an IPv6 group uses IPv6 only", () => {
+  test("selects only IPv6 paths for an IPv6 group", () => {
     expect(paths({ group: "ff02::1" })).toEqual(["eth0 fe80::5%eth0 ::%eth0"]);
   });
 
-  test("named interfaces only, by name or by address", () => {
+  test("selects only the configured interfaces, by name or by address", () => {
     expect(paths({ interfaces: ["eth1"] })).toEqual(["eth1 192.168.1.5 192.168.1.5"]);
     expect(paths({ interfaces: ["10.0.0.6"] })).toEqual(["eth0 10.0.0.6 10.0.0.6"]);
   });
 
-  test("loopback when it is named, by either", () => {
+  test("selects loopback if it is configured by name or by address", () => {
     expect(paths({ interfaces: ["127.0.0.1"] })).toEqual(["lo 127.0.0.1 127.0.0.1"]);
     expect(paths({ interfaces: ["lo"] })).toEqual(["lo 127.0.0.1 127.0.0.1"]);
   });
 
-  test("a skipped interface when it is named", () => {
+  test("selects a normally skipped interface if it is configured", () => {
     expect(paths({ interfaces: ["docker0"] })).toEqual(["docker0 172.17.0.1 172.17.0.1"]);
   });
 
-  test("none when the named one is not there", () => {
+  test("selects nothing if the configured interface does not exist", () => {
     expect(paths({ interfaces: ["eth9"] })).toEqual([]);
   });
 });
 
-describe("addresses to be dialled at", () => {
-  test("all of the chosen interfaces, IPv4 first, no link-local ones", () => {
+describe("dialableAddresses", () => {
+  test("returns the selected interfaces' addresses, IPv4 first, without link-local ones", () => {
     expect(addresses({})).toEqual(["10.0.0.5", "10.0.0.6", "192.168.1.5", "2001:db8::5"]);
   });
 
-  test("127.0.0.1 when that is what was named", () => {
+  test("returns 127.0.0.1 if that is the configured interface", () => {
     expect(addresses({ interfaces: ["127.0.0.1"] })).toEqual(["127.0.0.1"]);
   });
 });

@@ -23,7 +23,7 @@ describe("multicast settings", () => {
     },
   );
 
-  test("an IPv6 group is the only one; an empty group6 leaves IPv4 alone", () => {
+  test("an IPv6 `group` or an empty `group6` results in a single group", () => {
     expect(resolveMulticastSettings({ group: "ff02::1" }).groups).toHaveLength(1);
     expect(resolveMulticastSettings({ group6: "" }).groups).toHaveLength(1);
   });
@@ -33,7 +33,7 @@ describe("multicast settings", () => {
     ["239.255.77.78", "ff12::efff:4d4e"],
     ["239.1.77.77", "ff12::ef01:4d4d"],
     ["224.0.0.1", "ff12::e000:0001"],
-  ])("the group %s has an IPv6 group of its own", (group, group6) => {
+  ])("the group %s gets its own derived IPv6 group", (group, group6) => {
     const { groups } = resolveMulticastSettings({ group });
     expect(groups.map(({ address }) => address)).toEqual([group, group6]);
   });
@@ -54,7 +54,7 @@ describe("multicast settings", () => {
     ["INVALID_PERIOD", { periodMs: 120_001 }],
     ["INVALID_PERIOD", { periodMs: Number.NaN }],
     ["INVALID_PATTERN", { skipInterfaces: "(" }],
-  ] satisfies [string, MulticastSettings][])("%s: %j", (code, settings) => {
+  ] satisfies [string, MulticastSettings][])("the error is %s for %j", (code, settings) => {
     expect(codeOf(settings)).toBe(code);
   });
 
@@ -69,11 +69,11 @@ describe("multicast settings", () => {
     ["flannel.1", true],
     ["cali1234", true],
     ["kube-ipvs0", true],
-  ])("of %s the built-in pattern says skip = %s", (name, skipped) => {
+  ])("the default skipInterfaces pattern matches %s: %s", (name, skipped) => {
     expect(resolveMulticastSettings({}).skipInterfaces.test(name)).toBe(skipped);
   });
 
-  test("a pattern of one's own replaces the built-in one", () => {
+  test("a custom skipInterfaces pattern replaces the default", () => {
     const { skipInterfaces } = resolveMulticastSettings({ skipInterfaces: "^wlan" });
     expect([skipInterfaces.test("wlan0"), skipInterfaces.test("docker0")]).toEqual([true, false]);
   });

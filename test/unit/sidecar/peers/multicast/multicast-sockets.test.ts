@@ -61,7 +61,7 @@ describe("multicast sockets", () => {
     expect(a.failures).toEqual([]);
   });
 
-  test("two groups with one port on one host do not hear each other", async () => {
+  test("two groups on the same port and host do not receive each other's packets", async () => {
     const a = await open();
     const b = await open(a.port, "239.255.77.78");
     for (const { sockets } of [a, b]) await sockets.setPaths([loopback]);
@@ -74,7 +74,7 @@ describe("multicast sockets", () => {
     expect(b.packets).toEqual(["b from 127.0.0.1"]);
   });
 
-  test("the same paths again change nothing, and joining twice is no failure", async () => {
+  test("setting the same paths again changes nothing and reports no failure", async () => {
     const { sockets, failures } = await open();
     await sockets.setPaths([loopback]);
     expect(await sockets.setPaths([loopback])).toBe(false);
@@ -92,7 +92,7 @@ describe("multicast sockets", () => {
     await eventually(() => expect(packets).toEqual(["found from 127.0.0.1"]));
   });
 
-  test("an absent interface fails by name and code, and leaves the others alone", async () => {
+  test("a missing interface is reported with its name and error code, and the others work", async () => {
     const { sockets, failures, packets } = await open();
     await sockets.setPaths([absent, loopback]);
     expect(failures).toMatchObject([
@@ -104,7 +104,7 @@ describe("multicast sockets", () => {
     await eventually(() => expect(packets).toHaveLength(1));
   });
 
-  test("a packet that the system refuses is a failure, not an end", async () => {
+  test("a packet that the kernel refuses is reported, and the socket still works", async () => {
     const { sockets, failures, packets } = await open();
     await sockets.setPaths([loopback]);
     await sockets.send(new Uint8Array(70_000));
@@ -113,7 +113,7 @@ describe("multicast sockets", () => {
     await eventually(() => expect(packets).toHaveLength(1));
   });
 
-  test("a flood waits in bounds: what is beyond them is refused as QUEUE_FULL", async () => {
+  test("packets beyond the limit of the send queue are refused as QUEUE_FULL", async () => {
     const { sockets, failures, sentCount } = await open();
     await sockets.setPaths([loopback]);
     await Promise.all(Array.from({ length: 2_000 }, () => sockets.send(bytes("flood"))));
@@ -139,7 +139,7 @@ describe("multicast sockets", () => {
     });
   });
 
-  test("after close nothing is sent, heard or thrown", async () => {
+  test("after close nothing is sent, received or thrown", async () => {
     const a = await open();
     const b = await open(a.port);
     await a.sockets.setPaths([loopback]);

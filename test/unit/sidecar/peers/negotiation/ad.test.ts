@@ -70,7 +70,7 @@ describe("golden bytes", () => {
     expect(decodeAd(golden)).toEqual({ ok: true, ad: value });
   });
 
-  test("an empty advertisement is its header", () => {
+  test("an empty advertisement is only a header", () => {
     expect(encodeAd({ entries: [] })).toEqual(bytes(header(0)));
     expect(decodeAd(bytes(header(0)))).toEqual({ ok: true, ad: { entries: [] } });
   });
@@ -80,13 +80,13 @@ describe("golden bytes", () => {
   });
 });
 
-describe("decoding refuses, in the seed's order", () => {
-  test("fewer than 8 bytes are TRUNCATED before the magic is looked at", () => {
+describe("the decoder's checks, in the order of dynomite-engine", () => {
+  test("fewer than 8 bytes are TRUNCATED before the magic is checked", () => {
     expect(errorOf(bytes(ascii("XXX"), 1, 0, 0, 0))).toEqual({ code: "TRUNCATED" });
     expect(errorOf(bytes(ascii("XXX"), 1, 0, 0, 0, 0))).toEqual({ code: "BAD_MAGIC" });
   });
 
-  test("another version is BAD_MAGIC, before the count is looked at", () => {
+  test("another version is BAD_MAGIC before the count is checked", () => {
     expect(errorOf(bytes(ascii("CAP"), 2, u32(5000)))).toEqual({ code: "BAD_MAGIC" });
   });
 
@@ -99,12 +99,12 @@ describe("decoding refuses, in the seed's order", () => {
     });
   });
 
-  test("a name over 256 bytes is TOO_MANY_ENTRIES(length), before it is found missing", () => {
+  test("a name over 256 bytes is TOO_MANY_ENTRIES(length) before truncation is checked", () => {
     expect(errorOf(bytes(header(1), u16(256)))).toEqual({ code: "TRUNCATED" });
     expect(errorOf(bytes(header(1), u16(257)))).toEqual({ code: "TOO_MANY_ENTRIES", count: 257 });
   });
 
-  test("a missing name is TRUNCATED before its bytes are found non-ASCII", () => {
+  test("a truncated name is TRUNCATED before it is checked for non-ASCII bytes", () => {
     expect(errorOf(bytes(header(1), u16(2), 0x80))).toEqual({ code: "TRUNCATED" });
     expect(errorOf(bytes(header(1), u16(1), 0x80))).toEqual({ code: "NON_ASCII_NAME" });
   });
@@ -120,13 +120,13 @@ describe("decoding refuses, in the seed's order", () => {
     expect(decodeAd(encodeAd(value))).toEqual({ ok: true, ad: value });
   });
 
-  test("an empty name decodes, as in the seed", () => {
+  test("an empty name decodes, as in dynomite-engine", () => {
     expect(decodeAd(bytes(header(1), u16(0), u16(0)))).toMatchObject({ ok: true });
   });
 });
 
-describe("duplicates", () => {
-  test("the last of two entries of a name wins", () => {
+describe("adValues", () => {
+  test("returns the last of two entries with the same name", () => {
     const twice = bytes(
       [...header(2), ...u16(1), ...ascii("a"), ...u16(1), ...u32(1), 1],
       [...u16(1), ...ascii("a"), ...u16(1), ...u32(1), 2],
@@ -135,12 +135,12 @@ describe("duplicates", () => {
     expect(result.ok && adValues(result.ad, "a")).toEqual([bytes(2)]);
   });
 
-  test("an absent name has no values", () => {
+  test("returns undefined for a missing name", () => {
     expect(adValues({ entries: [] }, "a")).toBeUndefined();
   });
 });
 
-describe("the encoder is strict", () => {
+describe("the advertisement encoder", () => {
   const one = (n: string, ...values: Uint8Array[]): FeatureAd => ({
     entries: [{ name: n, values }],
   });
@@ -157,11 +157,11 @@ describe("the encoder is strict", () => {
       { entries: Array.from({ length: 1025 }, (_, i) => ({ name: `n${i}`, values: [] })) },
     ],
     ["AD_TOO_LARGE", one("a", ...new Array<Uint8Array>(4).fill(new Uint8Array(16_384)))],
-  ] satisfies [string, FeatureAd][])("%s", (code, value) => {
+  ] satisfies [string, FeatureAd][])("throws %s for such an advertisement", (code, value) => {
     expect(codeOf(() => encodeAd(value))).toBe(code);
   });
 
-  test("64 KiB exactly is encoded, one byte more is refused", () => {
+  test("encodes exactly 64 KiB, and refuses one byte more", () => {
     const room = adLimits.maxAdBytes - 8 - (2 + 1 + 2) - 4 * 4 - 3 * 16_384;
     const fill = (last: number): FeatureAd =>
       one("a", ...[16_384, 16_384, 16_384, last].map((n) => new Uint8Array(n)));
@@ -171,7 +171,7 @@ describe("the encoder is strict", () => {
 });
 
 describe("for any advertisement", () => {
-  test("decoding the encoding gives it back", () => {
+  test("encoding and decoding round-trips", () => {
     fc.assert(
       fc.property(ad, (value) => {
         expect(decodeAd(encodeAd(value))).toEqual({ ok: true, ad: value });
@@ -188,7 +188,7 @@ describe("for any advertisement", () => {
     );
   });
 
-  test("a mutated encoding is decoded or refused, never thrown at", () => {
+  test("a mutated encoding is decoded or refused without throwing", () => {
     const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
     fc.assert(
       fc.property(ad, fc.array(mutation, { minLength: 1, maxLength: 8 }), (value, mutations) => {
@@ -205,7 +205,7 @@ describe("for any advertisement", () => {
     );
   });
 
-  test("any bytes behind the header are decoded or refused, never thrown at", () => {
+  test("any bytes after the header are decoded or refused without throwing", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 1030 }), (tail, count) => {
         const result = decodeAd(bytes(header(count), [...tail]));
@@ -215,7 +215,7 @@ describe("for any advertisement", () => {
     );
   });
 
-  test("what was decoded does not change when the received bytes are reused", () => {
+  test("the decoded value does not change when the input buffer is reused", () => {
     const whole = encodeAd({ entries: [{ name: "a", values: [bytes(1, 2)] }] });
     const result = decodeAd(whole);
     whole.fill(0);

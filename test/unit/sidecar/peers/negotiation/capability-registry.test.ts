@@ -37,7 +37,7 @@ test("a feature that was not registered is refused", () => {
   );
 });
 
-test("an advertisement outlives the Buffer that it was decoded from", () => {
+test("a decoded advertisement does not change when its source Buffer is overwritten", () => {
   const bytes = Buffer.from(encodeAd(adOf(1, 2)));
   const decoded = decodeAd(bytes);
   bytes.fill(0);

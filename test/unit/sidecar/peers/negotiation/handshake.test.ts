@@ -16,13 +16,13 @@ function changed(at: number, byte: number): Uint8Array {
   return bytes;
 }
 
-describe("the opening blob", () => {
-  test("is exactly these bytes", () => {
+describe("the handshake message", () => {
+  test("encodes to and decodes from the golden bytes", () => {
     expect(encodeHandshake(ad)).toEqual(golden);
     expect(decodeHandshake(golden)).toEqual({ ok: true, ad });
   });
 
-  test("of fewer than 6 bytes is TRUNCATED before the magic is looked at", () => {
+  test("of fewer than 6 bytes is TRUNCATED before the magic is checked", () => {
     const error = { ok: false, error: { code: "TRUNCATED" } };
     expect(decodeHandshake(new Uint8Array([1, 2, 3, 4, 5]))).toEqual(error);
     expect(decodeHandshake(new Uint8Array(0))).toEqual(error);
@@ -44,7 +44,7 @@ describe("the opening blob", () => {
     }
   });
 
-  test("with any byte changed is decoded or refused, never thrown at", () => {
+  test("with any byte changed is decoded or refused without throwing", () => {
     fc.assert(
       fc.property(fc.nat({ max: golden.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
         expect(typeof decodeHandshake(changed(at, byte)).ok).toBe("boolean");

@@ -7,6 +7,6 @@ test.each([
   [[1, 2], [1, 3], false],
   [[1, 2], [1], false],
   [[1], [1, 2], false],
-])("%j and %j: %s", (a, b, expected) => {
+])("equalBytes(%j, %j) is %s", (a, b, expected) => {
   expect(equalBytes(new Uint8Array(a), new Uint8Array(b))).toBe(expected);
 });

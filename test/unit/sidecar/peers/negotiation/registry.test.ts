@@ -40,7 +40,7 @@ function codeOf(run: () => unknown): string {
   return "nothing thrown";
 }
 
-describe("registration", () => {
+describe("feature registration", () => {
   test("entries are sorted by name whatever the order of registration", () => {
     const names = ["framing", "aae", "Z", "max-frame", "a"];
     const ad = adOf(...names.map((name) => u32Feature(name, [1])));
@@ -51,12 +51,12 @@ describe("registration", () => {
     expect(adOf(u32Feature("a", [1, 2, 9])).entries[0]?.values).toEqual([u32(1), u32(2), u32(9)]);
   });
 
-  test("no supported value is refused", () => {
+  test("a feature without supported values is refused", () => {
     const run = (): unknown => registryOf(u32Feature("a", []));
     expect(codeOf(run)).toBe("NO_SUPPORTED_VALUES");
   });
 
-  test("a second feature of a name is refused", () => {
+  test("a second feature with the same name is refused", () => {
     const run = (): unknown => registryOf(u32Feature("a", [1]), u32Feature("a", [2]));
     expect(codeOf(run)).toBe("DUPLICATE_NAME");
   });
@@ -77,14 +77,14 @@ describe("registration", () => {
   });
 });
 
-describe("before any negotiation", () => {
-  test("the baseline, the least preferred value, is in force", () => {
+describe("a feature before any negotiation", () => {
+  test("has its baseline, the least preferred value", () => {
     const a = u32Feature("a", [3, 4]);
     expect(registryOf(a).baselines().get(a)).toBe(3);
     expect(registryOf(a).baselines().shared).toEqual([]);
   });
 
-  test("a feature that was never registered is a bug, and thrown", () => {
+  test("throws UNKNOWN_CAPABILITY if it was never registered", () => {
     const run = (): unknown =>
       registryOf()
         .baselines()
@@ -93,10 +93,10 @@ describe("before any negotiation", () => {
   });
 });
 
-describe("negotiation of two sides", () => {
+describe("feature negotiation", () => {
   const a = u32Feature("a", [1, 2, 3]);
 
-  test("takes the highest common value", () => {
+  test("chooses the highest common value", () => {
     expect(negotiated(registryOf(a), adOf(u32Feature("a", [2, 3, 4]))).get(a)).toBe(3);
   });
 
@@ -118,12 +118,12 @@ describe("negotiation of two sides", () => {
     expect(result.shared).toEqual([]);
   });
 
-  test("uses the last of two entries of a name", () => {
+  test("uses the last of two entries with the same name", () => {
     const peer = { entries: [u32(3), u32(2)].map((v) => ({ name: "a", values: [v] })) };
     expect(negotiated(registryOf(a), peer).get(a)).toBe(2);
   });
 
-  test("names every feature without a common value, with both lists", () => {
+  test("reports every feature without a common value, with both sides' values", () => {
     const b = u32Feature("b", [7]);
     const peer = adOf(u32Feature("a", [4, 5]), u32Feature("b", [8]));
     const result = registryOf(a, b).negotiate(peer);
@@ -142,17 +142,17 @@ describe("negotiation of two sides", () => {
     });
   });
 
-  test("a peer that advertises a name with no value at all has no common value", () => {
+  test("fails if the peer advertises a feature without any value", () => {
     const peer = { entries: [{ name: "a", values: [] }] };
     expect(registryOf(a).negotiate(peer)).toMatchObject({ ok: false });
   });
 
-  test("a merge that invents a value counts as no common value", () => {
+  test("fails if merge returns a value that neither side offers", () => {
     const liar = { ...a, merge: () => 77 };
     expect(registryOf(liar).negotiate(adOf(a))).toMatchObject({ ok: false });
   });
 
-  test("a peer's long lists and values give a short sentence", () => {
+  test("truncates the peer's long lists and values in the conflict message", () => {
     const values = Array.from({ length: 500 }, () => new Uint8Array(16_384));
     const result = registryOf(a).negotiate({ entries: [{ name: "a", values }] });
     if (result.ok) throw new Error("negotiated");
@@ -160,7 +160,7 @@ describe("negotiation of two sides", () => {
     expect(result.conflicts[0]?.reason).toContain("and 484 more");
   });
 
-  test("one peer's result never changes another's", () => {
+  test("with one peer does not change the result for another", () => {
     const registry = registryOf(a);
     const first = negotiated(registry, adOf(a));
     negotiated(registry, adOf(u32Feature("a", [1])));
@@ -168,7 +168,7 @@ describe("negotiation of two sides", () => {
   });
 });
 
-describe("symmetry", () => {
+describe("the symmetry of negotiation", () => {
   const side = fc.dictionary(
     fc.constantFrom("a", "b", "c", "d"),
     fc.uniqueArray(fc.nat({ max: 6 }), { minLength: 1, maxLength: 4 }),
@@ -183,7 +183,7 @@ describe("symmetry", () => {
       ),
     );
 
-  test("for any two sides both compute the same, and the value is in both sets", () => {
+  test("any two sides compute the same result, which is the highest common value", () => {
     fc.assert(
       fc.property(side, side, (left, right) => {
         const one = build(left).negotiate(build(right).advertisement());
@@ -203,7 +203,7 @@ describe("symmetry", () => {
   });
 });
 
-describe("comparing the two results", () => {
+describe("negotiationMismatch", () => {
   const result = new Negotiated(
     [
       { name: "a", value: u32(1) },
@@ -212,7 +212,7 @@ describe("comparing the two results", () => {
     new Map(),
   );
 
-  test("the order does not matter", () => {
+  test("ignores the order of features", () => {
     expect(negotiationMismatch(result, result.shared.toReversed())).toBeUndefined();
   });
 
@@ -221,12 +221,12 @@ describe("comparing the two results", () => {
     ["a missing name", [u32(1)], ["a"], "capability b: the peer's result lacks it"],
     ["an extra name", [u32(1), u32(2), u32(1)], ["a", "b", "c"], /"c".* not shared/],
     ["a doubled name", [u32(1), u32(2), u32(2)], ["a", "b", "b"], "names a capability twice"],
-  ])("%s is named", (_, values, names, sentence) => {
+  ])("reports %s", (_, values, names, sentence) => {
     const claimed = names.map((name, i) => ({ name, value: values[i] ?? u32(0) }));
     expect(negotiationMismatch(result, claimed)).toMatch(sentence);
   });
 
-  test("long values that differ only at their end differ", () => {
+  test("detects long values that differ only in their last byte", () => {
     const long = (last: number): Uint8Array => new Uint8Array(40).fill(last, 39);
     const mine = new Negotiated([{ name: "a", value: long(1) }], new Map());
     expect(negotiationMismatch(mine, [{ name: "a", value: long(2) }])).toContain("capability a");

@@ -47,21 +47,24 @@ async function pair(endsAtMs: { a: number; b: number }) {
   return { time, a, b, ends, sessions };
 }
 
-describe("a connection whose certificates end", () => {
+describe("a connection with expiring certificates", () => {
   test.each([
     ["the dialler's", { a: 10 * minuteMs, b: Infinity }],
     ["the acceptor's", { a: Infinity, b: 10 * minuteMs }],
-  ])("is closed at both sides when %s ends and was not renewed", async (_whose, endsAtMs) => {
-    const { time, a, b, ends } = await pair(endsAtMs);
-    await time.elapse(10 * minuteMs - 200);
-    expect([a.connections().length, b.connections().length]).toEqual([1, 1]);
-    await time.elapse(200);
-    expect([a.connections(), b.connections()]).toEqual([[], []]);
-    expect(ends.slice(-2)).toMatchObject([
-      { code: "CERTIFICATE_ENDED" },
-      { code: "CERTIFICATE_ENDED" },
-    ]);
-  });
+  ])(
+    "is closed on both sides when %s certificate expires without renewal",
+    async (_whose, endsAtMs) => {
+      const { time, a, b, ends } = await pair(endsAtMs);
+      await time.elapse(10 * minuteMs - 200);
+      expect([a.connections().length, b.connections().length]).toEqual([1, 1]);
+      await time.elapse(200);
+      expect([a.connections(), b.connections()]).toEqual([[], []]);
+      expect(ends.slice(-2)).toMatchObject([
+        { code: "CERTIFICATE_ENDED" },
+        { code: "CERTIFICATE_ENDED" },
+      ]);
+    },
+  );
 
   test("is replaced by its dialler once certificates are renewed, and stays open", async () => {
     const endsAtMs = { a: 24 * minuteMs, b: 20 * minuteMs };

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { resolveDuplicate } from "../../../../../sidecar/peers/transport/connection-manager.ts";
 
-test("the newer incarnation stays, whoever dialled and whoever came first", () => {
+test("of two duplicate connections the newer incarnation wins, in any order and direction", () => {
   fc.assert(
     fc.property(fc.boolean(), fc.boolean(), fc.boolean(), (first, second, candidateIsNewer) => {
       const result = resolveDuplicate(
@@ -16,7 +16,7 @@ test("the newer incarnation stays, whoever dialled and whoever came first", () =
   );
 });
 
-test("when both dialled, both nodes keep the lower one's connection, in either order", () => {
+test("if both nodes dial, both keep the connection from the lower node id, in either order", () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { minLength: 2, maxLength: 2 }), ([x, y]) => {
       const names = [x ?? "", y ?? ""];

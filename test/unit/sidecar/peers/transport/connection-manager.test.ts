@@ -27,7 +27,7 @@ function node(network: MemoryNetwork, time: FakeTime, nodeId: string) {
 }
 
 describe("ConnectionManager", () => {
-  test("whenever both dial and however slow each way is, both keep the same one", async () => {
+  test("keeps the same connection on both nodes when both dial, whatever the timing", async () => {
     const delay = fc.nat(40);
     await fc.assert(
       fc.asyncProperty(delay, delay, delay, delay, async (there, back, startA, startB) => {
@@ -69,7 +69,7 @@ describe("ConnectionManager", () => {
     );
   });
 
-  test("what comes on a stream after the end of its connection is kept for nobody", async () => {
+  test("does not buffer bytes that arrive on a stream after its connection has closed", async () => {
     const time = new FakeTime();
     const network = new MemoryNetwork({ timers: time, delayMs: () => 1 });
     const factory = network.factoryOf({ clusterId: "c", namespace: "n", nodeId: "b" });
@@ -103,7 +103,7 @@ describe("ConnectionManager", () => {
     for (const reader of readers) expect(reader).toHaveBeenCalledOnce();
   });
 
-  test("cut at any moment of the opening: a code or a connection, and nothing is left", async () => {
+  test("connects or fails with a code, and leaks nothing, wherever the handshake is cut", async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(14), fc.boolean(), async (cutAtMs, freeze) => {
         const time = new FakeTime();
@@ -138,7 +138,7 @@ describe("ConnectionManager", () => {
     );
   });
 
-  test("an address in use: LISTEN_FAILED", async () => {
+  test("fails with LISTEN_FAILED if the address is in use", async () => {
     const time = new FakeTime();
     const network = new MemoryNetwork({ timers: time });
     const a = node(network, time, "a");

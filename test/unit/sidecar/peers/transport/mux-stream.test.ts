@@ -38,7 +38,7 @@ function lane() {
 }
 
 describe("MuxStream", () => {
-  test("everything of a turn goes out in one write, and a turn is asked for once", () => {
+  test("sends all messages of a tick in one write, and schedules the flush once", () => {
     const { subject, written, ticks } = lane();
     const channel = subject.openChannel();
     for (let i = 0; i < 64; i++) subject.send(channel, new Uint8Array(128));
@@ -51,7 +51,7 @@ describe("MuxStream", () => {
     expect(ticks).toHaveLength(2);
   });
 
-  test("after the end nothing is written", () => {
+  test("writes nothing after stop", () => {
     const { subject, written, ticks } = lane();
     subject.send(0, new Uint8Array(1));
     subject.stop();

@@ -10,7 +10,7 @@ function prefixed(blob: Uint8Array): Uint8Array {
   return bytes;
 }
 
-test("gives the blob and where the frames begin, whatever the chunks", () => {
+test("PrefaceReader returns the preface and the offset of the frames, for any chunk size", () => {
   const input = fc.tuple(fc.uint8Array({ maxLength: 50 }), fc.uint8Array({ maxLength: 9 }));
   fc.assert(
     fc.property(input, fc.integer({ min: 1, max: 60 }), ([blob, after], size) => {
@@ -31,7 +31,7 @@ test("gives the blob and where the frames begin, whatever the chunks", () => {
   );
 });
 
-test("a length above the bound is refused before anything is kept", () => {
+test("PrefaceReader refuses a length above the limit before it buffers anything", () => {
   const length = new Uint8Array(4);
   new DataView(length.buffer).setUint32(0, maxPrefaceBytes + 1, true);
   expect(new PrefaceReader().push(length)).toMatchObject({

@@ -32,7 +32,7 @@ function lane(over: Partial<SignallingStreamOwner>) {
   return { failures, receive: (...bytes: number[]) => receive(Uint8Array.from(bytes)) };
 }
 
-test("what is told of the opening may throw: the raw connection does not hear of it", () => {
+test("an exception in onPreface is reported to the owner, not thrown at the raw connection", () => {
   const bug = new Error("a bug");
   const { receive, failures } = lane({
     onPreface: () => {

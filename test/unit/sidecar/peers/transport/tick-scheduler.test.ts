@@ -3,8 +3,8 @@ import { realTickScheduler } from "../../../../../sidecar/peers/transport/tick-s
 
 const nextEvent = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe("a turn of the event loop", () => {
-  it("ends after what runs in it, before the next event", async () => {
+describe("the tick scheduler", () => {
+  it("ends a tick after its callbacks, and before the next event", async () => {
     const seen: string[] = [];
     realTickScheduler.afterTick(() => seen.push("after"));
     realTickScheduler.atTickEnd(() => seen.push("end"));
@@ -13,7 +13,7 @@ describe("a turn of the event loop", () => {
     expect(seen).toEqual(["turn", "after", "end"]);
   });
 
-  it("ends after the promises that its callbacks settle, and what those ask for", async () => {
+  it("ends a tick after the promises that its callbacks settle, and the work those schedule", async () => {
     const seen: string[] = [];
     const { promise, resolve } = Promise.withResolvers<undefined>();
     const application = promise.then(async () => {
@@ -31,7 +31,7 @@ describe("a turn of the event loop", () => {
     expect(seen).toEqual(["answer", "application", "what it asked for", "end"]);
   });
 
-  it("lets timers and the network have their turn, however long work causes work", async () => {
+  it("does not starve timers, however long callbacks keep scheduling more work", async () => {
     let [fired, ticks, ended] = [false, 0, false];
     setTimeout(() => {
       fired = true;
@@ -52,7 +52,7 @@ describe("a turn of the event loop", () => {
     expect(ended).toBe(true);
   });
 
-  it("goes on after a callback that threw", async () => {
+  it("continues after a callback has thrown", async () => {
     const seen: string[] = [];
     const met = new Promise((resolve) => {
       process.prependOnceListener("uncaughtException", resolve);

@@ -25,7 +25,7 @@ function joining(number: number) {
   return { membership, antiEntropy, copy, respond };
 }
 
-test("who joins lacks something until two that lack nothing were copied", () => {
+test("a joining node is not in sync until it has copied from two in-sync owners", () => {
   const { antiEntropy, copy } = joining(2);
   copy(0, (nodeId) => nodeId === "a");
   expect(antiEntropy.isDone).toBe(false);
@@ -33,7 +33,7 @@ test("who joins lacks something until two that lack nothing were copied", () => 
   expect(antiEntropy.isDone).toBe(true);
 });
 
-test("an answer that takes seconds counts, and its owner is asked less and less", () => {
+test("requests to a slow owner back off exponentially, and a late response still counts", () => {
   const { antiEntropy, respond } = joining(2);
   const late = antiEntropy.advance(0);
   const times: number[] = [];
@@ -49,15 +49,18 @@ test("an answer that takes seconds counts, and its owner is asked less and less"
 test.each([
   { number: 3, isDone: true },
   { number: 4, isDone: false },
-])("after epoch 2 comes $number: lacks nothing $isDone", ({ number, isDone }) => {
-  const { membership, antiEntropy, copy } = joining(2);
-  copy(0, () => true);
-  membership.learn({ epoch: { number, members, next }, generations: new Map() });
-  antiEntropy.review(0);
-  expect(antiEntropy.isDone).toBe(isDone);
-});
+])(
+  "when epoch 2 is followed by epoch $number, a synced node stays in sync: $isDone",
+  ({ number, isDone }) => {
+    const { membership, antiEntropy, copy } = joining(2);
+    copy(0, () => true);
+    membership.learn({ epoch: { number, members, next }, generations: new Map() });
+    antiEntropy.review(0);
+    expect(antiEntropy.isDone).toBe(isDone);
+  },
+);
 
-test("a source that is slow with a page gets a longer rest before the next", () => {
+test("a source that is slow to return a page is throttled longer before the next", () => {
   const restAfter = (tookMs: number): number => {
     const { membership, antiEntropy } = joining(2);
     const page = { entries: [], terms: new Map(), view: membership.fullView(), inSync: true };

@@ -52,7 +52,7 @@ test("a member that has lost its disk does not help to choose a second value for
   expect(node("b").isConfirmed).toBe(true);
 });
 
-test("refuses a change without a majority, beside another, or down to two members", () => {
+test("a change is refused without a majority, during another, or if it leaves two members", () => {
   const { node, talk, request, lose } = ring();
   expect(node("a").refusalOf({ type: "remove", name: "b" })?.reason).toBe("TOO_FEW");
   for (const other of "bc") lose("a", other);

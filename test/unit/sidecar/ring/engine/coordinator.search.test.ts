@@ -21,7 +21,7 @@ const owner = fc.record({
   most: fc.integer({ min: 1, max: keys.length }),
 });
 
-test("what owners tell page by page is the newest of everything, each key once", () => {
+test("merging the owners' search pages yields each key once, in its newest version", () => {
   fc.assert(
     fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
       const found: Entry[] = [];

@@ -27,7 +27,7 @@ const asked = (effects: readonly CoordinatorEffect[]): (readonly [string, RingRe
 const outcomes = (effects: readonly CoordinatorEffect[]): unknown[] =>
   effects.flatMap((it) => (it.type === "done" ? [[it.call, it.outcome.type]] : []));
 
-test("a write is answered when two of three owners have it", () => {
+test("a write is acknowledged when two of three owners have it", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   expect(sent.map(([to]) => to).toSorted()).toEqual(["a", "b", "c"]);
@@ -44,7 +44,7 @@ test("a write is answered when two of three owners have it", () => {
   expect(coordinator.nextDeadlineMs()).toBe(Infinity);
 });
 
-test("who knows something newer is believed, and all are asked anew", () => {
+test("a newer epoch in a response is adopted, and the request is resent to the new owners", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
   const call = first?.[1].call ?? 0;
@@ -61,7 +61,7 @@ test("who knows something newer is believed, and all are asked anew", () => {
   expect(coordinator.handle({ type: "response", from: "b", response: late }, 2)).toEqual([]);
 });
 
-test("while owners change, two of those to come are read as well", () => {
+test("a read during a change of owners also needs a quorum of the next owners", () => {
   const coordinator = coordinatorOf({ number: 1, members, next });
   const sent = asked(coordinator.handle({ type: "read", call: 1, key: "session", term: 1 }, 0));
   expect(sent).toHaveLength(6);
@@ -82,7 +82,7 @@ test("while owners change, two of those to come are read as well", () => {
   expect(outcomes(found("e", false))).toEqual([[1, "found"]]);
 });
 
-test("owners that are silent are asked again, and after 1 s the outcome is unknown", () => {
+test("a request is resent to unresponsive owners, and after 1 s the outcome is unknown", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const [first] = asked(coordinator.handle({ type: "write", call: 1, entry, term: 1 }, 0));
   const response: RingResponse = { type: "written", call: first?.[1].call ?? 0, inSync: true };
@@ -97,7 +97,7 @@ test("owners that are silent are asked again, and after 1 s the outcome is unkno
   expect(coordinator.nextDeadlineMs()).toBe(Infinity);
 });
 
-test("an owner that always knows something newer holds up a call for a second at most", () => {
+test("an owner that always responds `outdated` delays a call by at most 1 s", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const view = { epoch: { number: 1, members }, generations: new Map<string, number>() };
   let effects = coordinator.handle({ type: "read", call: 7, key: "session", term: 1 }, 0);
@@ -113,7 +113,7 @@ test("an owner that always knows something newer holds up a call for a second at
   expect(nowMs).toBe(1_000);
 });
 
-test("an owner that says so of what is newest has not answered: two others are enough", () => {
+test("an `outdated` response without a newer view is ignored, and two other owners suffice", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;
@@ -125,7 +125,7 @@ test("an owner that says so of what is newest has not answered: two others are e
   expect(outcomes(hear("c", { type: "written", call, inSync: true }))).toEqual([[7, "written"]]);
 });
 
-test("an owner that says so of a write that counts already does not have it written again", () => {
+test("an acknowledged write is resent after `outdated` only if the response has a newer view", () => {
   const coordinator = coordinatorOf({ number: 1, members });
   const sent = asked(coordinator.handle({ type: "write", call: 7, entry, term: 1 }, 0));
   const call = sent[0]?.[1].call ?? 0;

@@ -14,25 +14,28 @@ function* entries(count: number, sizeBytes: number): Iterable<Entry> {
 test.each([
   ["many", 9_000, 0],
   ["large ones", 100, 1_048_576],
-])("a partition that somebody filled with %s has no sum, and is not read to its end", (...it) => {
-  const [, count, sizeBytes] = it;
-  let read = 0;
-  const endless = function* () {
-    for (;;) {
-      read += 1;
-      yield* entries(1, sizeBytes);
-    }
-  };
-  expect(digestOf(endless(), 0)).toBeUndefined();
-  expect(read).toBeLessThan(count);
-  const sums = digestOf(entries(10, sizeBytes), 0);
-  expect(sums?.some((byte) => byte !== 0)).toBe(true);
-  // All may be lacking where nothing is known, here or there.
-  expect(diffDigests(undefined, new Uint8Array(digestBytes))?.("a")).toBe(true);
-  expect(diffDigests(sums, new Uint8Array(0))?.("a")).toBe(true);
-});
+])(
+  "a partition that is overfull (records: %s) has no digest, and is not read to its end",
+  (...it) => {
+    const [, count, sizeBytes] = it;
+    let read = 0;
+    const endless = function* () {
+      for (;;) {
+        read += 1;
+        yield* entries(1, sizeBytes);
+      }
+    };
+    expect(digestOf(endless(), 0)).toBeUndefined();
+    expect(read).toBeLessThan(count);
+    const sums = digestOf(entries(10, sizeBytes), 0);
+    expect(sums?.some((byte) => byte !== 0)).toBe(true);
+    // All may be lacking where nothing is known, here or there.
+    expect(diffDigests(undefined, new Uint8Array(digestBytes))?.("a")).toBe(true);
+    expect(diffDigests(sums, new Uint8Array(0))?.("a")).toBe(true);
+  },
+);
 
-test("whoever lacks some records is sent those, and few others", () => {
+test("a digest diff selects every changed record, and few others", () => {
   // As long as keys are: a hash is behind the name.
   const key = fc.string({ minLength: 1, maxLength: 3 });
   const keys = fc.uniqueArray(key, { maxLength: 200, size: "max" });
@@ -75,7 +78,7 @@ test("a record that was written again under a later term is copied", () => {
   expect(diffDigests(inTerm(2), inTerm(1))?.("a")).toBe(true);
 });
 
-test("an expired record is copied while one that it replaced would still live", () => {
+test("an expired record is copied until the record that it replaced would have expired", () => {
   const record = {
     firstVersion: version,
     version,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Hints } from "../../../../../sidecar/ring/engine/hints.ts";
 
-test("a small write that waits for an owner does not keep the large buffer that it came in", () => {
+test("a hint for a small write does not retain the large buffer that the write came in", () => {
   const version = { high: 1, low: 1 };
   const value = Buffer.alloc(65_536, 7).subarray(100, 110);
   const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1, value };

@@ -44,7 +44,7 @@ function fullStore(count: number, purgedBeforeMs = 0) {
   return { store, records };
 }
 
-test("who gives keys to others forgets a few of them at a time, and none that come back", () => {
+test("an owner purges disowned keys in batches, and spares those that it owns again", () => {
   const { store, records } = fullStore(3_000);
   const first: Epoch = { number: 1, members: members(3) };
   const owner = ownerOf("relief-0", first, store);
@@ -66,7 +66,7 @@ test("who gives keys to others forgets a few of them at a time, and none that co
   expect(records.size).toBeLessThan(1_300);
 });
 
-test("who ended before it had forgotten the keys of others forgets them after its start", () => {
+test("an owner that stopped before it had purged disowned keys purges them after a restart", () => {
   const { store, records } = fullStore(3_000);
   const epoch: Epoch = { number: 2, members: members(9) };
   const owner = ownerOf("relief-0", epoch, store);
@@ -107,7 +107,7 @@ function pairLacking(lacking: readonly string[], purgedBeforeMs = 0) {
   return { owners, stores, run, sent: () => sent };
 }
 
-test("after a start little more is sent than what is lacking", () => {
+test("anti-entropy after a start sends little more than the missing records", () => {
   const { owners, stores, run, sent } = pairLacking(["key 7", "key 70", "key 700"]);
   run(0);
   expect(owners.map(({ inSync }) => inSync)).toEqual([true, true]);
@@ -117,14 +117,14 @@ test("after a start little more is sent than what is lacking", () => {
   expect(sent()).toBeLessThan(30);
 });
 
-test("a node whose clock is an hour ahead gets also what has ended by its time", () => {
+test("a node whose clock is an hour ahead also gets records that it considers expired", () => {
   const odd = Array.from({ length: 1_500 }, (_, index) => `key ${String(2 * index + 1)}`);
   const { stores, run } = pairLacking(odd, 3_600_000);
   run(0);
   expect(stores[1]?.records.size).toBe(3_000);
 });
 
-test("what a node missed for longer than others remember it comes within five minutes", () => {
+test("periodic anti-entropy repairs a missed write within five minutes", () => {
   const { stores, run } = pairLacking([]);
   run(0);
   stores[1]?.records.delete("key 7");
@@ -132,7 +132,7 @@ test("what a node missed for longer than others remember it comes within five mi
   expect(stores[1]?.records.has("key 7")).toBe(true);
 });
 
-test("an owner that takes over partitions neither compares nor gets those that it has", () => {
+test("an owner that takes over partitions neither compares nor fetches those it already has", () => {
   const { store } = fullStore(3_000);
   const listed: number[] = [];
   const list: RecordStore["list"] = (place) => (listed.push(place.partition), []);
@@ -163,7 +163,7 @@ test("an owner that takes over partitions neither compares nor gets those that i
   expect([...listed, ...sent].filter((partition) => owner.isInSync(partition))).toEqual([]);
 });
 
-test("who starts with the newest epoch refuses a write from before it, and keeps nothing", () => {
+test("an owner that starts in the newest epoch rejects a write from an older one", () => {
   const { store, records } = fullStore(0);
   const epoch: Epoch = { number: 3, members: members(3) };
   const owner = ownerOf("relief-0", epoch, store);
@@ -184,7 +184,7 @@ test("who starts with the newest epoch refuses a write from before it, and keeps
   expect(told(3)).toEqual(["written"]);
 });
 
-test("a late page of a copy brings no records of partitions that others own by now", () => {
+test("a late anti-entropy page adds no records to partitions that others now own", () => {
   const { store, records } = fullStore(0);
   const epoch: Epoch = { number: 2, members: members(9) };
   const owner = ownerOf("relief-0", epoch, store);

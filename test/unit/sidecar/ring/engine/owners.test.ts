@@ -13,7 +13,7 @@ const pods = (count: number): Member[] =>
 
 const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
 
-test("keys are hashed as other implementations of MurmurHash3 do", () => {
+test("key hashes match another implementation of MurmurHash3", () => {
   // Of the Python package mmh3 5.3.2, `hash64(text, 0xc0a1e5ce)`.
   expect(hex("")).toBe("a3b2ad2e01709636");
   expect(hex("dynomite")).toBe("e509f66759a1e19c");
@@ -23,7 +23,7 @@ test("keys are hashed as other implementations of MurmurHash3 do", () => {
   expect(hex("x".repeat(100))).toBe("afbc2780efba4b13");
 });
 
-test("each partition has three owners, and no node has a quarter more than its share", () => {
+test("each partition has three owners, and no node exceeds its share by more than 25 percent", () => {
   for (const count of [3, 4, 5, 9]) {
     const ring = new Ring({ number: 1, members: pods(count) });
     const kept = new Map<string, number>();
@@ -36,7 +36,7 @@ test("each partition has three owners, and no node has a quarter more than its s
   }
 });
 
-test("a node more takes over its share, and moves nothing else", () => {
+test("adding a node moves partitions only to that node", () => {
   const before = new Ring({ number: 1, members: pods(5) });
   const after = new Ring({ number: 2, members: pods(6) });
   const [, , , , , added] = pods(6);
@@ -47,7 +47,7 @@ test("a node more takes over its share, and moves nothing else", () => {
   }
 });
 
-test("copies lie in different zones, as far as there are zones", () => {
+test("replicas are placed in different zones if there are enough zones", () => {
   const zoned = pods(6).map((member, index) => ({ ...member, zone: `zone-${index % 3}` }));
   const zones = new Map(zoned.map(({ nodeId, zone }) => [nodeId, zone]));
   const ring = new Ring({ number: 1, members: zoned });

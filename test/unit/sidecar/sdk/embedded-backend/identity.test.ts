@@ -26,13 +26,13 @@ describe("identityOf", () => {
     expect(name).toEqual({ clusterId: "prod", namespace: "shop", nodeId: "node-7" });
   });
 
-  test("takes the authority from the certificate's chain when none is given", () => {
+  test("takes the CA from the certificate's chain when none is given", () => {
     const chained = `${certificate.trim()}\n${ca.trim()}\n`;
     const { ca: authority } = identityOf({ certificate: chained, privateKey }, randomId);
     expect(authority?.trim()).toBe(ca.trim());
   });
 
-  test("gives nodes of one authority one announcement key, and others another", async () => {
+  test("derives the same announcement key for nodes of one CA, and another for another CA", async () => {
     const leaf = await cluster.leaf("node-8");
     const key = (pem: string, authority: string) =>
       identityOf({ certificate: pem, privateKey, ca: authority }, randomId).clusterKey;
@@ -41,19 +41,19 @@ describe("identityOf", () => {
     expect(key(certificate, other.authority.certificatePem)).not.toEqual(key(certificate, ca));
   });
 
-  test("takes a cluster key of 32 bytes", () => {
+  test("accepts a cluster key of 32 bytes", () => {
     const clusterKey = Buffer.alloc(32, 7).toString("base64");
     const identity = identityOf({ certificate, privateKey, ca, clusterKey }, randomId);
     expect(identity.clusterKey).toEqual(Buffer.alloc(32, 7));
   });
 
-  test("is a random node of cluster development without credentials", () => {
+  test("returns a random node in the cluster `development` without credentials", () => {
     const identity = identityOf(undefined, randomId);
     const name = { clusterId: "development", namespace: "default", nodeId: "sdk-00112233445566ff" };
     expect(identity).toEqual({ name });
   });
 
-  test("refuses a certificate without an authority", () => {
+  test("refuses a certificate without a CA", () => {
     expect(() => identityOf({ certificate, privateKey }, randomId)).toThrow(/`ca`/);
   });
 

@@ -19,7 +19,7 @@ const contract = {
 };
 const identity = { name: { clusterId: "c", namespace: "n", nodeId: "sdk-1" } };
 
-test("says what the program said, contracts by hash, each descriptor set once", () => {
+test("nodeResourcesOf has the program's settings, and each descriptor set once, by hash", () => {
   const settings = resolveDemandSettings({
     request: Text,
     response: Text,
@@ -60,7 +60,7 @@ test("says what the program said, contracts by hash, each descriptor set once", 
   expect(() => checkWork(resources)).not.toThrow();
 });
 
-test("says who the node is and how it finds others", () => {
+test("nodeConfigOf sets the node's identity and discovery", () => {
   const config = nodeConfigOf(identity, { group: "239.1.2.3", port: 7_000 });
   expect(checkNodeConfig(config)).toMatchObject({ ok: true });
   expect(toJson(NodeConfigSchema, config)).toMatchObject({

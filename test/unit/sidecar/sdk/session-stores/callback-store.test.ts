@@ -34,7 +34,7 @@ store.get("", call("a refused get"));
 store.destroy("ann");
 `;
 
-test("a callback is called once, though it throws, and may be left out", () => {
+test("a callback is optional, and is called only once even if it throws", () => {
   const args = ["--input-type=module", "--eval", program, shmTable()];
   const output = execFileSync(process.execPath, args, { cwd: repository, encoding: "utf8" });
   expect(output.trim().split(",").sort()).toEqual([
@@ -62,7 +62,7 @@ function opened(options: Partial<SpillwayStoreOptions<TestData>> = {}) {
 const session = (user: unknown): TestData => ({ cookie: { originalMaxAge: null }, user });
 
 test.each([undefined, {}, { client: {}, prefix: "shop:" }])(
-  "a store of %j is refused",
+  "the store options %j are refused because `sessions` is missing",
   (options) => {
     expect(() => new CallbackStore(options as unknown as SpillwayStoreOptions<TestData>)).toThrow(
       "`sessions` is missing",
@@ -70,14 +70,14 @@ test.each([undefined, {}, { client: {}, prefix: "shop:" }])(
   },
 );
 
-test("a save is before the destroy that follows it, though nobody waits between", async () => {
+test("a save runs before the destroy that follows it, even if it is not awaited", async () => {
   const { sessions, set, destroy } = opened();
   await sessions.ready;
   await Promise.all([set("one", session("ann")), destroy("one")]);
   expect(await sessions.get("one")).toBeUndefined();
 });
 
-test("a cookie tells how long its session lives still, whatever the cookie was written with", async () => {
+test("a loaded cookie's expiry is the session's remaining TTL, not the value that was saved", async () => {
   const { sessions, get, set } = opened();
   const cookie = { originalMaxAge: 60_000, expires: new Date(Date.now() + 60_000) };
   await set("one", { cookie, user: "ann" });
@@ -88,7 +88,7 @@ test("a cookie tells how long its session lives still, whatever the cookie was w
   expect(touchedAtMs).toBeLessThan(Date.now() + 1_000);
 });
 
-test("a new session of express has its whole life, though its request began long ago", async () => {
+test("a new Express session gets its full TTL, even if its request began long ago", async () => {
   const { sessions } = opened();
   const store = new SpillwayStore({ sessions });
   const cookie = { originalMaxAge: 60_000, expires: new Date(Date.now() - 60_000) };
@@ -96,14 +96,14 @@ test("a new session of express has its whole life, though its request began long
   expect(((await sessions.getEntry("one"))?.ttlMs ?? 0) / 1_000).toBeCloseTo(60, -1);
 });
 
-test("a tag that is no text is refused: all numbers would be one user", async () => {
+test("a tag that is not a string is refused, or all numbers would be one user", async () => {
   const { sessions, set } = opened({ tagsOf: ({ user }) => [user as string] });
   await expect(set("one", session(7))).rejects.toThrow("a tag is a number");
   await set("one", session("7"));
   await expect(sessions.revoke({ tag: 7 as unknown as string })).rejects.toThrow("is a number");
 });
 
-test("a touch that the table settles calls back before Node flushes the response", async () => {
+test("a touch that the local table completes calls back before Node flushes the response", async () => {
   const { sessions, set } = opened();
   const store = new CallbackStore<TestData>({ sessions });
   const data = session("ann");

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { Browser, startExpress } from "../../../../support/session-apps.ts";
 import { sharedTier } from "../../../../support/tier-sidecar.ts";
 
-test("a new visitor signs in while nobody can say whether other sessions exist", async () => {
+test("a new visitor can sign in while reads and deletes of sessions are unavailable", async () => {
   const { service, sessions } = await sharedTier();
   const away = { ok: false, refusal: { code: "SESSIONS_AWAY", detail: "Nobody." } } as const;
   const read = vi.spyOn(service, "read").mockResolvedValue(away);

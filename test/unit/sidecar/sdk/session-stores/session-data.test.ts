@@ -5,7 +5,7 @@ import {
   parseSession,
 } from "../../../../../sidecar/sdk/session-stores/session-data.ts";
 
-test("what another program wrote is no session", () => {
+test("a value that another program wrote is not parsed as a session", () => {
   for (const text of ["", "{", "null", "7", "{}", '{"cookie":null}', '{"cookie":"a"}']) {
     expect(parseSession(Buffer.from(text)), text).toBeUndefined();
   }
@@ -13,7 +13,7 @@ test("what another program wrote is no session", () => {
   expect(parseSession(Buffer.from(JSON.stringify(session)))).toEqual(session);
 });
 
-test("a cookie says how long its session lives, or leaves it to the manager", () => {
+test("a session's TTL comes from its cookie, or else is left to the manager", () => {
   expect(cookieTtl({ originalMaxAge: 5, expires: null })).toEqual({ ttlMs: 5 });
   // Ended by hand: what each request adds is not asked.
   expect(cookieTtl({ originalMaxAge: 60_000, expires: new Date(0) })).toEqual({ ttlMs: 1 });
@@ -27,7 +27,7 @@ test("a cookie says how long its session lives, or leaves it to the manager", ()
   expect(cookieTtl({ originalMaxAge: Number.NaN, expires: new Date(Number.NaN) })).toEqual({});
 });
 
-test("a date that a framework made of the cookie's life is none of the program's, however old", () => {
+test("an expiry that the framework derived from maxAge is not taken as set by the program", () => {
   const originalMaxAge = 60_000;
   const readAtMs = Date.now() - 600_000;
   const read = { readAtMs, expiresAtMs: readAtMs + 10_000 };
@@ -40,7 +40,7 @@ test("a date that a framework made of the cookie's life is none of the program's
   expect(lifeUntil(Date.now() + 600_000)).toBeGreaterThan(500_000);
 });
 
-test("a cookie without an end is the same in each of its forms, one with another end is not", () => {
+test("cookie snapshots are equal for all forms of no expiry, and differ for different expiries", () => {
   const seen = (expires: unknown): string =>
     snapshotSession({ cookie: { originalMaxAge: null, expires: expires as Date } }).cookie;
   expect(new Set([false, null, undefined].map(seen)).size).toBe(1);

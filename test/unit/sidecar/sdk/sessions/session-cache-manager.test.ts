@@ -20,8 +20,8 @@ function opened(options: Partial<SessionCacheOptions> = {}): SessionCacheManager
   return sessions;
 }
 
-describe("sessions", () => {
-  test("are written by one and read by all, at once or later", async () => {
+describe("SessionCacheManager", () => {
+  test("shares sessions with other managers of the table, through get and getLocal", async () => {
     const table = shmTable();
     const one = opened({ table });
     const other = opened({ table, create: false });
@@ -36,7 +36,7 @@ describe("sessions", () => {
     expect(await one.get("ann")).toBeUndefined();
   });
 
-  test("stay when a program without sizes may make the table, and with other sizes", async () => {
+  test("preserves sessions when another creator opens the table with no or other sizes", async () => {
     const table = shmTable();
     const one = opened({ table });
     await one.set("ann", "signed in");
@@ -46,14 +46,14 @@ describe("sessions", () => {
     expect(String(await opened({ table, entryCount: 500 }).get("ann"))).toBe("signed in");
   });
 
-  test("are busy until the table is open, which is no miss", async () => {
+  test("returns `busy` from getLocal, not a miss, until the table is open", async () => {
     const sessions = opened();
     expect(typeof sessions.getLocal("ann")).toBe("symbol");
     await sessions.ready;
     expect(sessions.getLocal("ann")).toBeUndefined();
   });
 
-  test("are listed by their tag, and ended by the handle that the list gave", async () => {
+  test("lists sessions by tag, and revokes one by its listed handle", async () => {
     const sessions = opened({ entryCount: 20_000 });
     const beganAtMs = Date.now();
     for (let device = 0; device < 50; device += 1) {
@@ -79,12 +79,12 @@ describe("sessions", () => {
     expect(await sessions.list({ tag: "ann" })).toEqual([]);
   });
 
-  test("are not listed with a misspelt option", async () => {
+  test("refuses a misspelt option of list", async () => {
     const misspelt = { tag: "ann", value: true };
     await expect(opened().list(misspelt)).rejects.toMatchObject({ code: "INVALID_OPTION" });
   });
 
-  test("are not brought back by a touch", async () => {
+  test("does not revive a deleted session on touch", async () => {
     const sessions = opened();
     await sessions.set("ann", "x", { ttlMs: 1_000 });
     expect(await sessions.touch("ann", { ttlMs: 100_000 })).toBe(true);
@@ -94,7 +94,7 @@ describe("sessions", () => {
     expect(await sessions.get("ann")).toBeUndefined();
   });
 
-  test("keep their own ttl, whoever touches, updates or writes them without another", async () => {
+  test("preserves a session's own TTL across touches, updates and writes that set none", async () => {
     const sessions = opened({ maxAgeMs: 30 * dayMs });
     const days = async (): Promise<number> =>
       ((await sessions.getEntry("ann"))?.ttlMs ?? 0) / dayMs;
@@ -112,7 +112,7 @@ describe("sessions", () => {
     expect(await days()).toBeLessThan(1);
   });
 
-  test("that are to live longer than any may are told of, once", async () => {
+  test("warns once about a TTL that exceeds maxAgeMs", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     onTestFinished(() => warned.mockRestore());
     const sessions = opened({ maxAgeMs: dayMs });
@@ -126,7 +126,7 @@ describe("sessions", () => {
     );
   });
 
-  test("are written over the version that was read, or not", async () => {
+  test("writes with compareAndSet only if the version matches", async () => {
     const sessions = opened();
     const first = await sessions.compareAndSet("ann", undefined, "1");
     expect(first).toBeDefined();
@@ -136,7 +136,7 @@ describe("sessions", () => {
     expect(String(await sessions.get("ann"))).toBe("3");
   });
 
-  test("are replaced only while there is one, whatever its version", async () => {
+  test("replaces a session of any version, but only if it exists", async () => {
     const sessions = opened();
     expect(await sessions.replace("ann", "1")).toBeUndefined();
     await sessions.set("ann", "2");
@@ -147,7 +147,7 @@ describe("sessions", () => {
     expect(await sessions.get("ann")).toBeUndefined();
   });
 
-  test("that others write in the midst of an update lose neither change", async () => {
+  test("retries an update after a concurrent write, so neither change is lost", async () => {
     const file = shmTable();
     const sessions = opened({ table: file });
     await sessions.set("visits", "1");
@@ -169,7 +169,7 @@ describe("sessions", () => {
     await expect(endless).rejects.toMatchObject({ code: "SESSION_CONFLICT" });
   });
 
-  test("are revoked by id or by tag", async () => {
+  test("revokes sessions by id or by tag", async () => {
     const sessions = opened();
     await sessions.set("phone", "a", { tags: ["ann"] });
     await sessions.set("laptop", "b", { tags: ["ann"] });
@@ -182,7 +182,7 @@ describe("sessions", () => {
     await expect(sessions.set("laptop", "again")).rejects.toMatchObject({ code: "ID_REVOKED" });
   });
 
-  test("tell who comes and goes", async () => {
+  test("emits arrive, delete, evict and revoke events", async () => {
     const sessions = opened();
     const told: unknown[] = [];
     for (const event of ["arrive", "delete", "evict", "revoke"] as const) {
@@ -207,7 +207,7 @@ describe("sessions", () => {
     expect(told).toContainEqual(["evict", { id: expect.stringContaining("new-") }]);
   });
 
-  test("are noted by the table only while somebody listens", async () => {
+  test("subscribes to the table's removals only while there are listeners", async () => {
     const sessions = opened();
     await sessions.ready;
     const noted = vi.spyOn(SharedTable.prototype, "setRemovalListener");
@@ -222,7 +222,7 @@ describe("sessions", () => {
     expect(noted.mock.lastCall).toEqual([undefined]);
   });
 
-  test("go on when a listener throws or rejects, which is a warning once", async () => {
+  test("continues when a listener throws or rejects, and warns once for each", async () => {
     const sessions = opened();
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     onTestFinished(() => {
@@ -246,7 +246,7 @@ describe("sessions", () => {
     );
   });
 
-  test("refuse by a code and in words", async () => {
+  test("rejects with an error code and a message", async () => {
     const sessions = opened();
     await expect(sessions.set("ann", "x".repeat(300))).rejects.toMatchObject({
       code: "SESSION_TOO_LARGE",
@@ -258,25 +258,28 @@ describe("sessions", () => {
     await expect(reader.get("ann")).rejects.toMatchObject({ code: "TABLE_UNUSABLE" });
   });
 
-  test.each([0, -5, Number.NaN, "30m", 1e15])("do not live for %s ms", async (time) => {
-    const sessions = opened();
-    const wrong = time as number;
-    const calls = [
-      () => sessions.set("ann", "a", { tags: ["x"], maxAgeMs: wrong }),
-      () => sessions.compareAndSet("ann", undefined, "a", { ttlMs: wrong }),
-      () => sessions.update("ann", () => "a", { ttlMs: wrong }),
-      () => sessions.touch("ann", { ttlMs: wrong }),
-    ];
-    for (const call of calls) {
-      await expect(call()).rejects.toMatchObject({
-        code: "INVALID_OPTION",
-        message: expect.stringMatching(`${String(time)}\\. .* 3153600000000`),
-      });
-    }
-    expect(await sessions.get("ann")).toBeUndefined();
-  });
+  test.each([0, -5, Number.NaN, "30m", 1e15])(
+    "refuses a TTL or maximum age of %s ms",
+    async (time) => {
+      const sessions = opened();
+      const wrong = time as number;
+      const calls = [
+        () => sessions.set("ann", "a", { tags: ["x"], maxAgeMs: wrong }),
+        () => sessions.compareAndSet("ann", undefined, "a", { ttlMs: wrong }),
+        () => sessions.update("ann", () => "a", { ttlMs: wrong }),
+        () => sessions.touch("ann", { ttlMs: wrong }),
+      ];
+      for (const call of calls) {
+        await expect(call()).rejects.toMatchObject({
+          code: "INVALID_OPTION",
+          message: expect.stringMatching(`${String(time)}\\. .* 3153600000000`),
+        });
+      }
+      expect(await sessions.get("ann")).toBeUndefined();
+    },
+  );
 
-  test("are text or bytes, and a refusal says what came and what to do", async () => {
+  test("refuses a value that is not a string or bytes, and names its type", async () => {
     const sessions = opened();
     const set = (value: unknown) => sessions.set("ann", value as string);
     await expect(set({ user: "ann" })).rejects.toThrow(/type Object/);
@@ -287,7 +290,7 @@ describe("sessions", () => {
     await expect(sessions.set("ann", "a", { tags: [""] })).rejects.toThrow("a tag is empty");
   });
 
-  test("are not written, touched or revoked by options that would count for nothing", async () => {
+  test("refuses unknown or invalid options of set, touch and revoke", async () => {
     const sessions = opened();
     const set = (options: object) => sessions.set("ann", "a", options);
     await expect(set({ ttl: 1_000 })).rejects.toThrow(/`ttl` .* ttlMs/);
@@ -300,7 +303,7 @@ describe("sessions", () => {
     }
   });
 
-  test("of a revoked id are no longer there to be written over", async () => {
+  test("treats a revoked session as missing in compareAndSet, and refuses to recreate it", async () => {
     const sessions = opened();
     const version = await sessions.set("ann", "a");
     await sessions.revoke({ id: "ann" });
@@ -310,7 +313,7 @@ describe("sessions", () => {
     });
   });
 
-  test("are not waited for once the manager is closed", async () => {
+  test("stops waiting for the table when it is closed", async () => {
     const sessions = opened({ create: false, waitMs: 3_600_000 });
     const reading = sessions.get("ann");
     await sessions.close();
@@ -318,7 +321,7 @@ describe("sessions", () => {
     expect(() => sessions.getLocal("ann")).toThrow("is closed");
   });
 
-  test("that cannot be had are not busy: the reason is told, and the table tried again", async () => {
+  test("throws the reason instead of returning `busy` if the table is unusable, and retries", async () => {
     const table = shmTable();
     const sessions = opened({ table, create: false, waitMs: 20 });
     await expect(sessions.ready).rejects.toMatchObject({ code: "TABLE_UNUSABLE" });
@@ -327,7 +330,7 @@ describe("sessions", () => {
     await eventually(() => String(sessions.getLocal("ann")) === "a");
   });
 
-  test("whose table comes late are there with the next call", async () => {
+  test("opens a table that was created late on the next call", async () => {
     const table = shmTable();
     const early = opened({ table, create: false, waitMs: 20 });
     await expect(early.ready).rejects.toMatchObject({ code: "TABLE_UNUSABLE" });
@@ -336,7 +339,7 @@ describe("sessions", () => {
     expect(String(await early.get("ann"))).toBe("a");
   });
 
-  test("of a table that is opened to be read only are read only", async () => {
+  test("reads but refuses to write with readOnly", async () => {
     const table = shmTable();
     const maker = opened({ table });
     await maker.set("ann", "a");
@@ -347,7 +350,7 @@ describe("sessions", () => {
 });
 
 skipUnless(isRoot(), "needs root: it mounts a volume")("in a volume of 8 MiB", () => {
-  test("a table that does not fit beside the one that is there is a warning, and that one is used", async () => {
+  test("a new table that does not fit beside the old one causes a warning, and the old one is used", async () => {
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     onTestFinished(() => {
       warn.mockRestore();

@@ -6,7 +6,7 @@ import {
   resolveSessionOptions,
 } from "../../../../../sidecar/sdk/sessions/session-options.ts";
 
-test("the older form of options is the same in other names", () => {
+test("legacy options are mapped to their current names", () => {
   const cache = {
     token_path: "./ml_relay.conf",
     am_initializer: true,
@@ -24,11 +24,11 @@ test("the older form of options is the same in other names", () => {
   expect(fromLruOptions({ manage_section: false, cache }).create).toBe(false);
 });
 
-test.each([-5, 1.5, Number.NaN])("the seed %d of the older form is refused by its name", (seed) => {
+test.each([-5, 1.5, Number.NaN])("the legacy seed %d is refused, naming the option", (seed) => {
   expect(() => fromLruOptions({ cache: { seed } })).toThrow(`\`cache.seed\` is ${String(seed)}`);
 });
 
-test("an option of today beside the older form is refused: it would count for nothing", () => {
+test("a current option beside legacy options is refused, because it would be ignored", () => {
   const options = { cache: {}, ttlMs: 5 };
   expect(() => fromLruOptions(options)).toThrow("`ttlMs`");
 });
@@ -42,13 +42,13 @@ test("a seed names the same table from every working directory", () => {
   expect(tableFrom("/srv/web")).toBe(tableFrom("/srv/jobs"));
 });
 
-test("processes with one token path use one table, others another", () => {
+test("the same token_path selects the same table, and another path a different one", () => {
   const place = (token_path: string) => fromLruOptions({ cache: { token_path } }).table;
   expect(place("a.conf")).toBe(place("./a.conf"));
   expect(place("a.conf")).not.toBe(place("b.conf"));
 });
 
-test("a program of the older form works, in two processes' parts", async () => {
+test("two managers with legacy options share sessions", async () => {
   const cache = { token_path: `/none/${process.pid}`, seed: 9_849_381, el_count: 10 };
   const options = { manage_section: true, cache };
   const { table } = fromLruOptions(options);

@@ -31,7 +31,7 @@ test("a session is written, read, extended, listed and deleted through the sidec
   expect(await sessions.touch("ann")).toBe(false);
 });
 
-test("more calls than the window holds wait, and all are answered", async () => {
+test("calls beyond the window wait, and all of them complete", async () => {
   const { service, sessions } = await sharedTier();
   const ids = Array.from({ length: 1_200 }, (_, id) => String(id));
   await Promise.all(ids.flatMap((id) => [sessions.set(id, id), sessions.get(`no ${id}`)]));
@@ -73,7 +73,7 @@ test("when the sidecar restarts, a read is sent again, and a write is not", asyn
   expect(writes.mock.calls.map(([, id]) => id)).toEqual(["ann", "bea"]);
 });
 
-test("a program ends after its last call, and not before, without closing its sessions", async () => {
+test("a program exits after its last call, and not before, without closing the manager", async () => {
   const { sidecar } = await sharedTier();
   const sdk = new URL(
     "../../../../../sidecar/sdk/sessions/session-cache-manager.ts",
@@ -89,7 +89,7 @@ test("a program ends after its last call, and not before, without closing its se
   expect(stdout).toBe("a\n");
 });
 
-test("a tier that the pod has lost cannot be used", async () => {
+test("a call fails with TABLE_UNUSABLE while the pod no longer has the tier", async () => {
   const { service, sessions } = await sharedTier();
   service.refusal = { code: "UNKNOWN_TIER", detail: "No such tier." };
   await expect(sessions.set("ann", "a")).rejects.toMatchObject({ code: "TABLE_UNUSABLE" });
@@ -97,7 +97,7 @@ test("a tier that the pod has lost cannot be used", async () => {
   await sessions.set("ann", "a");
 });
 
-test("shared sessions that are to be read only are not written through the sidecar either", async () => {
+test("a read-only manager sends no writes to the sidecar", async () => {
   const { sidecar, sessions } = await sharedTier({ readOnly: true });
   const writes = [
     () => sessions.set("ann", "a"),
@@ -109,7 +109,7 @@ test("shared sessions that are to be read only are not written through the sidec
   expect(sidecar.calls).not.toHaveBeenCalled();
 });
 
-test("the sidecar's own words say whether a failed write may still take effect", async () => {
+test("a failed write has the sidecar's message unchanged", async () => {
   const { service, sessions } = await sharedTier();
   vi.spyOn(service, "write").mockResolvedValue(away);
   const error = { code: "SESSIONS_AWAY", message: "sessions: Nobody." };
@@ -150,7 +150,7 @@ test("slow reads delay no other read, and any number of them delays no write", a
   await Promise.all([first, second]);
 });
 
-test("a sidecar that has stopped holds a call for 7 s, and is told as away", async () => {
+test("a call to an unresponsive sidecar fails with SESSIONS_AWAY after 7 s", async () => {
   const { service, sessions } = await sharedTier();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   vi.spyOn(service, "read").mockImplementation(() => {
@@ -163,7 +163,7 @@ test("a sidecar that has stopped holds a call for 7 s, and is told as away", asy
   });
 });
 
-test("a sidecar that is not there is told of, and what to do", async () => {
+test("a call to an unreachable sidecar fails with the cause and a hint to retry", async () => {
   const { sidecar, sessions } = await sharedTier();
   await sidecar.stop();
   const now = vi.spyOn(performance, "now");
@@ -178,7 +178,7 @@ test("a sidecar that is not there is told of, and what to do", async () => {
   }
 });
 
-test("a session that is not cached is no miss before the sidecar has looked for it", async () => {
+test("an uncached session is not counted as a miss before the sidecar has looked it up", async () => {
   const { sessions, table: file } = await sharedTier();
   const table = await SharedTable.open({ file });
   onTestFinished(() => table.close());
@@ -186,7 +186,7 @@ test("a session that is not cached is no miss before the sidecar has looked for 
   expect(table.counts.miss).toBe(0);
 });
 
-test("a request's save is one call, whatever others saved meanwhile", async () => {
+test("a store saves a request's session in one call, over any existing version", async () => {
   const { sidecar, service, sessions } = await sharedTier();
   const store = new CallbackStore<SessionData & { note?: string }>({ sessions });
   await sessions.set("ann", JSON.stringify({ cookie: { originalMaxAge: null } }));
@@ -200,7 +200,7 @@ test("a request's save is one call, whatever others saved meanwhile", async () =
   expect(service.written.at(-1)).toMatchObject({ expected: "any" });
 });
 
-test("what no table takes is refused as where pods do not share it, and not sent", async () => {
+test("invalid input is refused with the same error as for a local table, and is not sent", async () => {
   const { sidecar, sessions: shared } = await sharedTier();
   const own = new SessionCacheManager({ table: shmTable(), create: true });
   onTestFinished(() => own.close());
@@ -230,20 +230,20 @@ test("what no table takes is refused as where pods do not share it, and not sent
   expect(sidecar.calls).not.toHaveBeenCalled();
 });
 
-test("tags that are null stay as they are, and an empty list removes them", async () => {
+test("null tags leave a session's tags unchanged, and an empty list removes them", async () => {
   const { service, sessions } = await sharedTier();
   await sessions.set("ann", "a", { tags: null as unknown as string[] });
   await sessions.set("ann", "a", { tags: [] });
   expect(service.written.map(({ tags }) => tags)).toEqual([undefined, []]);
 });
 
-test("who revokes by a tag is told how many sessions there were", async () => {
+test("revoking by tag returns the number of revoked sessions", async () => {
   const { service, sessions } = await sharedTier();
   for (const id of ["a", "b"]) await sessions.set(id, "a", { tags: ["ann"] });
   expect(await sessions.revoke({ tag: "ann" })).toEqual({ revokedAtMs: service.nowMs, count: 2 });
 });
 
-test("a session that is gone is not replaced, also where its id was revoked", async () => {
+test("replace does not write a missing session, and does not throw if its id was revoked", async () => {
   const { sessions } = await sharedTier();
   expect(await sessions.replace("ann", "a")).toBeUndefined();
   await sessions.revoke({ id: "ann" });

@@ -5,7 +5,7 @@ import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
 import { managerOf, tierSidecar } from "../../../../support/tier-sidecar.ts";
 
-test("a changed life of a tier's sessions reaches a program that runs", async () => {
+test("a running program picks up a change of the tier's TTL", async () => {
   // The manager's own periods; calls and their bounds take real time.
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
@@ -37,7 +37,7 @@ test("a changed life of a tier's sessions reaches a program that runs", async ()
   expect(sidecar.calls).toHaveLength(calls);
 });
 
-test("a running program goes over to a tier that was created again", async () => {
+test("a running program switches to a tier that was recreated", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
   const tierWith = async (value: string) => {
@@ -55,7 +55,7 @@ test("a running program goes over to a tier that was created again", async () =>
   await eventually(async () => String(await sessions.get("ann")) === "new");
 });
 
-test("what the sidecar said last is the reason, not that nobody waits any more", async () => {
+test("a timeout while waiting for the tier reports the last error, not the aborted wait", async () => {
   const detail = "This pod has no session tier web; it has: sessions.";
   const sidecar = await tierSidecar(() => ({ body: { detail } }));
   await expect(managerOf(sidecar, { waitMs: 300 }).ready).rejects.toMatchObject({
@@ -66,7 +66,7 @@ test("what the sidecar said last is the reason, not that nobody waits any more",
   await expect(none.ready).rejects.toThrow("ENOENT");
 });
 
-test("a sidecar that is not there is not waited for once the manager is closed", async () => {
+test("closing the manager stops the wait for an unreachable sidecar", async () => {
   const sessions = managerOf({ socketPath: "/none/app.sock" }, { waitMs: 3_600_000 });
   await sessions.close();
   await expect(sessions.ready).rejects.toMatchObject({ code: "CLOSED" });

@@ -69,7 +69,7 @@ test("pods that have no majority report all their partitions, until they have on
   expect(stats("partitionsWithoutPrimary")).toEqual([0, 0, 64]);
 });
 
-test("two pods that hear only the third one report nothing, since every call works", () => {
+test("two pods that reach only the third one report nothing, since every call works", () => {
   const { cut, elapse, stats } = startPods("a", "b", "c");
   cut.add("ab");
   elapse(15_000);

@@ -22,7 +22,7 @@ test("a front that makes no request is sent a bounded number of events, and then
   expect(publish(maxUnreadEvents)).toEqual(["event"]);
 });
 
-test("a recall gives `missed`, and so does a channel that falls silent", () => {
+test("a recall emits `missed`, and so does a channel that times out", () => {
   const pod = "relief-0";
   const router = new Router({ number: 1, members: [{ nodeId: pod }] });
   const receive = (message: ReliefMessage) => router.handle({ type: "message", pod, message }, 0);

@@ -64,7 +64,7 @@ function revokedKey(): Key {
   return it;
 }
 
-test("the tags follow each value, and those that a program has stated stay", () => {
+test("derived tags follow each new value, and explicit tags stay", () => {
   const it = new Key();
   it.write({ user: "ann" }, ["team"]);
   expect(it.tags).toEqual(["ann", "team"]);
@@ -84,7 +84,7 @@ test("the tags of a hash follow each change of a field", () => {
   expect(it.tags).toEqual([]);
 });
 
-test("a barred key keeps a value without a tag, and drops one with any tag", () => {
+test("a barred key stores a value without a tag, and drops one with any tag", () => {
   const it = revokedKey();
   const sessions = [{ user: "ann" }, { csrf: 1 }, { user: "ann" }, { user: "bea" }, { csrf: 2 }];
   expect(sessions.map((session) => it.set(session))).toEqual([false, true, false, false, true]);
@@ -101,7 +101,7 @@ test.for<[string, (it: Key) => unknown]>([
     "a write and a deletion by HTTP",
     (it) => [it.set({}, 10), it.call({ type: "end", key, revokes: false })],
   ],
-])("after %s, the bar ends just when the revoked record would have", ([, act]) => {
+])("after %s, the bar expires exactly when the revoked record would have", ([, act]) => {
   const it = revokedKey();
   it.nowMs = 60_000;
   act(it);

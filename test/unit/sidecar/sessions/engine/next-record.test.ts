@@ -25,7 +25,7 @@ function write(
   return afterWrite({ value, ...asked }, { found, nowMs, lifetime });
 }
 
-test("what a write does not say is as it was", () => {
+test("a write preserves the TTL, hard expiry and tags that it does not set", () => {
   const first = recordOf(write(undefined, 1_000, { ttlMs: 2_000, maxAgeMs: 5_000, tags: ["t"] }));
   expect(first).toMatchObject({ expiresAtMs: 3_000, hardExpiresAtMs: 6_000, ownTtlMs: 2_000 });
   const second = recordOf(write(first, 2_000));
@@ -34,19 +34,19 @@ test("what a write does not say is as it was", () => {
   expect(compareRecords(second, first)).toBeGreaterThan(0);
 });
 
-test("a write is later than what it replaces, whatever the clock says", () => {
+test("a write gets a newer version than the record it replaces, even if the clock went back", () => {
   const first = recordOf(write(undefined, 5_000));
   expect(compareRecords(recordOf(write(first, 4_500)), first)).toBeGreaterThan(0);
 });
 
-test("a session that has ended gives nothing to the next one", () => {
+test("a new session inherits nothing from an expired one with the same id", () => {
   const first = recordOf(write(undefined, 1_000, { tags: ["t"] }));
   const next = write(first, 2_000);
   expect(next).toMatchObject({ isNew: true, record: { tags: undefined, hardExpiresAtMs: 12_000 } });
   expect(recordOf(next).firstVersion).not.toEqual(first.firstVersion);
 });
 
-test("is written only over the version that was named", () => {
+test("a conditional write succeeds only if the expected version matches", () => {
   const first = recordOf(write(undefined, 1_000, { expected: noStamp }));
   expect(write(first, 1_000, { expected: noStamp })).toMatchObject({ refusal: "conflict" });
   expect(write(first, 1_000, { expected: first.version }).ok).toBe(true);
@@ -57,28 +57,28 @@ test("is written only over the version that was named", () => {
   expect(write(undefined, 1_000, { expected: anyStamp })).toMatchObject({ refusal: "conflict" });
 });
 
-test("a tombstone lasts as long as its session could have, and allows a new one", () => {
+test("a tombstone lasts until its session's hard expiry, and allows a new session", () => {
   const first = recordOf(write(undefined, 1_000));
   const mark = tombstoneOf(false, { found: first, nowMs: 1_200, lifetime });
   expect(mark.expiresAtMs).toBe(first.hardExpiresAtMs);
   expect(write(mark, 1_600)).toMatchObject({ ok: true, isNew: true });
 });
 
-test("revoking an invented id is remembered for half a minute, also the second time", () => {
+test("revoking an unknown id leaves a tombstone for 30 s, also the second time", () => {
   const context = { nowMs: 1_000, lifetime: { ttlMs: 1_000, maxAgeMs: 86_400_000 } };
   const mark = tombstoneOf(true, { ...context, found: undefined });
   expect(mark).toMatchObject({ expiresAtMs: 31_000, isRevoked: true });
   expect(tombstoneOf(true, { ...context, found: mark }).expiresAtMs).toBe(31_000);
 });
 
-test("a second end is remembered as long as the first: an owner may have missed both", () => {
+test("a second tombstone lasts as long as the first, because an owner may have missed both", () => {
   const context = { nowMs: 1_000, lifetime: { ttlMs: 1_000, maxAgeMs: 86_400_000 } };
   const first = recordOf(afterWrite({ value }, { ...context, found: undefined }));
   const mark = tombstoneOf(false, { ...context, found: first });
   expect(tombstoneOf(false, { ...context, found: mark }).expiresAtMs).toBe(first.hardExpiresAtMs);
 });
 
-test("nothing is written under a revoked id until its session would have ended", () => {
+test("a revoked id cannot be written until its session's hard expiry", () => {
   const first = recordOf(write(undefined, 1_000));
   const mark = tombstoneOf(true, { found: first, nowMs: 1_200, lifetime });
   expect(write(mark, 10_999)).toMatchObject({ refusal: "revoked" });
@@ -87,7 +87,7 @@ test("nothing is written under a revoked id until its session would have ended",
   expect(write(tombstoneOf(false, { found: mark, nowMs: 1_300, lifetime }), 10_999).ok).toBe(false);
 });
 
-test("a session lives on by its own time, and never beyond its end", () => {
+test("a touch extends a session by its own TTL, but never beyond its hard expiry", () => {
   const first = recordOf(write(undefined, 1_000, { ttlMs: 4_000 }));
   const at = (nowMs: number, ttlMs?: number): NextRecord =>
     afterTouch(ttlMs, { found: first, nowMs, lifetime });
@@ -96,7 +96,7 @@ test("a session lives on by its own time, and never beyond its end", () => {
   expect(at(5_000)).toMatchObject({ refusal: "none" });
 });
 
-test("a use that lets a session end earlier counts against the later end", () => {
+test("a touch that shortens the TTL wins over the record with the later expiry", () => {
   const first = recordOf(write(undefined, 1_000, { ttlMs: 4_000 }));
   const shorter = recordOf(afterTouch(10, { found: first, nowMs: 1_100, lifetime }));
   expect(shorter.expiresAtMs).toBe(1_110);

@@ -24,7 +24,7 @@ const field = (name: string): Operation => ({
 });
 const { record: stored } = change([set(50_000)]);
 
-test("EXPIRE is exact for the smallest move, and only a shorter life invalidates", () => {
+test("EXPIRE is exact to the millisecond, and only a shorter TTL invalidates", () => {
   expect(change([expire(50_001)], stored)).toMatchObject({
     changes: "expiry",
     record: { expiresAtMs: 50_001 },
@@ -46,7 +46,7 @@ test("a key without a TTL gets the idle timeout at each write", () => {
   expect(change([{ type: "increment", value }], record, 2_000).record?.expiresAtMs).toBe(102_000);
 });
 
-test("the absolute timeout ends every key, and TTL tells so", () => {
+test("the absolute timeout caps every key's expiry, and TTL reports the capped value", () => {
   for (const operation of [set(5_000_000), expire(5_000_000)]) {
     const { result } = change([operation, { type: "ttl" }], stored, 1_000);
     expect(result).toMatchObject({ outcomes: [1, 999_000] });
@@ -63,7 +63,7 @@ test("a tombstone is kept until the latest expiry that its key had, and no longe
   expect(keptUntilMs(undefined)).toBeUndefined();
 });
 
-test("a change that makes a value too large has no effect at all, but one may shrink", () => {
+test("a change that makes a value too large has no effect, but an oversized value may shrink", () => {
   const refused = { result: { type: "refused", reason: "large" }, record: undefined };
   expect(change([{ type: "delete" }, field("a"), field("b"), field("c")], stored)).toMatchObject(
     refused,
@@ -77,7 +77,7 @@ test("a record has its kind and its prefixes", () => {
   expect(change([set()], change([field("a")]).record).record).toMatchObject({ isHash: false });
 });
 
-test("only a new key and the end of a live one give events", () => {
+test("only creating a key and deleting a live one emit events", () => {
   const plans = [undefined, stored].flatMap((found) => [
     change([set()], found),
     change([expire(0)], found),

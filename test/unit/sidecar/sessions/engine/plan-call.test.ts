@@ -20,7 +20,7 @@ function write(options: { readonly tags?: string[]; readonly ttlMs?: number } = 
 
 const session = plan(write({ tags: ["ann"] })).record;
 
-test("a touch that lengthens a life keeps the version, and a small one stores nothing", () => {
+test("a touch that extends the TTL keeps the version, and a small extension stores nothing", () => {
   const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
   expect(late).toMatchObject({
     changes: "expiry",
@@ -29,7 +29,7 @@ test("a touch that lengthens a life keeps the version, and a small one stores no
   expect(plan({ type: "touch", key }, session, { nowMs: 5_000 }).record).toBeUndefined();
 });
 
-test("a touch that shortens a life is a write", () => {
+test("a touch that shortens the TTL is a write", () => {
   expect(plan({ type: "touch", key, ttlMs: 10 }, session).changes).toBe("version");
 });
 

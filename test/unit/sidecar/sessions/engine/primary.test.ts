@@ -44,7 +44,7 @@ test("calls wait for the backend in the order of their arrival, also behind a bu
   expect(loads()).toEqual(["busy", "a", "b", "busy"]);
 });
 
-test("a write that waits for a silent holder does not hold up other keys", () => {
+test("a write that waits for an unresponsive lease holder does not block other keys", () => {
   const { write, store, results } = rig(1);
   write(0, "held");
   store("held");
@@ -65,7 +65,7 @@ test("a front with too many waiting calls is refused, and others are not", () =>
   expect(results).toHaveLength(refused);
 });
 
-test("the calls of all fronts together have a limit, and free their memory when they end", () => {
+test("the calls of all fronts together have a limit, and free their memory when they finish", () => {
   const { primary, write, store, loads, results } = rig(Infinity);
   const burst = () => {
     for (let key = 0; key < 80; key += 1) write(key % 5, `${key}`, 1_048_576);
@@ -99,7 +99,7 @@ test("a call whose term has ended while it read its record has no effect", () =>
   expect(results).toEqual(["moved"]);
 });
 
-test("a primary that has resigned keeps its votes until its running calls have ended", () => {
+test("a primary that has resigned keeps its votes until its running calls have finished", () => {
   const { primary, lead, write } = rig(1);
   write(0, "ann");
   primary.loaded("ann", {}, 0);

@@ -57,14 +57,17 @@ test.each([
   [leaving, joining],
   [left, left],
   [left, joining],
-])("a former member does not put out a new pod whose clock is behind (%#)", (saved, configured) => {
-  const [a, former] = [restart("a", left, left, 5), restart("d", saved, configured, 9)];
-  deliver("d", former, a, 0);
-  former.handle({ type: "epoch", epoch: joining }, 0);
-  deliver("d", former, a, 1_000);
-  expect(a.epoch).toEqual(joining);
-  expect(a.isReplaced).toBe(false);
-});
+])(
+  "a former member does not mark a new pod whose clock is behind as replaced (%#)",
+  (saved, configured) => {
+    const [a, former] = [restart("a", left, left, 5), restart("d", saved, configured, 9)];
+    deliver("d", former, a, 0);
+    former.handle({ type: "epoch", epoch: joining }, 0);
+    deliver("d", former, a, 1_000);
+    expect(a.epoch).toEqual(joining);
+    expect(a.isReplaced).toBe(false);
+  },
+);
 
 test("an owner that has missed an epoch still rejects a store that was replaced", () => {
   const a = restart("a", left, left, 5);

@@ -63,7 +63,7 @@ test.for(Object.entries(formats))("in %s, a path leads through names and indexes
   expect(others.flatMap((path) => tagIn(text, path) ?? [])).toEqual([]);
 });
 
-test("a string that holds a document is not entered", () => {
+test("a path does not descend into a string that contains a document", () => {
   for (const write of Object.values(formats)) {
     expect(tagIn(write({ note: write({ user: "eve" }) }), "$.note.user")).toBeUndefined();
   }
@@ -74,7 +74,7 @@ test.for([
   ["Marshal", '\x04\x08{\x06:\tnote"\x18', ""],
   ["msgpack", "\x81\xa4note\xb3", ""],
   ["a form", "note=", "&user=eve"],
-])("a string in %s cannot pass for a session of PHP", ([, before, after]) => {
+])("a string in %s cannot be mistaken for a PHP session", ([, before, after]) => {
   const value = Buffer.from(`${before}|N;user|s:3:"vic";${after}`, "latin1");
   expect(tagAt({ value }, "$.user")).toBeUndefined();
 });
@@ -90,7 +90,7 @@ test("an id that is too large for a double keeps its digits", () => {
   expect(tagIn('{"user":9007199254740993}')).toBe("9007199254740993");
 });
 
-test("PHP's objects, references and enums are skipped or entered", () => {
+test("PHP's objects, references and enums are skipped or traversed", () => {
   // Written by PHP 8.2. The member `old` is an object with the interface Serializable.
   const text =
     'a:6:{s:4:"cart";O:4:"Cart":3:{s:4:"user";s:5:"inner";s:4:"\0*\0p";d:1.5;s:7:"\0Cart\0q";N;}' +
@@ -99,7 +99,7 @@ test("PHP's objects, references and enums are skipped or entered", () => {
   expect([tagIn(text), tagIn(text, "$.cart.user")]).toEqual(["zoë", "inner"]);
 });
 
-test("a field of a hash may be text, a string of Java or a document", () => {
+test("a hash field may be plain text, a serialized Java string or a document", () => {
   const fields = {
     né: "ann",
     "sessionAttr:user": "\xac\xed\x00\x05t\x00\x0azo\xc3\xab\xed\xa0\xbd\xed\xb8\x80",
@@ -123,7 +123,7 @@ test("a tag has 1 to 255 bytes of UTF-8", () => {
   expect(lengths).toEqual([undefined, 255, undefined, undefined]);
 });
 
-test("no damaged value makes it throw or hang", () => {
+test("no damaged value makes the path lookup throw or hang", () => {
   const whole = Object.values(formats).map((write) => write({ a: [{ b: 1 }], user: { id: "7" } }));
   const edits = fc.array(fc.tuple(fc.nat(), fc.constantFrom(...Buffer.from('"{}[]:;|,9saOC\xff'))));
   fc.assert(

@@ -20,8 +20,8 @@ function read({ app }: ApiFixture, id = "s1") {
   return app.inject(`${sessions}/${id}`);
 }
 
-describe("a session that is written", () => {
-  test("is new (201) or takes the place of another (204), each time with another ETag", async () => {
+describe("a session written with PUT", () => {
+  test("is created (201) or replaced (204), with a new ETag each time", async () => {
     const fixture = await apiFixture();
     const [first, second] = [await write(fixture), await write(fixture)];
     expect([first.statusCode, second.statusCode]).toEqual([201, 204]);
@@ -29,7 +29,7 @@ describe("a session that is written", () => {
     expect(second.headers["etag"]).not.toBe(first.headers["etag"]);
   });
 
-  test("is read as the same bytes, with its ETag, what remains of its time, and its source", async () => {
+  test("is read back as the same bytes, with its ETag, remaining TTL and source", async () => {
     const fixture = await apiFixture();
     const payload = Buffer.from([0, 255, 0x7b, 0]);
     const written = await write(fixture, { payload, headers: { "spillway-ttl": "1h30m" } });
@@ -50,7 +50,7 @@ describe("a session that is written", () => {
   });
 
   test.each(["application/json", "text/plain; charset=utf-16", "nonsense", undefined])(
-    "has bytes of any type: %s",
+    "may have any Content-Type: %s",
     async (type) => {
       const fixture = await apiFixture();
       const headers: Record<string, string> = type === undefined ? {} : { "content-type": type };
@@ -66,7 +66,7 @@ describe("a session that is written", () => {
     expect((await read(fixture)).rawPayload).toHaveLength(0);
   });
 
-  test("takes its times and tags from the headers", async () => {
+  test("takes its TTL, maximum age and tags from the headers", async () => {
     const fixture = await apiFixture();
     const headers = {
       "spillway-ttl": "5m",
@@ -85,8 +85,8 @@ describe("a session that is written", () => {
   });
 });
 
-describe("a condition", () => {
-  test("If-Match writes over that version only", async () => {
+describe("a conditional PUT", () => {
+  test("with If-Match overwrites only that version", async () => {
     const fixture = await apiFixture();
     const etag = String((await write(fixture)).headers["etag"]);
     expect((await write(fixture, { headers: { "if-match": etag } })).statusCode).toBe(204);
@@ -95,7 +95,7 @@ describe("a condition", () => {
     expect((await read(fixture)).body).toBe("value");
   });
 
-  test("If-Match: * writes over any version, and only where there is one", async () => {
+  test("with If-Match: * overwrites any version, but does not create a session", async () => {
     const fixture = await apiFixture();
     const headers = { "if-match": "*" };
     expect((await write(fixture, { headers })).json()).toMatchObject({ code: "VERSION_CONFLICT" });
@@ -103,7 +103,7 @@ describe("a condition", () => {
     expect((await write(fixture, { headers })).statusCode).toBe(204);
   });
 
-  test("If-None-Match: * writes only where there is none", async () => {
+  test("with If-None-Match: * writes only if the session does not exist", async () => {
     const fixture = await apiFixture();
     const headers = { "if-none-match": "*" };
     expect((await write(fixture, { headers })).statusCode).toBe(201);
@@ -111,7 +111,7 @@ describe("a condition", () => {
   });
 });
 
-describe("headers of a write that are refused, with their name:", () => {
+describe("a PUT with invalid headers", () => {
   test.each([
     ["Spillway-Ttl", "5 minutes", "INVALID_ARGUMENT"],
     ["Spillway-Ttl", "0s", "INVALID_ARGUMENT"],
@@ -121,21 +121,21 @@ describe("headers of a write that are refused, with their name:", () => {
     ["Spillway-Tags", "Zo\u00eb", "INVALID_ARGUMENT"],
     ["If-Match", "0000000000000001", "INVALID_ARGUMENT"],
     ["If-None-Match", '"0000000000000001"', "INVALID_ARGUMENT"],
-  ])("%s (%#)", async (name, value, code) => {
+  ])("is refused, naming the header %s (%#)", async (name, value, code) => {
     const fixture = await apiFixture();
     const answer = await write(fixture, { headers: { [name]: value } });
     expect(answer.json()).toMatchObject({ code, fieldPath: `headers.${name}` });
     expect(fixture.node.sessions.written).toEqual([]);
   });
 
-  test("both conditions at once", async () => {
+  test("is refused if it has both If-Match and If-None-Match", async () => {
     const headers = { "if-match": '"0000000000000001"', "if-none-match": "*" };
     const answer = await write(await apiFixture(), { headers });
     expect(answer.json()).toMatchObject({ status: 400, fieldPath: "headers.If-None-Match" });
   });
 });
 
-describe("an id in a path", () => {
+describe("a session id in a path", () => {
   test.each([
     "a/touch",
     "a/b?c#d%2F%",
@@ -144,7 +144,7 @@ describe("an id in a path", () => {
     "x".repeat(255),
     "touch",
     "\u0000",
-  ])("is any UTF-8, percent-encoded (%#)", async (id) => {
+  ])("may be any percent-encoded UTF-8 (%#)", async (id) => {
     const fixture = await apiFixture();
     const encoded = encodeURIComponent(id);
     expect((await write(fixture, { id: encoded })).statusCode).toBe(201);
@@ -161,7 +161,7 @@ describe("an id in a path", () => {
     ["with a percent sign alone", "secret%"],
     ["that is no UTF-8", "secret%FF"],
     ["with half of a surrogate pair", "secret%ED%A0%80"],
-  ])("%s is refused, and not repeated", async (_what, id) => {
+  ])("is refused and not echoed in the error: %s", async (_what, id) => {
     const fixture = await apiFixture();
     const answer = await write(fixture, { id });
     expect(answer.json()).toMatchObject({ status: 400, code: "INVALID_ARGUMENT" });
@@ -169,7 +169,7 @@ describe("an id in a path", () => {
     expect(answer.body).not.toContain("secret");
   });
 
-  test("that was sent as it is, not percent-encoded, is refused", async () => {
+  test("is refused if it is raw UTF-8 instead of percent-encoded", async () => {
     const socketPath = `${temporaryFolder()}/app.sock`;
     const { server } = await apiFixture();
     await server.listen(socketPath);
@@ -193,13 +193,13 @@ describe("a session that is too large", () => {
     });
   });
 
-  test("for any table is refused by its announced length, with both sizes", async () => {
+  test("for any table is refused by its Content-Length, with both sizes", async () => {
     const bound = apiLimits.sessionBytes;
     const answer = await write(await apiFixture(), { payload: Buffer.alloc(bound + 1) });
     expect(answer.json()).toMatchObject({ code: "SESSION_TOO_LARGE", bound, value: bound + 1 });
   });
 
-  test("and whose length was not announced, too", async () => {
+  test("is refused in a chunked request too", async () => {
     const socketPath = `${temporaryFolder()}/app.sock`;
     const { server } = await apiFixture();
     await server.listen(socketPath);
@@ -213,8 +213,8 @@ describe("a session that is too large", () => {
   });
 });
 
-describe("a session that is there", () => {
-  test("lives on when it is touched, for the time that the touch names", async () => {
+describe("an existing session", () => {
+  test("is extended by a touch, with the TTL that the touch sets", async () => {
     const fixture = await apiFixture();
     await write(fixture, { headers: { "spillway-ttl": "1m" } });
     const url = `${sessions}/s1/touch`;
@@ -231,7 +231,7 @@ describe("a session that is there", () => {
     expect(none.json()).toMatchObject({ fieldPath: "headers.Spillway-Ttl" });
   });
 
-  test("is gone once it is deleted, however often", async () => {
+  test("is gone after DELETE, which is idempotent", async () => {
     const fixture = await apiFixture();
     await write(fixture);
     for (let n = 0; n < 2; n++) {
@@ -242,7 +242,7 @@ describe("a session that is there", () => {
   });
 });
 
-test("a refusal of the node is the answer of every call; a busy table is asked again", async () => {
+test("every session route returns the node's TABLE_BUSY refusal as 503 with Retry-After", async () => {
   const fixture = await apiFixture();
   fixture.node.sessions.refusal = { code: "TABLE_BUSY", detail: "busy" };
   const touch = { method: "POST", url: `${sessions}/s1/touch` } as const;
@@ -258,7 +258,7 @@ test("a refusal of the node is the answer of every call; a busy table is asked a
   }
 });
 
-test("an empty request may name any type: a sign-out does not fail by that", async () => {
+test("a touch or delete without a body accepts any Content-Type", async () => {
   const fixture = await apiFixture();
   for (const type of ["application/octet-stream", "application/x-www-form-urlencoded", ""]) {
     await write(fixture);
@@ -271,7 +271,7 @@ test("an empty request may name any type: a sign-out does not fail by that", asy
   }
 });
 
-test("no session has the version 0, also where there is none", async () => {
+test("If-Match with version 0 does not match a missing session", async () => {
   const headers = { "if-match": '"0000000000000000"' };
   const answer = await write(await apiFixture(), { headers });
   expect(answer.json()).toMatchObject({ status: 412, code: "VERSION_CONFLICT" });

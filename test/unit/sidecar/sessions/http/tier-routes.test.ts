@@ -8,7 +8,7 @@ function revoke({ app }: ApiFixture, payload: object | string, tier = "web") {
   return app.inject({ method: "POST", url: `/v1/tiers/${tier}/revocations`, headers, payload });
 }
 
-test("the sessions of a tag are told by handles, and ended by one", async () => {
+test("the sessions of a tag are listed with handles, and a handle revokes its session", async () => {
   const fixture = await apiFixture();
   const { app } = fixture;
   for (const id of ["s1", "s2", "s3"]) {
@@ -36,14 +36,14 @@ test.each([
   ["without a tag", ""],
   ["with an empty tag", "?tag="],
   ["with a limit of 0", "?tag=ann&limit=0"],
-])("a list %s is refused", async (_what, query) => {
+])("a list request %s is refused", async (_what, query) => {
   const { app } = await apiFixture();
   const answer = await app.inject(`${sessions}${query}`);
   expect(answer.json()).toMatchObject({ status: 400, code: "INVALID_ARGUMENT" });
 });
 
-describe("revocations", () => {
-  test("of an id: it answers 410, and nothing is written under it: 409", async () => {
+describe("a revocation", () => {
+  test("of an id makes reads return 410 and writes 409", async () => {
     const fixture = await apiFixture();
     const { app } = fixture;
     await app.inject({ method: "PUT", url: `${sessions}/s1`, payload: "a" });
@@ -60,7 +60,7 @@ describe("revocations", () => {
     expect(again.json()).toMatchObject({ status: 409, code: "ID_REVOKED" });
   });
 
-  test("of a tag: all that bear it, and how many there were", async () => {
+  test("of a tag removes all its sessions, and returns their count", async () => {
     const fixture = await apiFixture();
     for (const [id, user] of Object.entries({ s1: "7", s2: "7", s3: "8" })) {
       const headers = { "spillway-tags": `user:${user}` };
@@ -81,20 +81,20 @@ describe("revocations", () => {
     ["an id of 256 bytes", { id: "\u00eb".repeat(128) }, "id has 256 bytes"],
     ["half of a surrogate pair", '{"id": "\\ud800"}', "surrogate pair"],
     ["another field", { user: "a" }, "user is not known here"],
-  ])("of %s are refused", async (_what, payload, words) => {
+  ])("with %s is refused", async (_what, payload, words) => {
     const answer = await revoke(await apiFixture(), payload);
     const detail = expect.stringContaining(words);
     expect(answer.json()).toMatchObject({ status: 400, code: "INVALID_ARGUMENT", detail });
   });
 
-  test("of a tier that is not here are refused", async () => {
+  test("for an unknown tier is refused", async () => {
     const answer = await revoke(await apiFixture(), { id: "s1" }, "other");
     expect(answer.json()).toMatchObject({ status: 404, code: "UNKNOWN_TIER" });
   });
 });
 
 describe("tiers", () => {
-  test("are listed in pages and shown one by one", async () => {
+  test("are listed in pages and fetched by name", async () => {
     const { app } = await apiFixture();
     await app.inject({ method: "PUT", url: `${sessions}/s1`, payload: "a" });
     const tier = { name: "web", entries: 1, capacity: 100, ttl: "30m", maxAge: "24h" };

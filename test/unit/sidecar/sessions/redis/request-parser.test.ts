@@ -38,7 +38,7 @@ test("requests are parsed as they were sent, however they are cut into chunks", 
   fc.assert(property, { numRuns });
 });
 
-test("of damaged bytes only whole requests are accepted, and the same ones for any chunks", () => {
+test("damaged input yields only complete requests, and the same ones for any chunking", () => {
   const damage = fc.record({ at: fc.nat(), removed: fc.nat(3), added: word });
   const property = fc.property(
     requests,

@@ -42,7 +42,7 @@ function cellsOf(
 
 const floats = (...numbers: number[]) => Buffer.from(Float32Array.from(numbers).buffer);
 
-describe("matching", () => {
+describe("query matching", () => {
   const ann = { user: "Ann,x", roles: "Admin , a.b", n: "1.5", a: "Über-Fox/9", b: "zed" };
 
   test.each([
@@ -79,13 +79,13 @@ describe("matching", () => {
     "{",
     { n: "soon" },
     { v: "short" },
-  ])("%j is in no index", (record) => expect(cellsOf(["*"], record)).toBeUndefined());
+  ])("the record %j is not indexed", (record) => expect(cellsOf(["*"], record)).toBeUndefined());
 
   test.each([
     ["L2", 20],
     ["IP", -2],
     ["COSINE", 0.4],
-  ])("the distance %s is that of RediSearch", (metric, distance) => {
+  ])("the %s distance equals that of RediSearch", (metric, distance) => {
     const args = ["*=>[KNN 1 @v $q]", "PARAMS", "2", "q", floats(1, 0)];
     const cells = cellsOf(args, { v: floats(3, 4) }, `SCHEMA ${vector} ${metric}`);
     expect(cells).toEqual([Math.fround(distance)]);
@@ -100,12 +100,12 @@ test.each([
   ["-@user:{ann}", false],
   ["@user:{ann*}", false],
   ["@roles:{ann}", false],
-])("%s starts from the list of a tag: %s", (query, isByTag) => {
+])("the query %s starts from a tag's list: %s", (query, isByTag) => {
   const tag = isByTag ? toLatin1(tier.keys.forTag("ann")) : undefined;
   expect(plan([query])).toMatchObject({ value: { tag } });
 });
 
-describe("refusals", () => {
+describe("search validation", () => {
   test.each([
     ["SCHEMA at GEO", "GEO is not supported"],
     ["PREFIX 1 sess SCHEMA a TAG", "end in a colon"],
@@ -139,7 +139,7 @@ describe("refusals", () => {
     ["a number", [`@n:[${"1".repeat(60_000)}x 2]`]],
     ["limit is 65536", ["a".repeat(65_536)]],
     ["0 to 512", ["*", "PARAMS", "999999999999"]],
-  ])("a search is refused with %s, which quotes nothing (%#)", (problem, args) => {
+  ])("a search is refused with %s, without echoing its input (%#)", (problem, args) => {
     expect(problemOf(args)).toContain(problem);
     expect(problemOf(args)).not.toMatch(/secret/i);
   });

@@ -111,7 +111,7 @@ test.each([
   ["resultBytes", 300, "*", "search"],
   ["results", 39, "* GROUPBY 1 @n", "aggregate"],
 ] as const)(
-  "beyond the limit of %s there is an error, never a part",
+  "a search beyond the limit of %s fails instead of returning a partial result",
   async (name, value, args, type) => {
     const { run } = await start();
     expect(await run(args, type)).toMatchObject({ ok: true });

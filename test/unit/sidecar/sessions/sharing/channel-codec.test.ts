@@ -131,7 +131,7 @@ function describeCodec<T>(
       );
     });
 
-    it("are rejected when they are cut off", () => {
+    it("are rejected when they are truncated", () => {
       fc.assert(
         fc.property(message, fc.nat(), (one, cut) => {
           const bytes = encode([one]);
@@ -141,7 +141,7 @@ function describeCodec<T>(
       );
     });
 
-    it("are rejected after damage, or are messages that have exactly these bytes", () => {
+    it("are rejected when corrupted, unless they re-encode to exactly the same bytes", () => {
       const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1 });
       fc.assert(
         fc.property(fc.array(message, { minLength: 1 }), damage, (messages, changes) => {

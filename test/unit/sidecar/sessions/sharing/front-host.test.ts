@@ -81,7 +81,7 @@ async function front(entrySizeBytes?: number) {
   return { time, table, host, start, deliver, send, respond, lose, cacheAnn, events };
 }
 
-test("an entry is gone when its confirmation is sent", async () => {
+test("a front removes a cache entry before it confirms the invalidation", async () => {
   const { time, send, cacheAnn, events } = await front();
   await cacheAnn();
   send({ type: "invalidate", keys: [keyOf("ann")] });
@@ -89,14 +89,14 @@ test("an entry is gone when its confirmation is sent", async () => {
   expect(events).toEqual(["confirm with no hit"]);
 });
 
-test("a front that stops ends its leases, says goodbye, and then closes its links", async () => {
+test("a front that stops drops its leases, sends goodbye, and then closes its channels", async () => {
   const { host, cacheAnn, events } = await front();
   await cacheAnn();
   host.close();
   expect(events).toEqual(["goodbye with no hit", "close"]);
 });
 
-test("the leases of a restarted sidecar do not show the entries of the one before", async () => {
+test("a restarted sidecar's leases do not validate the cache entries of its predecessor", async () => {
   const { table, start, respond, cacheAnn } = await front();
   await cacheAnn();
   // The entry of a pod whose lease word the new process gives to nobody, or to another pod.
@@ -127,7 +127,7 @@ test("calls beyond the window wait at the front, and are sent in order", async (
   expect(await Promise.all(calls)).toEqual(keys.map(() => found));
 });
 
-test("of the writes of a broken channel, only those that were never sent go to the next", async () => {
+test("only the unsent writes of a broken channel are sent on the next one", async () => {
   const { time, host, respond, lose } = await front(1_048_576);
   const keys = Array.from({ length: 5 }, (_, id) => keyOf(String(id)));
   const calls = keys.map((key) => host.call({ type: "write", key, session: { value } }));
@@ -140,7 +140,7 @@ test("of the writes of a broken channel, only those that were never sent go to t
   expect(results).toEqual(["unknown", "unknown", "unknown", "unknown", "session"]);
 });
 
-test("a malformed message ends the link, and none of its batch has an effect", async () => {
+test("a malformed message closes the channel, and none of its batch has an effect", async () => {
   const { table, deliver, cacheAnn, events } = await front();
   await cacheAnn();
   const valid = encodeReliefMessages([{ type: "invalidate", keys: [keyOf("ann")] }]);

@@ -18,20 +18,20 @@ function gatewayThat(respond: () => Promise<Response>) {
 
 const unknown = async () => new Response(null, { status: 404 });
 
-test("hundreds who want one session make one call", async () => {
+test("hundreds of concurrent lookups of one session make one gateway call", async () => {
   const { called, askAll } = gatewayThat(unknown);
   expect(new Set(await askAll(() => "ann"))).toEqual(new Set(["UNKNOWN_SESSION"]));
   expect(called).toHaveBeenCalledOnce();
 });
 
-test("a burst of different sessions waits, and the gateway gets 64 at once", async () => {
+test("a burst of lookups of different sessions is queued, with 64 gateway calls in flight", async () => {
   const { called, askAll } = gatewayThat(unknown);
   const all = askAll(String);
   expect(called).toHaveBeenCalledTimes(64);
   expect(new Set(await all)).toEqual(new Set(["UNKNOWN_SESSION"]));
 });
 
-test("while the gateway is down only 256 wait for it, and all again when it is back", async () => {
+test("only 256 lookups wait while the gateway is down, and all do once it has recovered", async () => {
   const { called, ask, askAll } = gatewayThat(unknown);
   called.mockRejectedValueOnce(new Error("no connection"));
   expect(await ask("ann")).toBe("SESSIONS_AWAY");

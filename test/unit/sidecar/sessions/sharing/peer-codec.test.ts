@@ -76,7 +76,7 @@ const message = fc.oneof(
   ].map((response) => record<unknown>({ type: is("response"), by, response })),
 ) as fc.Arbitrary<WireMessage>;
 
-test("messages are the same after they were bytes", () => {
+test("peer messages round-trip through encoding and decoding", () => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       expect(decodePeerMessages(encodePeerMessages(messages))).toEqual(messages);
@@ -84,7 +84,7 @@ test("messages are the same after they were bytes", () => {
   );
 });
 
-test("a message that is cut off is refused, and no changed byte throws", () => {
+test("a truncated message is refused, and a corrupted one never makes the decoder throw", () => {
   fc.assert(
     fc.property(message, fc.nat(), fc.nat({ max: 255 }), (one, at, byte) => {
       const encoded = encodePeerMessages([one]);

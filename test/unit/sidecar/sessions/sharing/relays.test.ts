@@ -139,8 +139,8 @@ describe("a tier with relays", () => {
   });
 });
 
-describe("no call fails", () => {
-  test("while a relay drains, and no write waits for a lease", async () => {
+describe("a change of relays", () => {
+  test("fails no call while a relay drains, and no write waits for a lease", async () => {
     const rig = await start({}, 3);
     const [used, other] = byUse(rig);
     const { failures, slowestMs } = await underLoad(rig, async () => {
@@ -158,7 +158,7 @@ describe("no call fails", () => {
     ["relief-0", "used", "web-0", "web-1"],
     ["used", "web-0", "web-1", "relief-0"],
     ["web-0", "web-1", "relief-0", "used"],
-  ])("when a relay is removed, and %s learns of it first", async (order) => {
+  ])("fails no call when a relay is removed, and %s learns of it first", async (order) => {
     const rig = await start();
     const [used, other] = byUse(rig);
     const { failures } = await underLoad(rig, async () => {
@@ -171,7 +171,7 @@ describe("no call fails", () => {
     expect(channelsAt(rig, other)).toBe(2);
   });
 
-  test("when a tier gets its first relay, even if that takes long to start", async () => {
+  test("fails no call when a tier gets its first relay, even one that is slow to start", async () => {
     const rig = await start({ relays: 0 });
     const sharing = { relays: ["relay-0"] };
     await rig.tellAll(sharing);
@@ -186,7 +186,7 @@ describe("no call fails", () => {
     expect(rig.peersOf("relief-0")).toEqual(["relay-0"]);
   });
 
-  test("when a tier loses its last relay", async () => {
+  test("fails no call when a tier loses its last relay", async () => {
     const rig = await start({ relays: 1 });
     const { failures } = await underLoad(rig, async () => {
       for (const pod of ["relief-0", "web-0", "web-1"]) await rig.tell(pod, { relays: [] });
@@ -199,7 +199,7 @@ describe("no call fails", () => {
 
 describe("a relay", () => {
   test.for(["is killed", "closes its channels"])(
-    "that %s leaves its fronts their leases, so none reads an old value",
+    "that %s does not cut its fronts' leases short, and no front reads an old value",
     async (fault) => {
       const rig = await startWithDirectWriter();
       await rig.write("web-0", "ann", "a");
@@ -228,7 +228,7 @@ describe("a relay", () => {
     expect(channelsAt(rig, other)).toBe(1);
   });
 
-  test("is dialled when both that a front prefers are dead", async () => {
+  test("is dialled as a fallback when a front's two preferred relays are down", async () => {
     const rig = await start({ fronts: 1, relays: 4 });
     for (const relay of rig.peersOf("web-0")) await rig.kill(relay);
     expect(await rig.write("web-0", "ann", "a")).toBe("ok");
@@ -278,10 +278,10 @@ describe("a relay", () => {
   });
 });
 
-describe("a channel is refused", () => {
+describe("a relayed channel", () => {
   const toRelief = ["relay-0", "relief-0"] as const;
 
-  test("by a relay if it is from a stranger, or for a node that is no member", async () => {
+  test("is refused by a relay if it is from an unknown node, or for a non-member", async () => {
     const rig = await start({ relays: 1 });
     await rig.startPod("stranger");
     await rig.cluster.time.elapse(500);
@@ -292,13 +292,13 @@ describe("a channel is refused", () => {
     expect(await open("web-0", "web-1")).toBe("closed");
   });
 
-  test("by a relief pod if a node that is no relay names a front", async () => {
+  test("is refused by a relief pod if the sender is not a relay", async () => {
     const rig = await start({ relays: 0 });
     const outcome = await tryChannel(rig, ["web-0", "relief-0"], [relayedService, "web web-1"]);
     expect(outcome).toBe("closed");
   });
 
-  test("by a relief pod if a relay names a stranger, or was removed and has had time to drain", async () => {
+  test("is refused by a relief pod if its front is unknown, or its relay is removed and drained", async () => {
     const rig = await start({ relays: 1 });
     const open = (front: string) => tryChannel(rig, toRelief, [relayedService, `web ${front}`]);
     await rig.tell("relief-0", { fronts: new Set(["shop~4f2a"]) });
@@ -310,7 +310,7 @@ describe("a channel is refused", () => {
     expect(await open("web-0")).toBe("closed");
   });
 
-  test("after a malformed message, and the relay's other channels stay", async () => {
+  test("is closed after a malformed message, and the relay's other channels stay open", async () => {
     const rig = await start({ relays: 1 });
     const target = [relayService, "web relief-0"] as const;
     expect(await tryChannel(rig, ["web-0", "relay-0"], target, Buffer.of(255))).toBe("closed");

@@ -7,7 +7,7 @@ import { RecordFile } from "../../../../../sidecar/store/record-file.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 
-test("a front cannot talk to a relief pod as another relief pod does", async () => {
+test("a front cannot use the protocol between relief pods", async () => {
   const rig = await SharedSessionsRig.start(3);
   const isHeard = async (nodeId: string): Promise<boolean> => {
     const links = rig.linksOf(nodeId);
@@ -41,7 +41,7 @@ test("a write that the file refuses is not acknowledged, and the pod recovers by
   expect(await rig.read("web-1", "ann")).toBe("a from relief");
 });
 
-test("a relief pod that stops in order hands its partitions over within 0.6 s", async () => {
+test("a relief pod that shuts down gracefully hands its partitions over within 0.6 s", async () => {
   const rig = await SharedSessionsRig.start(3);
   const { time } = rig.cluster;
   const ids = Array.from({ length: 30 }, (_, id) => `${id}`);

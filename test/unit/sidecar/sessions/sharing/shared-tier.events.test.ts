@@ -16,7 +16,7 @@ function listen(rig: SharedSessionsRig) {
   return { take, stop, onEnd };
 }
 
-test("only a new session and the end of a live one give an event", async () => {
+test("only creating a session and deleting or revoking a live one emit events", async () => {
   const rig = await SharedSessionsRig.start(3);
   const [{ take }, other] = [listen(rig), rig.sessionsOf("web-1")];
   expect(await take()).toEqual(["missed"]);
@@ -32,7 +32,7 @@ test("only a new session and the end of a live one give an event", async () => {
   expect(await take(2_000)).toEqual(["arrive", "arrive", "revoke"]);
 });
 
-test("a late listener gets its own `missed`, and the last one ends the subscription", async () => {
+test("a late listener gets its own `missed`, and removing the last listener unsubscribes", async () => {
   const rig = await SharedSessionsRig.start();
   const first = listen(rig);
   await first.take();
@@ -47,7 +47,7 @@ test("a late listener gets its own `missed`, and the last one ends the subscript
   expect(removed).toHaveBeenCalledOnce();
 });
 
-test("`missed` is repeated while a relief pod is down, and listeners hear of the end", async () => {
+test("`missed` repeats while a relief pod is down, and removing the tier notifies listeners", async () => {
   const rig = await SharedSessionsRig.start(3);
   const { take, onEnd } = listen(rig);
   await take();
@@ -58,7 +58,7 @@ test("`missed` is repeated while a relief pod is down, and listeners hear of the
   expect(onEnd).toHaveBeenCalledOnce();
 });
 
-test("a primary's listener gets each event once, and stops nothing if it throws", async () => {
+test("a primary's listener gets each event once, and fails no call if it throws", async () => {
   const rig = await SharedSessionsRig.start(3);
   const events: unknown[] = [];
   rig.onSessionEvent = (...event) => {

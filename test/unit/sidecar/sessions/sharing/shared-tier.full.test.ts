@@ -23,7 +23,7 @@ describe.skipIf(process.getuid?.() !== 0)("a shared session on a small volume", 
     expect(await rig.after(rig.sessionsOf("web-1").delete("ann"))).toMatchObject({ ok: true });
   });
 
-  test("goes on though another pod makes its own larger for as long as there is room", async () => {
+  test("can be rewritten at its size after other sessions have grown until the volume is full", async () => {
     const rig = await SharedSessionsRig.start(1, smallVolume(4));
     const write = async (from: number, count: number, sizeBytes: number) => {
       const value = Buffer.alloc(sizeBytes);
@@ -47,7 +47,7 @@ describe.skipIf(process.getuid?.() !== 0)("a shared session on a small volume", 
     expect(await write(count - 200, 100, 20)).toEqual(new Set(["ok"]));
   });
 
-  test("can be changed and ended after a burst of more sessions than there is room for", async () => {
+  test("can be updated and deleted after a burst of more sessions than the volume holds", async () => {
     const volume = smallVolume(4);
     const rig = await SharedSessionsRig.start(1, volume);
     const sessions = rig.sessionsOf("web-0");

@@ -23,7 +23,7 @@ async function tierWithGateway(createdAt: Readonly<Record<string, string>> = {})
 
 const now = (): string => new Date(Date.now()).toISOString();
 
-test("revoking a tag covers the sessions that the gateway has not been asked for", async () => {
+test("revoking a tag covers sessions that have not yet been fetched from the gateway", async () => {
   const createdAt: Record<string, string> = {};
   const { rig, revoke } = await tierWithGateway(createdAt);
   createdAt["ann phone"] = now();
@@ -93,7 +93,7 @@ test("two pods that admit one session at once both return it", async () => {
   expect(first?.version).toBe(second?.version);
 });
 
-test("a time without a zone is an error of the gateway", async () => {
+test("a timestamp without a time zone counts as a gateway error", async () => {
   const { rig } = await tierWithGateway({ "ann phone": "2026-01-31 09:30:00" });
   expect(await rig.read("web-1", "ann phone")).toBe("SESSIONS_AWAY");
 });

@@ -7,7 +7,7 @@ import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 import { valueOf } from "../../../../support/tier-rig.ts";
 
 describe("a session that pods share", () => {
-  test("is known to all once its write is answered, and read from the pod's table after that", async () => {
+  test("is visible to all pods once its write is acknowledged, and then read from the cache", async () => {
     const rig = await SharedSessionsRig.start();
     expect(await rig.write("web-0", "ann", "a")).toBe("ok");
     expect(await rig.read("web-0", "ann")).toBe("a from front");
@@ -34,7 +34,7 @@ describe("a session that pods share", () => {
     expect(deletes.filter(valueOf)).toHaveLength(1);
   });
 
-  test("is written at once after a pod that has cached it has stopped", async () => {
+  test("is written without a lease wait after a pod that cached it has shut down", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
     await rig.tiersOf("web-0").close();
@@ -92,7 +92,7 @@ describe("a session that pods share", () => {
     expect(await listed()).toEqual([]);
   });
 
-  test("lives as long as it should where the clock of one that keeps it is an hour off", async () => {
+  test("keeps its TTL when the clock of one relief pod is an hour off", async () => {
     const rig = await SharedSessionsRig.start(3, undefined, {
       aheadMs: { "relief-0": -3_600_000 },
     });
@@ -139,7 +139,7 @@ describe("a session that pods share", () => {
     }
   });
 
-  test("lives on for a user whose every request reaches another of 5 pods", async () => {
+  test("stays alive when each request of its user reaches a different one of 5 pods", async () => {
     const rig = await SharedSessionsRig.start(1, undefined, { fronts: 5 });
     await rig.write("web-0", "ann", "a", { ttlMs: 12_000, tags: ["ann"] });
     const expiries = new Set<number>();
@@ -157,7 +157,7 @@ describe("a session that pods share", () => {
     expect(expiries.size).toBeGreaterThan(5);
   });
 
-  test("ends earlier when one pod says so", async () => {
+  test("expires earlier on all pods when one pod shortens its TTL", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a", { ttlMs: 600_000 });
     await rig.read("web-1", "ann");
@@ -168,7 +168,7 @@ describe("a session that pods share", () => {
     }
   });
 
-  test("lives on where it is kept when one pod uses it", async () => {
+  test("is extended at the relief pod when one pod touches it", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a", { ttlMs: 60_000 });
     const touch = (ttlMs: number) => rig.after(rig.sessionsOf("web-0").touch("ann", ttlMs));
@@ -178,7 +178,7 @@ describe("a session that pods share", () => {
     expect(found.ok && found.value.ttlMs).toBeGreaterThan(500_000);
   });
 
-  test("is touched without a call until a tenth of its time has passed, or at its hard end", async () => {
+  test("is touched locally until a tenth of its TTL has passed, or if already at its hard expiry", async () => {
     const rig = await SharedSessionsRig.start();
     const { time } = rig.cluster;
     await rig.write("web-0", "ann", "a", { ttlMs: 20_000, maxAgeMs: 22_500 });
@@ -196,7 +196,7 @@ describe("a session that pods share", () => {
     expect([await isLocal(), await isLocal(14_000)]).toEqual([true, false]);
   });
 
-  test("is read while the lease lasts in an outage, and then never said to be missing", async () => {
+  test("is readable in an outage while the lease lasts, and then unavailable, not missing", async () => {
     const rig = await SharedSessionsRig.start();
     const { time } = rig.cluster;
     await rig.write("web-0", "ann", "a");
@@ -214,7 +214,7 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-0", "ann")).toBe("a from relief");
   });
 
-  test("may still be changed by a write whose relief pod has died, and the error says so", async () => {
+  test("may still be changed by a write whose relief pod has died, and the error warns of it", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
     const write = rig.sessionsOf("web-0").write("ann", { value: Buffer.from("b") });
@@ -279,7 +279,7 @@ describe("a session that pods share", () => {
     expect(rig.reasonsOf("relief-0")).toEqual([expect.stringMatching("file")]);
   });
 
-  test("is written on while each of three that keep it ends as planned, in turn", async () => {
+  test("stays writable during a graceful rolling restart of three relief pods", async () => {
     const rig = await SharedSessionsRig.start(3);
     const answers = new Set<string>();
     let written = 0;
@@ -306,7 +306,7 @@ describe("a session that pods share", () => {
     expect([...answers]).toEqual(["ok"]);
   });
 
-  test("survives that each of three that keep it comes back without its disk, in turn", async () => {
+  test("survives when three relief pods restart one by one without their disks", async () => {
     const rig = await SharedSessionsRig.start(3);
     for (let id = 0; id < 50; id += 1) {
       expect(await rig.write("web-0", String(id), `s${String(id)}`)).toBe("ok");
@@ -322,7 +322,7 @@ describe("a session that pods share", () => {
     }
   });
 
-  test("survives that a node restarts which two of three that keep it run on", async () => {
+  test("survives a reboot of the host that runs two of three relief pods", async () => {
     const folder = temporaryFolder();
     const rig = await SharedSessionsRig.start(3, folder);
     for (let id = 0; id < 50; id += 1) {
@@ -343,7 +343,7 @@ describe("a session that pods share", () => {
     }
   });
 
-  test("survives that each of three that keep it starts anew on another node, in turn", async () => {
+  test("survives when three relief pods are replaced one by one on other nodes", async () => {
     const rig = await SharedSessionsRig.start(3);
     await rig.write("web-0", "ann", "a");
     const members = ["relief-0", "relief-1", "relief-2"];
@@ -358,7 +358,7 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-1", "ann")).toBe("a from relief");
   });
 
-  test("leaves room soon after its end, also where thousands end each second", async () => {
+  test("has its tombstone purged soon, even after thousands of deletes of unknown ids", async () => {
     const rig = await SharedSessionsRig.start();
     // As a stranger does who signs out with invented ids.
     const ends = Array.from({ length: 3_000 }, (_, id) =>
@@ -371,7 +371,7 @@ describe("a session that pods share", () => {
     expect(kept()).toBe(0);
   });
 
-  test("that another system knows does not come back once it was ended here", async () => {
+  test("is not revived by a late gateway response after it was deleted", async () => {
     const answers: ((answer: Response) => void)[] = [];
     vi.stubGlobal("fetch", () => new Promise((resolve) => answers.push(resolve)));
     onTestFinished(() => {
@@ -393,7 +393,7 @@ describe("a session that pods share", () => {
     expect(answers).toHaveLength(2);
   });
 
-  test("is not said to have ended while another system that may know it is away", async () => {
+  test("is not reported as deleted or revoked while the gateway is unavailable", async () => {
     vi.stubGlobal("fetch", () => Promise.reject(new Error("away")));
     onTestFinished(() => {
       vi.unstubAllGlobals();
@@ -406,7 +406,7 @@ describe("a session that pods share", () => {
     expect(await rig.after(sessions.revoke({ id: "ann" }))).toMatchObject(isUnavailable);
   });
 
-  test("is not said to have ended if the gateway's session could not be looked for", async () => {
+  test("is not reported as revoked if the gateway lookup could not be run", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.tellAll({}, "http://sign-in/session");
     const { host } = rig.tiersOf("web-1").fronts.get("web") ?? expect.fail("it is no front");
@@ -428,7 +428,7 @@ describe("a session that pods share", () => {
     expect(await rig.read("web-1", "ann")).toBe("b from relief");
   });
 
-  test("is not told to a node that the tier does not name", async () => {
+  test("is not served to a node that the tier does not list as a front", async () => {
     const rig = await SharedSessionsRig.start();
     await rig.write("web-0", "ann", "a");
     await rig.startPod("stranger", "stranger", { fronts: new Set(["stranger"]) });

@@ -18,14 +18,14 @@ function newFile(): number {
   return descriptor;
 }
 
-test("a file has its bytes, and the memory behind them", async () => {
+test("allocateFile sets the file's size and allocates all its blocks", async () => {
   const file = newFile();
   await allocateFile(file, 20 * mib);
   const { size, blocks } = fstatSync(file);
   expect([size, blocks * 512]).toEqual([20 * mib, 20 * mib]);
 });
 
-test("a volume that is too small is named with both numbers, and nothing is taken of it", async () => {
+test("a volume that is too small is reported with both sizes, and nothing is allocated", async () => {
   const file = newFile();
   await expect(allocateFile(file, 20 * mib, rooms(12.5))).rejects.toMatchObject({
     code: "VOLUME_TOO_SMALL",
@@ -34,7 +34,7 @@ test("a volume that is too small is named with both numbers, and nothing is take
   expect(fstatSync(file).size).toBe(0);
 });
 
-test("a memory limit that is too low is named with both numbers, before it is met", async () => {
+test("a memory limit that is too low is reported with both sizes, and nothing is allocated", async () => {
   const file = newFile();
   await expect(allocateFile(file, 20 * mib, rooms(100, 23))).rejects.toMatchObject({
     code: "MEMORY_LIMIT_TOO_SMALL",

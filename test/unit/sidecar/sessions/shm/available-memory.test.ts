@@ -3,7 +3,7 @@ import { availableMemory } from "../../../../../sidecar/sessions/shm/available-m
 
 const from = (files: Readonly<Record<string, string>>) => availableMemory((path) => files[path]);
 
-describe("version 2", () => {
+describe("available memory under cgroup v2", () => {
   const files = {
     "/proc/self/cgroup": "0::/pods/one\n",
     "/sys/fs/cgroup/pods/one/memory.max": "1000\n",
@@ -11,11 +11,11 @@ describe("version 2", () => {
     "/sys/fs/cgroup/pods/one/memory.stat": "anon 500\ninactive_file 50\nactive_file 9\n",
   };
 
-  test("what is not used, and what is given back when memory is short", () => {
+  test("is the unused memory plus the reclaimable page cache", () => {
     expect(from(files)).toBe(350);
   });
 
-  test("a stricter limit above counts", () => {
+  test("respects a stricter limit of a parent cgroup", () => {
     const above = {
       "/sys/fs/cgroup/pods/memory.max": "100",
       "/sys/fs/cgroup/pods/memory.current": "90",
@@ -23,17 +23,17 @@ describe("version 2", () => {
     expect(from({ ...files, ...above })).toBe(10);
   });
 
-  test("no limit is none", () => {
+  test("is infinite without a limit", () => {
     expect(from({ ...files, "/sys/fs/cgroup/pods/one/memory.max": "max\n" })).toBe(Infinity);
   });
 
-  test("a container that does not see its own path sees its group where all are mounted", () => {
+  test("is read from the mount's root if the container cannot see its own cgroup path", () => {
     const own = { "/sys/fs/cgroup/memory.max": "500", "/sys/fs/cgroup/memory.current": "100" };
     expect(from({ "/proc/self/cgroup": "0::/../../x\n", ...own })).toBe(400);
   });
 });
 
-test("version 1 has the same in other words, and a number for no limit", () => {
+test("available memory under cgroup v1 is read from its files, where a huge limit means none", () => {
   const folder = "/sys/fs/cgroup/memory/pods";
   const files = {
     "/proc/self/cgroup": "5:cpu,cpuacct:/pods\n4:memory:/pods\n0::/\n",
@@ -47,6 +47,6 @@ test("version 1 has the same in other words, and a number for no limit", () => {
   );
 });
 
-test("a system without control groups limits nothing", () => {
+test("available memory is infinite on a system without cgroups", () => {
   expect(from({})).toBe(Infinity);
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";
 import { retryWhileBusy } from "../../../../../sidecar/sessions/shm/index.ts";
 
-test("what is busy is tried many times, though this process was paused meanwhile", async () => {
+test("a busy operation is retried many times, even if this process was paused meanwhile", async () => {
   let tries = 0;
   const found = await retryWhileBusy(() => {
     tries += 1;
@@ -12,7 +12,7 @@ test("what is busy is tried many times, though this process was paused meanwhile
   expect(found).toBe("free");
 });
 
-test("what stays busy is refused as that, or with the reason why", async () => {
+test("an operation that stays busy fails with TABLE_BUSY, or with the table's own error", async () => {
   await expect(retryWhileBusy(() => busy)).rejects.toMatchObject({ code: "TABLE_BUSY" });
   const gone = new Error("the table is gone");
   await expect(

@@ -38,7 +38,7 @@ async function readIn(file: string, isCreator: boolean): Promise<string> {
 
 const descriptors = (): number => readdirSync("/proc/self/fd").length;
 
-describe("a good table is found beside", () => {
+describe("a valid table", () => {
   const planted: Readonly<Record<string, (path: string) => unknown>> = {
     "a folder": (path) => mkdirSync(path),
     "a link": (path) => symlinkSync("/etc/passwd", path),
@@ -50,7 +50,7 @@ describe("a good table is found beside", () => {
       }),
   };
   test.each(Object.entries(planted))(
-    "%s with a later number, and nothing stays open",
+    "is found beside %s with a higher generation number, and no descriptor leaks",
     async (_, plant) => {
       const file = await leftTable();
       await plant(`${file}.9`);
@@ -61,14 +61,14 @@ describe("a good table is found beside", () => {
   );
 });
 
-test("a link alone is named as what it is, and is left there", async () => {
+test("a symlink in place of the table is reported as such, and is not removed", async () => {
   const file = shmTable();
   symlinkSync("/etc/passwd", `${file}.1`);
   await expect(readIn(file, true)).rejects.toThrow(`${file}.1 is a link, a folder, a socket or`);
   expect(readdirSync(dirname(file))).toEqual(["sessions.1"]);
 });
 
-test("a file whose memory was never given is not mapped, whatever its header says", async () => {
+test("a sparse file is not mapped, even if its header is valid", async () => {
   const file = await leftTable();
   const { size } = statSync(`${file}.1`);
   const header = readFileSync(`${file}.1`).subarray(0, 4_096);
@@ -78,7 +78,7 @@ test("a file whose memory was never given is not mapped, whatever its header say
   expect(reportTable(file, Date.now()).generation).toBe(1);
 });
 
-test("a pipe in the place of the list of processes is refused, and no look waits for it", async () => {
+test("a pipe in place of the process list is refused, and does not block reportTable", async () => {
   const file = await leftTable();
   unlinkSync(`${file}.live`);
   execFileSync("mkfifo", ["-m", "660", `${file}.live`]);
@@ -86,26 +86,29 @@ test("a pipe in the place of the list of processes is refused, and no look waits
   expect(() => reportTable(file, Date.now())).not.toThrow();
 });
 
-describe("in a folder that everybody may write to", () => {
+describe("a table in a world-writable folder", () => {
   function everybodys(): string {
     const file = shmTable();
     chmodSync(dirname(file), 0o1777);
     return file;
   }
 
-  test("a table is its user's alone, whatever the user's group", async () => {
+  test("is accessible only to its owner, not to the group", async () => {
     const file = await leftTable(everybodys());
     for (const name of readdirSync(dirname(file))) {
       expect(statSync(`${dirname(file)}/${name}`).mode & 0o777, name).toBe(0o600);
     }
   });
 
-  skipUnless(isRoot(), "needs root: it gives files to another user")("root", () => {
-    test("a table of another user of the same group is not used", async () => {
-      const file = await leftTable(everybodys());
-      chownSync(`${file}.1`, 1_002, process.getgid?.() ?? 0);
-      chmodSync(`${file}.1`, 0o660);
-      await expect(readIn(file, false)).rejects.toThrow("belongs to another user");
-    });
-  });
+  skipUnless(isRoot(), "needs root: it gives files to another user")(
+    "with files of another user",
+    () => {
+      test("is not used, even if that user is in the same group", async () => {
+        const file = await leftTable(everybodys());
+        chownSync(`${file}.1`, 1_002, process.getgid?.() ?? 0);
+        chmodSync(`${file}.1`, 0o660);
+        await expect(readIn(file, false)).rejects.toThrow("belongs to another user");
+      });
+    },
+  );
 });

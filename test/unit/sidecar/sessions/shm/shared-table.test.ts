@@ -54,7 +54,7 @@ const tried = (table: SharedTable) =>
     () => table.refusal,
   );
 
-test("a value that is handed to a stream takes no other along", async () => {
+test("a value's buffer cannot be transferred, so other values stay intact", async () => {
   const table = await open({ file: shmTable(), request, isCreator: true });
   table.set("ann", session("one"));
   table.set("bea", session("two"));
@@ -65,7 +65,7 @@ test("a value that is handed to a stream takes no other along", async () => {
   expect([String(ann), String(bea), read(table, "ann")]).toEqual(["one", "two", "one"]);
 });
 
-test("a clock that is set back hides no session that was written since", async () => {
+test("setting the clock back does not hide a session that is written afterwards", async () => {
   const file = shmTable();
   const clock = vi.spyOn(Date, "now");
   onTestFinished(() => clock.mockRestore());
@@ -78,7 +78,7 @@ test("a clock that is set back hides no session that was written since", async (
   expect(read(table, "ann")).toBe("x");
 });
 
-test("a lock that the system refuses is nobody's", () => {
+test("a lock call that the kernel refuses throws, and is not taken for a held lock", () => {
   const file = `${shmTable()}.live`;
   writeFileSync(file, "");
   const descriptor = openSync(file, "r");
@@ -88,8 +88,8 @@ test("a lock that the system refuses is nobody's", () => {
   expect(() => tryLockByte(descriptor, 0)).toThrow("locking failed: bad file descriptor");
 });
 
-describe("a table", () => {
-  test("is waited for by who does not make it, and then named as missing", async () => {
+describe("a shared table", () => {
+  test("is awaited by a process that is not its creator, until a timeout with TABLE_MISSING", async () => {
     const file = shmTable();
     const waiting = open({ file });
     await open({ file, request, isCreator: true });
@@ -100,7 +100,7 @@ describe("a table", () => {
     });
   });
 
-  test("is made once by many that come at the same time", async () => {
+  test("is created once when many creators open it concurrently", async () => {
     const file = shmTable();
     const tables = await Promise.all(
       Array.from({ length: 8 }, () => open({ file, request, isCreator: true })),
@@ -123,7 +123,7 @@ describe("a table", () => {
   });
 
   test.each(["live", "lock"])(
-    "is not made beside a .%s file of another user, who could forge who is attached",
+    "is not created beside a .%s file that another user could use to forge attachments",
     async (ending) => {
       const file = shmTable();
       writeFileSync(`${file}.${ending}`, "");
@@ -140,7 +140,7 @@ describe("a table", () => {
     },
   );
 
-  test("of other sizes is refused with both, and made anew by its maker", async () => {
+  test("with other sizes is refused with both sizes, and recreated by a creator", async () => {
     const file = shmTable();
     const first = await open({ file, request, isCreator: true });
     const larger = { ...request, entrySizeBytes: 512 };
@@ -156,7 +156,7 @@ describe("a table", () => {
     expect(readdirSync(dirname(file))).not.toContain("sessions.1");
   });
 
-  test("is taken as it is by a maker that asks for no sizes, or made as the default says", async () => {
+  test("is reused by a creator that requests no sizes, or else created with the defaults", async () => {
     const file = shmTable();
     const first = await open({ file, request, isCreator: true });
     first.set("ann", session("kept"));
@@ -168,7 +168,7 @@ describe("a table", () => {
     expect([fresh.capacity, fresh.entrySizeBytes]).toEqual([10_009, 1_024]);
   });
 
-  test("that takes the place of another has its sizes where no others are asked for", async () => {
+  test("inherits the sizes of the table that it replaces, unless others are requested", async () => {
     const file = shmTable();
     await (await open({ file, request, isCreator: true })).close();
     const table = await open({ file, isCreator: true });
@@ -182,7 +182,7 @@ describe("a table", () => {
     expect([larger.capacity, larger.entrySizeBytes]).toEqual([512, 256]);
   });
 
-  test("whose maker ended half way is made by the next one", async () => {
+  test("is created by the next creator if the previous one died halfway", async () => {
     const file = shmTable();
     writeFileSync(`${file}.tmp`, "half a table");
     writeFileSync(`${file}.lock`, "", { mode: 0o660 });
@@ -193,7 +193,7 @@ describe("a table", () => {
     expect(readdirSync(dirname(file))).not.toContain("sessions.tmp");
   });
 
-  test("takes no numbered files of other programs, such as logs", async () => {
+  test("does not overwrite numbered files of other programs, such as logs", async () => {
     const file = shmTable();
     writeFileSync(`${file}.1`, "a line\n".repeat(1_000), { mode: 0o660 });
     await expect(open({ file, request, isCreator: true })).rejects.toThrow(
@@ -202,14 +202,14 @@ describe("a table", () => {
     expect(readFileSync(`${file}.1`, "utf8")).toContain("a line");
   });
 
-  test("does not wait for a pipe in its place", async () => {
+  test("does not block on a pipe at its path", async () => {
     const file = shmTable();
     execFileSync("mkfifo", [`${file}.1`]);
     const reader = open({ file, isReadOnly: true, waitMs: 0 });
     await expect(reader).rejects.toMatchObject({ code: "TABLE_CORRUPT" });
   });
 
-  test("of another release is left to it: they would take it from each other for ever", async () => {
+  test("of another release is not replaced by a running process, which would loop forever", async () => {
     const file = shmTable();
     const table = await open({ file, request, isCreator: true });
     const other = readFileSync(`${file}.1`);
@@ -233,7 +233,7 @@ describe("a table", () => {
   test.each([
     ["that is damaged", "no table at all", 0o660, "the file's mark is 1948282734"],
     ["that others may open", "", 0o666, "other users can open it"],
-  ])("%s is refused with what was found", async (_, content, mode, words) => {
+  ])("%s is refused with the cause", async (_, content, mode, words) => {
     const file = shmTable();
     writeFileSync(`${file}.1`, content.padEnd(4_096));
     chmodSync(`${file}.1`, mode);
@@ -243,7 +243,7 @@ describe("a table", () => {
     });
   });
 
-  test("that is removed is named as missing, its memory free, and found again", async () => {
+  test("is reported as missing and unmapped once removed, and found again once recreated", async () => {
     const file = shmTable();
     const maker = await open({ file, request, isCreator: true });
     const user = await open({ file });
@@ -259,7 +259,7 @@ describe("a table", () => {
     expect(user.refusal).toBeUndefined();
   });
 
-  test("whose maker can't make it again says why", async () => {
+  test("reports the cause when its creator cannot recreate it", async () => {
     const file = shmTable();
     const maker = await open({ file, request, isCreator: true });
     const files = new TableFiles(file);
@@ -278,7 +278,7 @@ describe("a table", () => {
     ["a folder that is not there", "/none/sessions", "create the folder first"],
     ["a path without a name", "/", "Add the name of the table"],
     ["a folder that is a file", ".1/sessions", "or use another path"],
-  ])("in %s is refused with what to do", async (_, path, words) => {
+  ])("in %s is refused with a hint about the fix", async (_, path, words) => {
     const file = shmTable();
     writeFileSync(`${file}.1`, "");
     await expect(open({ file: file + path, request, isCreator: true })).rejects.toMatchObject({
@@ -288,7 +288,7 @@ describe("a table", () => {
     expect(readdirSync(dirname(file))).toEqual(["sessions.1"]);
   });
 
-  test("in a folder that is not there yet is waited for", async () => {
+  test("is awaited if its folder does not exist yet", async () => {
     const file = `${shmTable()}/web`;
     const waiting = open({ file });
     mkdirSync(dirname(file));
@@ -296,7 +296,7 @@ describe("a table", () => {
     await waiting;
   });
 
-  test("that is opened to be read is read, and a write is refused, not fatal", async () => {
+  test("that is opened read-only can be read, and a write throws instead of crashing", async () => {
     const file = shmTable();
     const maker = await open({ file, request, isCreator: true });
     maker.set("ann", session("a"));
@@ -306,7 +306,7 @@ describe("a table", () => {
     expect(() => reader.touch("ann", 1)).toThrow("readOnly");
   });
 
-  test("has 255 slots, and names that when they are taken", async () => {
+  test("has 255 process slots, and fails with NO_SLOT_FREE when all are taken", async () => {
     const file = shmTable();
     const tables = await Promise.all(
       Array.from({ length: 255 }, () => open({ file, request, isCreator: true })),
@@ -320,10 +320,10 @@ describe("a table", () => {
   });
 });
 
-describe("a session", () => {
+describe("a session in a shared table", () => {
   const opened = () => open({ file: shmTable(), request, isCreator: true });
 
-  test("ends by its ttl, which a touch prolongs, and at last by its age", async () => {
+  test("expires after its TTL, which a touch extends up to its maximum age", async () => {
     const table = await opened();
     table.set("ann", session("a", { ttlMs: 1_000, maxAgeMs: 5_000 }));
     expect(read(table, "ann")).toBe("a");
@@ -336,7 +336,7 @@ describe("a session", () => {
     await eventually(() => read(table, "bea") === undefined);
   });
 
-  test("that has no end, as another program may store it, has a ttl that can be told", async () => {
+  test("that another program stored without an expiry reports a finite TTL", async () => {
     const table = await opened();
     const endless = { ttlMs: Number.POSITIVE_INFINITY, maxAgeMs: Number.POSITIVE_INFINITY };
     table.set("ann", session("a", endless));
@@ -344,7 +344,7 @@ describe("a session", () => {
     expect(table.readTtlMs).toBe(maxDurationMs);
   });
 
-  test("keeps its last end and its tags when it is written again", async () => {
+  test("keeps its hard expiry and its tags when it is rewritten", async () => {
     const table = await opened();
     table.set("ann", session("a", { maxAgeMs: 5_000, tags: ["user-1"] }));
     table.set("ann", session("b"));
@@ -357,7 +357,7 @@ describe("a session", () => {
     expect(read(table, "ann")).toBeUndefined();
   });
 
-  test("that ends is told, each of many", async () => {
+  test("is reported to the removal listener when it expires, even among many", async () => {
     const many = { entryCount: 1_000, entrySizeBytes: 64 };
     const table = await open({ file: shmTable(), request: many, isCreator: true });
     const told = new Set<string>();
@@ -366,7 +366,7 @@ describe("a session", () => {
     await eventually(() => told.size === 900);
   });
 
-  test("that leaves is told with its reason", async () => {
+  test("is reported with the reason when it is removed", async () => {
     const table = await opened();
     const told: string[] = [];
     table.setRemovalListener((id, reason) => told.push(`${id} ${reason}`));

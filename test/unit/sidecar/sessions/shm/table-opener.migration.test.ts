@@ -67,7 +67,7 @@ function fixClock(): (afterMs: number) => void {
   return (afterMs) => clock.mockReturnValue(startMs + afterMs);
 }
 
-test("a session moves with its value, version, tags, ttl and last end", async () => {
+test("a session is migrated with its value, version, tags, TTL and hard expiry", async () => {
   const setClock = fixClock();
   const { old, replace } = await rig();
   const version = old.set("änn", session("a", { tags: ["user-1"], ttlMs: 400_000 }));
@@ -82,7 +82,7 @@ test("a session moves with its value, version, tags, ttl and last end", async ()
   expect([read(next, "änn"), next.readTtlMs]).toEqual(["a", 300_000]);
 });
 
-test("no ended session comes back, and a revoked id stays revoked", async () => {
+test("a migration revives no deleted, expired or revoked session, and a revoked id stays revoked", async () => {
   const setClock = fixClock();
   const { old, replace } = await rig();
   for (const id of ["deleted", "revoked", "alive"]) old.set(id, session(id));
@@ -98,7 +98,7 @@ test("no ended session comes back, and a revoked id stays revoked", async () => 
   expect(next.set("revoked", session("late save"))).toBe(revoked);
 });
 
-test("a tag that is revoked after the move ends its sessions, even if the clock went back", async () => {
+test("revoking a tag after a migration removes its sessions, even if the clock went back", async () => {
   const setClock = fixClock();
   const { old, replace } = await rig();
   old.set("ann", session("a", { tags: ["user-1"] }));
@@ -145,7 +145,7 @@ test("sessions that do not fit smaller sizes count as evicted, and the others mo
   expect([moved.length, tiny.counts.evict, read(tiny, "small")]).toEqual([31, 49, revoked]);
 });
 
-test("no session takes the place of a revoked id in a much smaller table", async () => {
+test("revoked ids take priority over sessions in a much smaller table", async () => {
   const { old, replace } = await rig({ entryCount: 10_000, entrySizeBytes: 256 });
   const ids = Array.from({ length: 100 }, (_, id) => `revoked-${id}`);
   for (const id of ids) old.revoke(id, 600_000);
@@ -156,7 +156,7 @@ test("no session takes the place of a revoked id in a much smaller table", async
   expect([blocked.length, tiny.counts.evict]).toEqual([32, 1_000]);
 });
 
-test("with another seed, no session moves that could not be revoked by its tag", async () => {
+test("a migration to another hash seed drops tagged sessions, which could not be revoked by tag", async () => {
   const { old, replace } = await rig();
   old.set("tagged", session("a", { tags: ["user-1"] }));
   old.set("plain", session("b"));
@@ -164,7 +164,7 @@ test("with another seed, no session moves that could not be revoked by its tag",
   expect([read(next, "tagged"), read(next, "plain")]).toEqual([undefined, "b"]);
 });
 
-test("a cache of shared sessions starts empty", async () => {
+test("a cache of shared sessions is empty after a migration", async () => {
   const { old, replace } = await rig();
   const times = { expiresAtMs: Infinity, hardExpiresAtMs: Infinity, ownTtlMs: undefined };
   const version = { low: 1, high: 1 };
@@ -193,7 +193,7 @@ test("a writer that is paused inside a lock keeps the old table in use, until it
   expect([read(next, "ann"), read(next, "bea")]).toEqual(["a", "b"]);
 });
 
-test("writes wait while a migration lives, and continue in the old table when it has died", async () => {
+test("writes wait during a migration, and continue in the old table if the migrator dies", async () => {
   const { file, old } = await rig();
   const files = new TableFiles(file);
   const generation = files.current(true) ?? expect.fail("there is no table");

@@ -24,7 +24,7 @@ import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
 
 const life = { ttlMs: 60_000, maxAgeMs: 600_000, keepsTtl: false, keepsHardExpiry: true };
 
-test("a table is told in numbers, by who has nothing to do with it", async () => {
+test("a report shows a table's statistics without attaching to it", async () => {
   const file = shmTable();
   const request = { entryCount: 100, entrySizeBytes: 128 };
   const table = await SharedTable.open({ file, request, isCreator: true });
@@ -53,7 +53,7 @@ test("a table is told in numbers, by who has nothing to do with it", async () =>
   expect(formatTableReport(report)).toMatch(/last minute: 2,/);
 });
 
-test("what each process did is told apart, and what was repaired or is older", async () => {
+test("a report shows counters per process, repairs and the ages of entries", async () => {
   const file = shmTable();
   const request = { entryCount: 24, entrySizeBytes: 128 };
   const table = await SharedTable.open({ file, request, isCreator: true });
@@ -91,13 +91,13 @@ async function leftTable(): Promise<string> {
   return file;
 }
 
-test("a table to which nobody was ever attached is told", async () => {
+test("a report works for a table that no process ever attached to", async () => {
   const file = await leftTable();
   rmSync(`${file}.live`);
   expect(reportTable(file, 0)).toMatchObject({ processes: [{ isAttached: false }] });
 });
 
-test("what is there and can't be used is told with the reason", async () => {
+test("a report on an unusable table fails with the reason", async () => {
   const file = await leftTable();
   chmodSync(`${file}.1`, 0o666);
   expect(() => reportTable(file, 0)).toThrow("other users can open it");
@@ -110,14 +110,14 @@ test("what is there and can't be used is told with the reason", async () => {
 });
 
 skipUnless(isRoot(), "needs root: it gives a file to another user")("root", () => {
-  test("is told of a table of another user, and does not use it", async () => {
+  test("can report on another user's table, but cannot open it", async () => {
     const file = await leftTable();
     chownSync(`${file}.1`, 65_532, 65_532);
     expect(reportTable(file, 0)).toMatchObject({ generation: 1 });
     await expect(SharedTable.open({ file, waitMs: 20 })).rejects.toThrow("belongs to another user");
   });
 
-  test("does not map a file that another user planted, who could cut it meanwhile", async () => {
+  test("does not map a file planted by another user, who could truncate it", async () => {
     const file = await leftTable();
     writeFileSync(`${file}.2`, Buffer.alloc(65_536));
     chownSync(`${file}.2`, 65_532, 65_532);
@@ -130,7 +130,7 @@ skipUnless(isRoot(), "needs root: it gives a file to another user")("root", () =
   });
 });
 
-test("a table whose own name ends in a number is not taken for another's generation", async () => {
+test("a table whose name ends in a number is not mistaken for a generation of another", async () => {
   const file = await leftTable();
   const request = { entryCount: 500, entrySizeBytes: 128 };
   await (await SharedTable.open({ file: `${file}.1`, request, isCreator: true })).close();
@@ -140,7 +140,7 @@ test("a table whose own name ends in a number is not taken for another's generat
 });
 
 skipUnless(isRoot(), "needs root: it opens a table as two users")("two users of one group", () => {
-  test("make a table anew from each other, though neither removes the other's files", async () => {
+  test("can each recreate the table without removing the other's files", async () => {
     const file = shmTable();
     chownSync(dirname(file), 0, 2_000);
     chmodSync(dirname(file), 0o1770);
@@ -160,7 +160,7 @@ skipUnless(isRoot(), "needs root: it opens a table as two users")("two users of 
   });
 });
 
-test("a table is removed, and who had it open counted", async () => {
+test("removing a table reports how many processes were attached", async () => {
   const file = await leftTable();
   const user = await SharedTable.open({ file });
   onTestFinished(() => user.close());
@@ -178,7 +178,7 @@ test("numbered files of other programs are not removed", async () => {
 });
 
 test.each(["/dev/shm/spillway-none/sessions", "/dev/shm/spillway-none"])(
-  "%s, which is no table, is named as none",
+  "a report on %s fails because there is no such table",
   (file) => {
     expect(() => reportTable(file, 0)).toThrow(`there is no table ${file}`);
   },

@@ -82,7 +82,7 @@ test("an invalid command is refused, and the stream continues", async () => {
   expect(sessions.written).toHaveLength(1);
 });
 
-test("a slow read, or a call that throws, holds up no other command", async () => {
+test("a slow read or a call that throws does not block other commands", async () => {
   const { sessions, send, receive } = openStream();
   vi.spyOn(sessions, "read").mockImplementationOnce(never).mockRejectedValueOnce(new Error("bug"));
   send(read("slow"), read("bug"), read("unknown"), write());
@@ -90,7 +90,7 @@ test("a slow read, or a call that throws, holds up no other command", async () =
   expect(events).toEqual(["0 opened", "2 INTERNAL", "3 UNKNOWN_SESSION", "4 written"]);
 });
 
-test("a program that does not read has few large values queued, and gets all when it does", async () => {
+test("few large values are buffered for a stalled reader, which gets all when it resumes", async () => {
   const { sessions, state, send, receive } = openStream();
   await receive();
   const value = { value: Buffer.alloc(mebibyte), version: "", ttlMs: 1, source: "front" } as const;

@@ -52,7 +52,7 @@ async function pod(machineClock: Clock) {
   return { file, sidecar, program, cache, hits };
 }
 
-test("a lapsed lease hides the entries of its pod, and a renewal shows them again", async () => {
+test("an expired lease hides the entries of its pod, and a renewal shows them again", async () => {
   const clock = new FakeClock();
   const { sidecar, cache, hits } = await pod(clock);
   const startMs = clock.nowMs();
@@ -69,7 +69,7 @@ test("a lapsed lease hides the entries of its pod, and a renewal shows them agai
   expect(hits("ann", "bea")).toEqual(["ann", "bea"]);
 });
 
-test("a program that was paused beyond the lease misses at its very next read", async () => {
+test("a program that was paused past the lease gets a miss on its next read", async () => {
   const { file, sidecar, cache } = await pod(realHostClock);
   const shm = new URL("../../../../../sidecar/sessions/shm/index.ts", import.meta.url);
   // No timer of the program runs between its two reads.
@@ -97,7 +97,7 @@ test("a program that was paused beyond the lease misses at its very next read", 
 });
 
 test.each(["key", "pod"])(
-  "a reader never sees a renewal without the drop by %s before it",
+  "a reader that sees a renewal also sees the preceding drop by %s",
   (by) => {
     let steps = 0;
     let interrupt = (): void => undefined;
@@ -138,7 +138,7 @@ test.each(["key", "pod"])(
   },
 );
 
-test("a recall drops one pod's entries of its partitions for good", async () => {
+test("a recall permanently drops one pod's entries in the given partitions", async () => {
   const { sidecar, cache, hits } = await pod(new FakeClock());
   const last = partitionCount - 1;
   for (const number of [1, 2]) cache.setLease(number, Infinity);
@@ -153,7 +153,7 @@ test("a recall drops one pod's entries of its partitions for good", async () => 
   await eventually(() => sidecar.entryCount === 1);
 });
 
-test("an entry is gone after its drop even while a program holds the lock of its set", async () => {
+test("a drop removes an entry even while a program holds the lock of its set", async () => {
   const { file, sidecar, cache, hits } = await pod(new FakeClock());
   cache.setLease(1, Infinity);
   sidecar.putCached("ann", session());
@@ -169,7 +169,7 @@ test("an entry is gone after its drop even while a program holds the lock of its
   expect(hits("ann")).toEqual([]);
 });
 
-test("an entry expires by the monotonic clock, whatever the date says", async () => {
+test("an entry expires by the monotonic clock, not the wall clock", async () => {
   const clock = new FakeClock();
   const { sidecar, cache, hits } = await pod(clock);
   const expiresAtMs = clock.nowMs() + 5_000;
@@ -183,7 +183,7 @@ test("an entry expires by the monotonic clock, whatever the date says", async ()
   expect(hits("ann")).toEqual([]);
 });
 
-test("cache entries and a pod's own sessions are never taken for each other", async () => {
+test("cache entries and a pod's own sessions are never mistaken for each other", async () => {
   const { sidecar, program, cache, hits } = await pod(new FakeClock());
   for (let number = 0; number < 256; number += 1) cache.setLease(number, Infinity);
   sidecar.putCached("ann", session());

@@ -4,7 +4,7 @@ import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/geom
 import { counterBytes } from "../../../../../sidecar/sessions/table/sizes.ts";
 import { TableMemory } from "../../../../../sidecar/sessions/table/table-memory.ts";
 
-test("a time of a write that no clock can have shown gives way to the next write's", () => {
+test("an impossible last-write time is replaced by the time of the next write", () => {
   const layout = layoutOf(geometryOf({ entryCount: 1, entrySizeBytes: 64 }));
   const memory = new TableMemory(new ArrayBuffer(layout.fileBytes));
   const counters = new Counters(memory, layout, 0);
@@ -14,7 +14,7 @@ test("a time of a write that no clock can have shown gives way to the next write
 });
 
 test.each([0.5, -5, Number.NaN, Number.POSITIVE_INFINITY, 1e300])(
-  "%d, which another program stored as a count, counts as 0 and leaves the other counts",
+  "a corrupt counter value of %d reads as 0 and does not affect other counters",
   (stored) => {
     const layout = layoutOf(geometryOf({ entryCount: 1, entrySizeBytes: 64 }));
     const memory = new TableMemory(new ArrayBuffer(layout.fileBytes));

@@ -12,19 +12,19 @@ test("a table of 100,000 entries has a quarter more slots, in sets of 16", () =>
   });
 });
 
-test("the least table has two sets, and slots of whole words", () => {
+test("the smallest table has two sets, and word-aligned slots", () => {
   const least = geometryOf({ entryCount: 1, entrySizeBytes: 65 });
   expect(least).toEqual({ sets: 2, slotBytes: 72 });
 });
 
-test("a table is asked for again by what it is", () => {
+test("a geometry round-trips through the request derived from it", () => {
   for (let entryCount = 1; entryCount < 5_000; entryCount += 7) {
     const geometry = geometryOf({ entryCount, entrySizeBytes: 100 });
     expect(geometryOf(requestOf(geometry))).toEqual(geometry);
   }
 });
 
-describe("refused is", () => {
+describe("an invalid table size", () => {
   test.each([
     [{ entryCount: 0, entrySizeBytes: 320 }, "entryCount is 0. It must be a whole number from 1"],
     [{ entryCount: 1.5, entrySizeBytes: 320 }, "entryCount is 1.5. It must be"],
@@ -34,7 +34,7 @@ describe("refused is", () => {
       "entrySizeBytes is 63. It must be a whole number from 64",
     ],
     [{ entryCount: 1, entrySizeBytes: 1_048_577 }, "to 1048576"],
-  ])("%o", (request, words) => {
+  ])("is refused: %o", (request, words) => {
     expect(() => geometryOf(request)).toThrow(words);
   });
 });

@@ -32,7 +32,7 @@ test.each(
     "cd3daa72c20b76fb",
     "5577cc5cb3e73f93",
   ].map((vector, length) => [length, vector] as const),
-)("the reference's hash of %d bytes", (length, vector) => {
+)("the hash of %d bytes matches the reference vector", (length, vector) => {
   expect(hashOf(length)).toBe(vector);
 });
 

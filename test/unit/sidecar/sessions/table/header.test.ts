@@ -21,11 +21,11 @@ function written(): TableMemory {
   return memory;
 }
 
-test("a header is read as it was written", () => {
+test("a header round-trips through a write and a read", () => {
   expect(readHeader(written(), fileBytes)).toEqual({ ok: true, isRetired: false, header });
 });
 
-test("a table that was retired or found corrupt says so", () => {
+test("the header shows that a table was retired or found corrupt", () => {
   const memory = written();
   expect(isReady(memory)).toBe(true);
   retire(memory);
@@ -39,7 +39,7 @@ test("a table that was retired or found corrupt says so", () => {
   });
 });
 
-describe("refused with both values is", () => {
+describe("an invalid header", () => {
   test.each([
     ["a file of something else", 0, 5, "the file's mark is 5, and would be 1415008339"],
     ["another layout", 1, 2, "the layout's version is 2, and would be 5"],
@@ -49,7 +49,7 @@ describe("refused with both values is", () => {
     ["other ways", 5, 8, "the number of ways is 8, and would be 16"],
     ["a slot of no whole words", 6, 321, "entries of 321 bytes"],
     ["one that is being made", 7, 0, "the state is 0, and would be 1"],
-  ])("%s", (_, word, value, words) => {
+  ])("is refused with the offending value: %s", (_, word, value, words) => {
     const memory = written();
     memory.setWord(word, value);
     expect(readHeader(memory, fileBytes)).toMatchObject({
@@ -58,7 +58,7 @@ describe("refused with both values is", () => {
     });
   });
 
-  test("a file that was cut", () => {
+  test("is refused with both sizes if the file is truncated", () => {
     expect(readHeader(written(), fileBytes - 4_096)).toMatchObject({
       ok: false,
       problem: expect.stringMatching(`length.*${fileBytes - 4_096}.*${fileBytes}`),
@@ -66,7 +66,7 @@ describe("refused with both values is", () => {
   });
 });
 
-test("whatever stands in the first page is read or refused, and never believed too far", () => {
+test("a corrupted header is either refused or consistent with the file's length", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(17), fc.integer()), { maxLength: 4 }),
@@ -82,7 +82,7 @@ test("whatever stands in the first page is read or refused, and never believed t
   );
 });
 
-test("another geometry is named with both values, in the words of who asked", () => {
+test("a geometry mismatch shows the actual and the requested entry count and size", () => {
   const asked = { entryCount: 100, entrySizeBytes: 320 };
   expect(describeMismatch(geometry, asked)).toBeUndefined();
   expect(describeMismatch(geometry, { ...asked, entryCount: 200 })).toMatch(

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatHex64, parseHex64 } from "../../../../../sidecar/sessions/table/hex-words.ts";
 
-test("64 bits are 16 hex digits, the high ones first, and the same read back", () => {
+test("64 bits round-trip through 16 hex digits, most significant first", () => {
   expect(formatHex64({ low: -1, high: 0x12 })).toBe("00000012ffffffff");
   fc.assert(
     fc.property(fc.integer(), fc.integer(), (low, high) => {

@@ -27,7 +27,7 @@ function write(
 const shape = { entryCount: 100, entrySizeBytes: 128 };
 
 describe("a revoked tag", () => {
-  test("takes the entries of before with it, whoever wrote them, and none of after", () => {
+  test("invalidates earlier entries of every process, but not later ones", () => {
     const one = tableRig(shape);
     const other = tableRig({ ...shape, slot: 2, buffer: one.buffer });
     write(one, "a", ["ann"], { atMs: 5 });
@@ -44,7 +44,7 @@ describe("a revoked tag", () => {
     expect(one.get("a", 5)).toBeDefined();
   });
 
-  test("holds for what was written by a clock that has gone back since", () => {
+  test("covers entries written before the clock went back", () => {
     const rig = tableRig(shape);
     const other = tableRig({ ...shape, slot: 2, buffer: rig.buffer });
     write(other, "a", ["ann"], { atMs: 9_000 });
@@ -53,7 +53,7 @@ describe("a revoked tag", () => {
   });
 
   test.each([Number.NaN, 1e300, 2 ** 48])(
-    "comes at a possible time and spares later sessions where another program stored %d",
+    "gets a valid time and spares later sessions if a stored time is corrupt: %d",
     (stored) => {
       const rig = tableRig(shape);
       const lastWriteOfSlot9 = (rig.layout.countersAt + 9 * counterBytes) / 8 + 14;
@@ -67,7 +67,7 @@ describe("a revoked tag", () => {
     },
   );
 
-  test("takes what was written after a version that another program stored", () => {
+  test("covers entries written after a corrupt version", () => {
     const rig = tableRig(shape);
     write(rig, "a", ["ann"], { atMs: 5 });
     const at = rig.memory.words.indexOf(5 << 16);
@@ -78,7 +78,7 @@ describe("a revoked tag", () => {
     expect([rig.get("a", 7), rig.get("b", 7)]).toEqual([undefined, undefined]);
   });
 
-  test("holds for what an earlier process of the slot wrote, by a clock that has gone back", () => {
+  test("covers entries of the slot's previous process after the clock went back", () => {
     const before = tableRig({ ...shape, slot: 2 });
     write(before, "a", ["ann"], { atMs: 9_000 });
     const after = tableRig({ ...shape, slot: 2, buffer: before.buffer });
@@ -88,7 +88,7 @@ describe("a revoked tag", () => {
     expect([rig.get("a", 1_000), rig.get("b", 1_000)]).toEqual([undefined, undefined]);
   });
 
-  test("is remembered for as long as the longest life of an entry", () => {
+  test("is retained for the longest lifetime of an entry", () => {
     const rig = tableRig(shape);
     write(rig, "long", ["ann"], { atMs: 0, endMs: 50 * hourMs });
     rig.table.revokeTag(tagOf(rig, "ann"), 1);
@@ -97,7 +97,7 @@ describe("a revoked tag", () => {
     expect(rig.get("long", 49 * hourMs)).toBeUndefined();
   });
 
-  test("is never forgotten where an entry has no end", () => {
+  test("is retained forever if an entry never expires", () => {
     const rig = tableRig(shape);
     write(rig, "endless", ["ann"], { endMs: Number.NaN });
     rig.table.revokeTag(tagOf(rig, "ann"), 1);
@@ -105,7 +105,7 @@ describe("a revoked tag", () => {
   });
 });
 
-test("with no room for one more its entries are looked for, and no other is forgotten", () => {
+test("falls back to a scan when the revocation list is full, and evicts no other tag", () => {
   const rig = tableRig(shape);
   write(rig, "first", ["tag-0"], { atMs: 0 });
   const { revocationSets } = rig.layout;
@@ -121,7 +121,7 @@ test("with no room for one more its entries are looked for, and no other is forg
   expect(rig.get("first", 1)).toBeUndefined();
 });
 
-test("with no room, and a set that somebody holds, the caller is told", () => {
+test("reports failure when the revocation list is full and a set is locked", () => {
   const rig = tableRig(shape);
   write(rig, "entry", ["some"], { atMs: 0 });
   const holder = tableRig({ ...shape, slot: 2, buffer: rig.buffer });
@@ -133,11 +133,11 @@ test("with no room, and a set that somebody holds, the caller is told", () => {
   expect(outcomes).toContain(full);
 });
 
-describe("no save brings back a session whose tag is revoked meanwhile", () => {
+describe("a save concurrent with the revocation of its tag", () => {
   test.each([
     ["and there is a row for the tag", 0],
     ["and entries are looked for", 16],
-  ])("%s", (_, tagsOfSet) => {
+  ])("does not restore the session (%s)", (_, tagsOfSet) => {
     const old = tableRig(shape);
     const entry = entryOf(Buffer.from("x"), 1e9);
     const version = old.table.set(old.taken("session"), { ...entry, tags: [tagOf(old, "ann")] }, 1);
@@ -178,7 +178,7 @@ describe("no save brings back a session whose tag is revoked meanwhile", () => {
   });
 });
 
-test("a writer of a revocation that is killed before any store leaves the ones of before", () => {
+test("a process killed at any point of a revocation leaves earlier revocations intact", () => {
   for (let stores = 0; stores < 14; stores += 1) {
     const dying = tableRig(shape);
     write(dying, "a", ["ann"], { atMs: 0 });

@@ -3,16 +3,16 @@ import { resolveLifetime } from "../../../../../sidecar/sessions/table/session-l
 
 const life = { ttlMs: 10, maxAgeMs: 100 };
 
-describe("the life of a session that is written", () => {
+describe("the lifetime of a written session", () => {
   test.each([
     [{}, { ttlMs: 10, maxAgeMs: 100, keepsTtl: true, keepsHardExpiry: true }],
     [{ ttlMs: 500 }, { ttlMs: 500, maxAgeMs: 100, keepsTtl: false, keepsHardExpiry: true }],
     [{ maxAgeMs: 100 }, { ttlMs: 10, maxAgeMs: 100, keepsTtl: true, keepsHardExpiry: false }],
-  ])("asked for as %o", (asked, written) => {
+  ])("is resolved from the options %o", (asked, written) => {
     expect(resolveLifetime(asked, life)).toEqual(written);
   });
 
-  test("is no longer than its table allows, and the refusal says both", () => {
+  test("is refused above the table's maximum, with both values", () => {
     expect(() => resolveLifetime({ maxAgeMs: 101 }, life)).toThrow(/101ms.*100ms/);
   });
 });

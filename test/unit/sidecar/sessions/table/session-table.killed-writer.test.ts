@@ -20,14 +20,14 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
   const { subject, allowed, atMs, evicts } = scene;
   const allowedAfterKill = [...allowed, undefined];
 
-  test("is made of stores, each of which may be the last", () => {
+  test("takes several memory writes and evicts the expected number of entries", () => {
     expect(all.length).toBeGreaterThan(2);
     const evictedIn = (buffer = scene.base): number =>
       onStage(scene, 2, { buffer: buffer.slice(0) }).table.counters.total.evict;
     expect(evictedIn(all.at(-1)) - evictedIn()).toBe(evicts);
   });
 
-  test("cut off anywhere, costs its own entry at most, and nobody waits", () => {
+  test("loses at most its own entry and blocks no process, wherever the writer is killed", () => {
     for (const [stores, buffer] of all.entries()) {
       const rig = onStage(scene, 2, { living: (slot) => slot !== 1, buffer: buffer.slice(0) });
       expect(allowedAfterKill, `after ${String(stores)} stores`).toContainEqual(
@@ -42,7 +42,7 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
     }
   });
 
-  test("going on after any of a reader's looks, is seen whole or not", () => {
+  test("is atomic for a concurrent reader in every interleaving", () => {
     const rig = onStage(scene, 3);
     const load = rig.memory.load.bind(rig.memory);
     for (const [stores, first] of all.entries()) {
@@ -66,7 +66,7 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
     }
   });
 
-  test("cut off, holds up nobody once its slot is another's", () => {
+  test("blocks no process once the killed writer's slot is reused", () => {
     for (const buffer of all) {
       const heir = onStage(scene, 1, { buffer: buffer.slice(0) });
       heir.table.repairOwn(0, Number.POSITIVE_INFINITY);

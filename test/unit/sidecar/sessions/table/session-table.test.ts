@@ -6,7 +6,7 @@ import { entryOf, tableRig } from "../../../../support/table-rig.ts";
 const text = (value: string) => Uint8Array.from(value, (it) => it.charCodeAt(0));
 
 describe("an entry", () => {
-  test.each([0, 1, 7, 8, 500, 513, 9_000])("of %d bytes is copied to the last one", (length) => {
+  test.each([0, 1, 7, 8, 500, 513, 9_000])("of %d bytes is read back intact", (length) => {
     const rig = tableRig({ entryCount: 10, entrySizeBytes: 10_000 });
     const value = Uint8Array.from({ length }, (_, index) => index % 251);
     for (const name of ["a", "bb", "ccc"]) {
@@ -16,7 +16,7 @@ describe("an entry", () => {
     }
   });
 
-  test("is a copy, or a view that the next one overwrites", () => {
+  test("is read as a copy, or as a view that the next read overwrites", () => {
     const rig = tableRig({ entryCount: 10, entrySizeBytes: 128 });
     rig.set("ann", text("one"));
     const copy = rig.get("ann");
@@ -41,7 +41,7 @@ describe("an entry", () => {
   });
 });
 
-test("of as many distinct keys as it is for hardly any is lost", () => {
+test("is rarely evicted when the table is filled to its nominal capacity", () => {
   const entryCount = 100_000;
   const rig = tableRig({ entryCount, entrySizeBytes: 64 });
   const value = new Uint8Array(1);
@@ -49,7 +49,7 @@ test("of as many distinct keys as it is for hardly any is lost", () => {
   expect(rig.table.counters.total.evict).toBeLessThanOrEqual(10);
 });
 
-test("a full table has room for new entries, and keeps those that are read", () => {
+test("a full table evicts entries for new ones, but not those that are being read", () => {
   const rig = tableRig({ entryCount: 100, entrySizeBytes: 64 });
   rig.set("read", text("r"));
   for (let n = 0; n < 1_000; n += 1) {
@@ -63,7 +63,7 @@ describe("a version", () => {
   const write = (rig: ReturnType<typeof tableRig>, name: string, atMs = 5): Stamp =>
     rig.table.set(rig.taken(name), entryOf(text("x"), 1_000), atMs) as Stamp;
 
-  test("comes after every one that the key had, whoever wrote it and when", () => {
+  test("is higher than all earlier versions of its key, whatever the writer or clock", () => {
     const one = tableRig({ entryCount: 10, entrySizeBytes: 128 });
     const other = tableRig({ entryCount: 10, entrySizeBytes: 128, buffer: one.buffer, slot: 2 });
     const versions = [write(one, "ann", 100), write(other, "ann", 50), write(one, "ann", 100)];
@@ -76,7 +76,7 @@ describe("a version", () => {
   });
 });
 
-test("an id that is revoked stays so until its session would have ended", () => {
+test("a revoked id stays revoked until its session would have expired", () => {
   const rig = tableRig({ entryCount: 10, entrySizeBytes: 64 });
   const entry = { ...entryOf(text("x"), 900), hardExpiresAtMs: 900 };
   rig.table.set(rig.taken("ann"), entry, 0);
@@ -86,7 +86,7 @@ test("an id that is revoked stays so until its session would have ended", () => 
   expect(rig.set("ann", text("y"), { atMs: 900 })).toBe(true);
 });
 
-test("a set that somebody who lives holds is busy, which is no miss", () => {
+test("a set locked by a live process returns busy, not a miss", () => {
   const one = tableRig({ entryCount: 10, entrySizeBytes: 64 });
   one.set("ann", text("a"));
   const other = tableRig({ entryCount: 10, entrySizeBytes: 64, buffer: one.buffer, slot: 2 });
@@ -97,7 +97,7 @@ test("a set that somebody who lives holds is busy, which is no miss", () => {
   expect(other.delete("ann")).toBe(busy);
 });
 
-test("an id that was revoked stays so while sessions come and go", () => {
+test("a revoked id is not evicted by new sessions", () => {
   const rig = tableRig({ entryCount: 100, entrySizeBytes: 64 });
   rig.set("ann", text("a"));
   rig.table.revoke(rig.taken("ann"), 1_000, 0);
@@ -105,7 +105,7 @@ test("an id that was revoked stays so while sessions come and go", () => {
   expect(rig.get("ann")).toBe(revoked);
 });
 
-test("ids without a session that are revoked push out none that is there", () => {
+test("revoking unknown ids does not evict existing sessions", () => {
   const rig = tableRig({ entryCount: 200, entrySizeBytes: 128 });
   const names = Array.from({ length: 100 }, (_, n) => `user-${String(n)}`);
   for (const name of names) rig.set(name, new Uint8Array(1));

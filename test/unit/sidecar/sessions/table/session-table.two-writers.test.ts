@@ -55,13 +55,16 @@ function expectAfter(rig: TableRig, first: TableScene, second: TableScene): void
   expectOthers(rig, { ...first, others, atMs }, first.evicts + second.evicts);
 }
 
-describe("two changes leave a table that is whole", () => {
-  test.each(pairs)("$first.name, and in the midst of it $second.name", (pair) => {
-    expectWhole(pair);
-  });
+describe("two concurrent changes", () => {
+  test.each(pairs)(
+    "leave the table consistent: $first.name interrupted by $second.name",
+    (pair) => {
+      expectWhole(pair);
+    },
+  );
 });
 
-test("a process that does not mind locks would be noticed", () => {
+test("fail the consistency check if a process ignores the locks", () => {
   const noticed = pairs.filter((pair) => {
     try {
       expectWhole(pair, ({ memory }) => {

@@ -33,7 +33,7 @@ function locksOf(
   return { memory, locks, line: locks.lineOf(1), asked, ...counts };
 }
 
-test("one at a time holds a set; the sequence tells that somebody had it", () => {
+test("a set's lock is exclusive, and releasing it advances the sequence", () => {
   const { memory, locks, line } = locksOf(254);
   const before = locks.waitForUnlock(line);
   expect(locks.acquire(line)).toBe(true);
@@ -45,7 +45,7 @@ test("one at a time holds a set; the sequence tells that somebody had it", () =>
   expect(locks.tryAcquire(line)).toBe(true);
 });
 
-test("who lives and holds a set is waited for a moment, and then it is busy", () => {
+test("acquiring a lock that a live process holds fails after a short wait", () => {
   const holder = locksOf(7);
   holder.locks.acquire(holder.line);
   const { locks, line, asked } = locksOf(8, holder.memory);
@@ -54,7 +54,7 @@ test("who lives and holds a set is waited for a moment, and then it is busy", ()
   expect(new Set(asked)).toEqual(new Set([7]));
 });
 
-test("a locked word that changes all the time is waited for no longer", () => {
+test("the wait for a lock is bounded even if the lock word keeps changing", () => {
   let looks = 0;
   class Flipping extends TableMemory {
     override load(word: number): number {
@@ -70,7 +70,7 @@ test("a locked word that changes all the time is waited for no longer", () => {
   expect(isLocked(locks.waitForUnlock(line))).toBe(true);
 });
 
-test("a set of somebody who is gone is taken over, and what they were writing is not there", () => {
+test("a dead process's lock is taken over, and its partial write is discarded", () => {
   const gone = locksOf(7);
   gone.locks.acquire(gone.line);
   gone.memory.store(gone.line + control.writing, 3);
@@ -83,7 +83,7 @@ test("a set of somebody who is gone is taken over, and what they were writing is
   expect(repaired()).toBe(1);
 });
 
-test("a way that is none, in a word that was overwritten, changes nothing and is told", () => {
+test("an invalid way in a control word is reported as corruption and changes no entry", () => {
   const gone = locksOf(7);
   gone.locks.acquire(gone.line);
   gone.memory.store(gone.line + control.writing, 1_000_000);
@@ -96,7 +96,7 @@ test("a way that is none, in a word that was overwritten, changes nothing and is
   expect(changed.every(([index]) => index >= line * 2 && index < line * 2 + 4)).toBe(true);
 });
 
-test("of two who repair one lock one has it, also where the dead one's slot is one's own", () => {
+test("only one of two repairing processes gets a lock, even if one reuses the dead slot", () => {
   const gone = locksOf(1);
   gone.locks.acquire(gone.line);
   const paused = new DeadlyMemory(gone.memory.words.buffer);
@@ -116,7 +116,7 @@ test("of two who repair one lock one has it, also where the dead one's slot is o
   expect(asked).toBeGreaterThan(1);
 });
 
-test("the sequence goes round and leaves the lock alone", () => {
+test("the sequence wraps around without affecting the lock bits", () => {
   const { memory, locks, line } = locksOf(1);
   memory.store(line, 0x7fffff << 9);
   expect(locks.acquire(line)).toBe(true);

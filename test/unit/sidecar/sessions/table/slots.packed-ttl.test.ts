@@ -5,7 +5,7 @@ import { packTtl, unpackTtl } from "../../../../../sidecar/sessions/table/slots.
 const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
 
-test("a ttl fits into 18 bits, and comes back at most a fortieth longer", () => {
+test("a TTL packs into 18 bits and unpacks at most 2.5 percent longer", () => {
   fc.assert(
     fc.property(fc.double({ min: 1, max: 36_500 * dayMs, noNaN: true }), (ttlMs) => {
       const packed = packTtl(ttlMs);
@@ -18,12 +18,12 @@ test("a ttl fits into 18 bits, and comes back at most a fortieth longer", () => 
 });
 
 test.each([1, 1_500, minuteMs, 30 * minuteMs, dayMs, 14 * dayMs, 30 * dayMs, 365 * dayMs])(
-  "%d ms come back as they are",
+  "a TTL of %d ms round-trips exactly",
   (ttlMs) => {
     expect(unpackTtl(packTtl(ttlMs))).toBe(ttlMs);
   },
 );
 
-test("no ttl comes back as none", () => {
+test("an absent TTL round-trips as absent", () => {
   expect(unpackTtl(packTtl(undefined))).toBeUndefined();
 });

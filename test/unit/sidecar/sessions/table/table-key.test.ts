@@ -12,7 +12,7 @@ const bytesOf = ({ words, byteLength }: TableKey): Uint8Array =>
   new Uint8Array(words.buffer).slice(0, byteLength);
 
 describe("a key", () => {
-  test("is UTF-8, whatever text it is", () => {
+  test("is encoded as UTF-8 for any string", () => {
     fc.assert(
       fc.property(fc.string({ minLength: 1, maxLength: 60, unit: "grapheme" }), (text) => {
         const expected = new TextEncoder().encode(text);
@@ -22,7 +22,7 @@ describe("a key", () => {
     );
   });
 
-  test("ends with zeros up to its last word, whatever was taken before", () => {
+  test("is zero-padded to a whole word, even after a longer key", () => {
     const key = new TableKey(seed, 1_000);
     for (const text of ["ÿ".repeat(100), "z".repeat(255), "abcde"]) key.load(text);
     expect([...bytesOf(key)]).toEqual([97, 98, 99, 100, 101]);
@@ -38,19 +38,19 @@ describe("a key", () => {
     expect(() => keyOf(text)).toThrow(words);
   });
 
-  test("that is a tag is refused as one", () => {
+  test("is called a tag in the error if it is a tag", () => {
     expect(() => {
       new TableKey(seed, 1_000, "tag").load("");
     }).toThrow("a tag is empty");
   });
 
-  test("of 255 bytes is taken", () => {
+  test("of 255 bytes is accepted", () => {
     expect(keyOf("a".repeat(255)).byteLength).toBe(255);
     expect(keyOf("日".repeat(85)).byteLength).toBe(255);
   });
 });
 
-test("a key's two sets differ, and all sets are used alike", () => {
+test("a key's two sets differ, and keys spread evenly over all sets", () => {
   const sets = 50;
   const homes = new Array<number>(sets).fill(0);
   const others = new Array<number>(sets).fill(0);
@@ -66,7 +66,7 @@ test("a key's two sets differ, and all sets are used alike", () => {
   }
 });
 
-test("with two sets the other one is the other one", () => {
+test("in a table of two sets, every key maps to both", () => {
   const seen = new Set<string>();
   for (let n = 0; n < 100; n += 1) {
     const { home, alternate } = keyOf(`k${n}`, 2);

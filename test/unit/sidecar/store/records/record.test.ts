@@ -11,7 +11,7 @@ test.each([
   { wins: "a later version of a term", newer: recordOf(1, 2, 1), older: recordOf(1, 1, 2) },
   { wins: "a later expiry of a version", newer: recordOf(1, 1, 2), older: recordOf(1, 1, 1) },
   { wins: "any record over none", newer: recordOf(1, 1, 1), older: undefined },
-])("$wins wins, in whichever order replicas meet", ({ newer, older }) => {
+])("$wins wins, in whichever order replicas are merged", ({ newer, older }) => {
   expect(newerRecord(newer, older)).toBe(newer);
   expect(newerRecord(older, newer)).toBe(newer);
 });

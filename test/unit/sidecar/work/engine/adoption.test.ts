@@ -63,8 +63,8 @@ function drain(rig: DemandRig, nodeId = "drainer"): number[] {
 describe.each([
   ["a hand-over", (from: DemandRig) => handOver(from)],
   ["a restart", restart],
-])("after %s, the order of a key holds", (_name, move) => {
-  test("while its first item waits for a retry", () => {
+])("the order of a key after %s", (_name, move) => {
+  test("holds while its first item waits for a retry", () => {
     const before = new DemandRig();
     for (const name of [1, 2]) addKeyed(before, name);
     before.provider("worker", 1).fail(undefined, { delayMs: 100_000 });
@@ -74,7 +74,7 @@ describe.each([
     expect(drain(after)).toEqual([1, 2]);
   });
 
-  test("while its first item waits for its start time", () => {
+  test("holds while its first item waits for its start time", () => {
     const before = new DemandRig();
     addKeyed(before, 1, 5_000);
     addKeyed(before, 2);
@@ -84,7 +84,7 @@ describe.each([
     expect(drain(after)).toEqual([1, 2]);
   });
 
-  test("for items that were added in the same millisecond, and for a redriven one", () => {
+  test("holds for items added in the same millisecond, and for a redriven one", () => {
     const before = new DemandRig();
     const [first = 0] = [1, 2, 3].map((name) => addKeyed(before, name));
     before.provider("worker", 1).reject();

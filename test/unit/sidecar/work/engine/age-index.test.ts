@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Age, AgeIndex } from "../../../../../sidecar/work/engine/age-index.ts";
 
-test("an index lists what a sorted list would, from any age on, whatever came and went", () => {
+test("the index lists the same as a sorted list, from any age, after any adds and removes", () => {
   const change = fc.record({ createdAtMs: fc.nat(60), removed: fc.option(fc.nat(), { freq: 2 }) });
   const changes = fc.array(change, { minLength: 300, maxLength: 900, size: "max" });
   const age = fc.record({ createdAtMs: fc.nat(61), sequence: fc.nat(900) });

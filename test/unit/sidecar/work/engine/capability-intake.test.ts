@@ -2,14 +2,14 @@
 import { describe, expect, test } from "vitest";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 
-describe("credit is for free slots that somebody asks for", () => {
-  test("nobody pulls: none", () => {
+describe("a provider's credit", () => {
+  test("is zero without a pull", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     expect(demand.said("credit")).toEqual([]);
   });
 
-  test("a pull gives credit up to its max and the free slots", () => {
+  test("is limited by the pull's max and the free slots", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     rig.pull(2);
@@ -18,7 +18,7 @@ describe("credit is for free slots that somebody asks for", () => {
     expect(demand.limit()).toBe(4);
   });
 
-  test("work in progress fills its slot until its verb", () => {
+  test("excludes the slot of a running item until the item is settled", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const demand = rig.join("web-0");
     const call = rig.pull();
@@ -29,7 +29,7 @@ describe("credit is for free slots that somebody asks for", () => {
     expect(demand.limit()).toBe(2);
   });
 
-  test("credit of a pull that is over is taken back", () => {
+  test("is revoked when its pull times out", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     const call = rig.pull(3, 500);
@@ -38,7 +38,7 @@ describe("credit is for free slots that somebody asks for", () => {
     expect(demand.limit()).toBe(0);
   });
 
-  test("it lingers a moment, since the next pull mostly follows at once", () => {
+  test("lingers briefly after a pull, since the next one usually follows at once", () => {
     const rig = new CapabilityRig({ concurrency: 4, lingerMs: 50 });
     const demand = rig.join("web-0");
     rig.pull(3, 500);
@@ -51,7 +51,7 @@ describe("credit is for free slots that somebody asks for", () => {
     expect(demand.limit()).toBe(0);
   });
 
-  test("a demand that sends without credit loses its channel", () => {
+  test("is enforced: a demand that delivers without it loses its channel", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const effects = demand.deliver(1);
@@ -61,8 +61,8 @@ describe("credit is for free slots that somebody asks for", () => {
   });
 });
 
-describe("what a demand says of an item", () => {
-  test("reaches the application without a trace context that no header can hold", () => {
+describe("a delivery with invalid values from the demand", () => {
+  test("reaches the application without its malformed trace context", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const call = rig.pull();
@@ -70,7 +70,7 @@ describe("what a demand says of an item", () => {
     expect(rig.pulled(call)[0]).not.toHaveProperty("traceparent");
   });
 
-  test("keeps a slot of an application that is gone for an hour at most", () => {
+  test("occupies a slot for an hour at most, whatever lease duration the demand sets", () => {
     const rig = new CapabilityRig();
     const demand = rig.meet("web-0");
     demand.say({ case: "admit", value: { incarnation: 1n, leaseDurationMs: 0xffff_ffff } });
@@ -81,8 +81,8 @@ describe("what a demand says of an item", () => {
   });
 });
 
-describe("pull", () => {
-  test("is answered with everything that came together, up to its max", () => {
+describe("a pull", () => {
+  test("returns all items that arrived together, up to its max", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     const [first, second] = [rig.pull(2), rig.pull(2)];
@@ -91,7 +91,7 @@ describe("pull", () => {
     expect(rig.pulled(second)).toHaveLength(1);
   });
 
-  test("an item that came too late waits a moment for the next pull", () => {
+  test("that timed out leaves a late item parked briefly for the next pull", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -102,7 +102,7 @@ describe("pull", () => {
     expect(demand.said("release")).toEqual([]);
   });
 
-  test("then it is given back without having been started", () => {
+  test("that timed out has its late item released unstarted if no pull follows", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -114,7 +114,7 @@ describe("pull", () => {
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("one whose caller went away gets nothing", () => {
+  test("gets no item after its caller has disconnected", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const call = rig.pull();
@@ -130,7 +130,7 @@ describe("pull", () => {
     [{ max: 1, waitMs: 300_001 }, "INVALID_ARGUMENT"],
     [{ max: 1, waitMs: Number.NaN }, "INVALID_ARGUMENT"],
     [{ max: 1, waitMs: 1, presence: "nobody" }, "UNKNOWN_PRESENCE"],
-  ] as const)("%o is refused", (asked, code) => {
+  ] as const)("is refused for %o", (asked, code) => {
     const rig = new CapabilityRig();
     const call = rig.pull(
       asked.max,
@@ -140,13 +140,13 @@ describe("pull", () => {
     expect(rig.reply(call)).toMatchObject({ kind: "refused", refusal: { code } });
   });
 
-  test("a pull on each connection of a program can wait", () => {
+  test("can wait on each connection of a program", () => {
     const rig = new CapabilityRig();
     for (let n = 0; n < 4_096; n++) rig.pull();
     expect(rig.snapshot().waitingPulls).toBe(4_096);
   });
 
-  test("waiting pulls are bounded", () => {
+  test("is refused when too many pulls are waiting", () => {
     const rig = new CapabilityRig({ maxPulls: 2 });
     rig.pull();
     rig.pull();

@@ -18,7 +18,7 @@ function creditOf(rig: CapabilityRig): number {
 }
 
 describe("a quiesced capability", () => {
-  test("takes its credit back, and has none only once the demand has confirmed it", () => {
+  test("revokes its credit, and counts it as zero only once the demand confirms", () => {
     const { rig, demand } = quiesced();
     expect(creditOf(rig)).toBe(1);
     demand.creditTaken();
@@ -26,14 +26,14 @@ describe("a quiesced capability", () => {
     expect(rig.snapshot()).toMatchObject({ quiesced: true, running: 1 });
   });
 
-  test("gives back what was on its way, without an attempt counted", () => {
+  test("releases deliveries in flight without counting an attempt", () => {
     const { demand } = quiesced();
     demand.deliver(2);
     expect(demand.said("release")).toMatchObject([{ lease: { sequence: 2n } }]);
     expect(demand.said("fail")).toEqual([]);
   });
 
-  test("finishes what it holds, keeps its channels, and is idle from then on", () => {
+  test("finishes its running items, keeps its channels, and then is idle", () => {
     const { rig, demand, lease } = quiesced();
     demand.creditTaken();
     rig.pass(1_000);
@@ -45,7 +45,7 @@ describe("a quiesced capability", () => {
     expect(rig.effects.some(({ type }) => type === "closeChannel")).toBe(false);
   });
 
-  test("gives credit again when it is over, to the pull that still waits", () => {
+  test("gives credit again for a waiting pull when it resumes", () => {
     const { rig, demand } = quiesced();
     demand.creditTaken();
     rig.handle({ type: "quiesce", quiesced: false });

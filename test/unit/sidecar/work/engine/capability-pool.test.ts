@@ -23,7 +23,7 @@ function present(count = 1): {
   return { rig, demand, leases: rig.pulled(call).map(({ lease }) => lease) };
 }
 
-test("a demand that says that leases have moved to nowhere makes no places known", () => {
+test("a Moved message that names unknown nodes adds no known demands", () => {
   const { rig, demand } = present();
   const known = rig.snapshot().demands.length;
   const from = { sequence: 1n, delivery: 1 };
@@ -34,7 +34,7 @@ test("a demand that says that leases have moved to nowhere makes no places known
   expect(rig.snapshot().demands.length).toBe(known);
 });
 
-describe("presence", () => {
+describe("a presence", () => {
   test("renews leases in time, also when the demand makes them shorter", () => {
     const { rig, demand } = present();
     demand.say({ case: "admit", value: { leaseDurationMs: 3_000 } });
@@ -46,7 +46,7 @@ describe("presence", () => {
     expect(demand.said("renew")).toHaveLength(2);
   });
 
-  test("its leases are renewed every third of the duration, one message a channel", () => {
+  test("renews its leases every third of their duration, with one message per channel", () => {
     const { rig, demand } = present(3);
     rig.pass(60_000);
     const renewals = demand.said("renew");
@@ -58,7 +58,7 @@ describe("presence", () => {
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
-  test("its end is a failed attempt of what was started", () => {
+  test("fails its started items when it closes", () => {
     const { rig, demand } = present();
     rig.handle({ type: "presenceClosed", presence: "app" });
     expect(demand.said("fail")).toMatchObject([
@@ -67,7 +67,7 @@ describe("presence", () => {
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("its end answers its waiting pulls and takes their credit back", () => {
+  test("completes its waiting pulls and revokes their credit when it closes", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.handle({ type: "presenceOpened", presence: "app" });
@@ -77,7 +77,7 @@ describe("presence", () => {
     expect(demand.limit()).toBe(0);
   });
 
-  test("its end frees the slots of leases that were taken away before", () => {
+  test("frees the slots of cancelled leases when it closes", () => {
     const { rig, demand } = present();
     demand.cancel(1);
     rig.handle({ type: "presenceClosed", presence: "app" });
@@ -86,8 +86,8 @@ describe("presence", () => {
   });
 });
 
-describe("a lost transport", () => {
-  test("leases are kept when the same incarnation is back; STARTED is said again", () => {
+describe("after a lost connection", () => {
+  test("leases survive if the same incarnation returns, and STARTED is resent", () => {
     const { rig } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(3_000);
@@ -100,7 +100,7 @@ describe("a lost transport", () => {
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
-  test("leases that the demand did not keep end", () => {
+  test("leases that the demand no longer has are lost", () => {
     const { rig, leases } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
@@ -110,14 +110,14 @@ describe("a lost transport", () => {
     );
   });
 
-  test("leases end when the connection is away for longer than they last", () => {
+  test("leases are lost if the outage outlasts their duration", () => {
     const { rig } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(15_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "LEASE_LOST" }));
   });
 
-  test("leases of a demand whose node started again are lost with the queue", () => {
+  test("leases are lost with the queue if the demand's node has restarted", () => {
     const { rig } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
@@ -125,7 +125,7 @@ describe("a lost transport", () => {
     expect(rig.lastChannel("web-0").said("hello")).toMatchObject([{ held: [] }]);
   });
 
-  test("what had not been handed out is given up, since STARTED cannot be said", () => {
+  test("items not yet handed out are dropped, since STARTED cannot be sent", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -136,7 +136,7 @@ describe("a lost transport", () => {
     expect(rig.reply(rig.pull(1, 0))).toBeUndefined();
   });
 
-  test("who finds the demand full settles what it holds, then leaves", () => {
+  test("a provider that finds the demand full settles its leases, then leaves", () => {
     const { rig, leases } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
@@ -150,7 +150,7 @@ describe("a lost transport", () => {
     expect(again.said("leave")).toHaveLength(1);
   });
 
-  test("a lease that the demand calls lost ends", () => {
+  test("a lease ends when the demand reports it lost", () => {
     const { rig, demand, leases } = present();
     const effects = demand.settled(1, "delayed", SettledStatus.LEASE_LOST);
     expect(effects).toContainEqual(
@@ -160,8 +160,8 @@ describe("a lost transport", () => {
   });
 });
 
-describe("drain", () => {
-  test("credit 0, pulls answered, nothing new, leased items may finish, then it leaves", () => {
+describe("a draining pool", () => {
+  test("completes waiting pulls, refuses new ones, and leaves once its items finish", () => {
     const { rig, demand, leases } = present();
     const waiting = rig.pull();
     rig.handle({ type: "drain" });
@@ -175,7 +175,7 @@ describe("drain", () => {
     expect(effects).toContainEqual({ type: "want", nodeIds: [] });
   });
 
-  test("releases what has not started", () => {
+  test("releases items that have not started", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -185,7 +185,7 @@ describe("drain", () => {
     expect(demand.said("release")).toHaveLength(1);
   });
 
-  test("at the end of the grace the rest is released with the reason", () => {
+  test("releases the remaining items with the reason when the grace period ends", () => {
     const { rig, demand, leases } = present();
     rig.handle({ type: "drain" });
     const effects = rig.handle({ type: "close", reason: "the grace is over" });
@@ -197,13 +197,13 @@ describe("drain", () => {
     expect(effects).toContainEqual({ type: "drained" });
   });
 
-  test("an idle pool is drained at once", () => {
+  test("is drained at once if it is idle", () => {
     expect(new CapabilityRig().handle({ type: "drain" })).toContainEqual({ type: "drained" });
   });
 });
 
-describe("changed options", () => {
-  test("every channel introduces itself again; what is held stays held", () => {
+describe("a change of options", () => {
+  test("repeats Hello on every channel and retains the leases", () => {
     const { rig, demand } = present();
     const options = poolOptions({ concurrency: 5, joinJitterMs: 0 });
     rig.handle({ type: "configure", contract: rigContract, options });
@@ -213,8 +213,8 @@ describe("changed options", () => {
   });
 });
 
-describe("views", () => {
-  test("channels, slots and why nothing comes", () => {
+describe("the pool's snapshot", () => {
+  test("shows channels, slots and why no items arrive", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
     const demand = rig.meet("web-0");
@@ -234,13 +234,13 @@ describe("views", () => {
   });
 });
 
-describe("an obstacle of the application", () => {
+describe("the application's not-ready reason", () => {
   const obstacle = { kind: "notListening", port: 8_080, detail: "not listening" } as const;
   const tell = (rig: CapabilityRig, of: typeof obstacle | undefined): void => {
     rig.handle({ type: "notReady", notReady: of });
   };
 
-  test("is told to demands that are joined, on each change, once", () => {
+  test("is sent to joined demands once per change", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     tell(rig, obstacle);
@@ -252,7 +252,7 @@ describe("an obstacle of the application", () => {
     ]);
   });
 
-  test("is told to a demand that lets the provider in later; nothing when there is none", () => {
+  test("is sent to a demand that admits the provider later, only if there is one", () => {
     const rig = new CapabilityRig();
     expect(rig.join("web-0").said("obstacle")).toEqual([]);
     tell(rig, obstacle);

@@ -25,7 +25,7 @@ function twoDemands(concurrency: number) {
 }
 
 describe("a tick of many inputs", () => {
-  test("gives one Started to each channel, before the reply", () => {
+  test("sends one Started per channel, before the reply", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left, right] = demands;
     const effects = rig.tick(() => {
@@ -43,7 +43,7 @@ describe("a tick of many inputs", () => {
     expect(lastSend).toBeLessThan(reply);
   });
 
-  test("answers each of its pulls, with one Started for them all", () => {
+  test("responds to each of its pulls, with one Started for all of them", () => {
     const rig = new CapabilityRig({ concurrency: 3 });
     const demand = rig.join("web-0");
     const calls = [rig.pull(1), rig.pull(1), rig.pull(1)];
@@ -58,7 +58,7 @@ describe("a tick of many inputs", () => {
     expect(calls.map((call) => rig.pulled(call).length)).toEqual([1, 1, 1]);
   });
 
-  test("gives one credit to each channel for all slots that became free", () => {
+  test("sends one credit message per channel for all freed slots", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1, 2);
@@ -72,7 +72,7 @@ describe("a tick of many inputs", () => {
     expect(saidTo(effects, left)).toEqual(["complete", "complete", "credit"]);
   });
 
-  test("takes the answers to many verbs in one message", () => {
+  test("accepts confirmations of many settlements in one message", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1, 2);
@@ -91,7 +91,7 @@ describe("a tick of many inputs", () => {
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 0 });
   });
 
-  test("says nothing over a channel that it closed meanwhile", () => {
+  test("sends nothing on a channel after closing it", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1);
@@ -126,8 +126,8 @@ const steps = fc.array(
 /** Where ticks end: after which steps. */
 const ends = fc.array(fc.boolean(), { minLength: 30, maxLength: 30 });
 
-describe("however inputs fall into ticks", () => {
-  test("leases, answers and what demands hear is the same while no slot is asked for", () => {
+describe("the grouping of inputs into ticks", () => {
+  test("does not affect leases, replies or messages while there are no new pulls", () => {
     fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
         const oneByOne = playFull(script, () => true);

@@ -21,13 +21,13 @@ function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): 
   return { rig, demand, lease: rig.pulled(call)[0]?.lease ?? "" };
 }
 
-describe("a verb", () => {
+describe("a settlement", () => {
   test.each([
     [complete, "complete", "done"],
     [{ kind: "fail", error, delayMs: 250 }, "fail", "delayed"],
     [{ kind: "reject", error }, "reject", "dead"],
     [{ kind: "release", reason: "later" }, "release", "ready"],
-  ] as const)("is answered once the demand has recorded it: %o", (verb, name, state) => {
+  ] as const)("returns once the demand has recorded it: %o", (verb, name, state) => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, verb);
     expect(demand.said(name)).toMatchObject([{ lease: { sequence: 1n, delivery: 1 } }]);
@@ -53,7 +53,7 @@ describe("a verb", () => {
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 1 });
   });
 
-  test("is idempotent while it is under way and after it", () => {
+  test("is idempotent while in flight and afterwards", () => {
     const { rig, demand, lease } = working();
     const calls = [rig.verb(lease, complete), rig.verb(lease, complete)];
     expect(demand.said("complete")).toHaveLength(1);
@@ -63,7 +63,7 @@ describe("a verb", () => {
     }
   });
 
-  test("another verb after the first is stale", () => {
+  test("is stale after a different settlement of the same lease", () => {
     const { rig, demand, lease } = working();
     rig.verb(lease, complete);
     const stale = { kind: "refused", refusal: { code: "STALE_LEASE" } };
@@ -72,14 +72,14 @@ describe("a verb", () => {
     expect(rig.reply(rig.verb(lease, { kind: "reject", error }))).toMatchObject(stale);
   });
 
-  test("that the demand calls stale is refused", () => {
+  test("is refused if the demand reports it stale", () => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, complete);
     demand.settled(1, "leased", SettledStatus.STALE_LEASE);
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE", value: "leased" } });
   });
 
-  test("on its way when the lease was lost waits for its own answer: the result may count", () => {
+  test("in flight when the lease is lost waits for its response, as the result may count", () => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, complete);
     demand.settled(1, "ready", SettledStatus.LEASE_LOST);
@@ -88,7 +88,7 @@ describe("a verb", () => {
     expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "done" });
   });
 
-  test("whose result is invalid is refused as such", () => {
+  test("is refused if its result is invalid", () => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, complete);
     demand.settled(1, "delayed", SettledStatus.INVALID_RESULT);
@@ -96,7 +96,7 @@ describe("a verb", () => {
     expect(rig.snapshot().refusedResults).toMatch(/^1 result was refused.* Demand thumbs .*large/);
   });
 
-  test("with a result above the bound changes nothing", () => {
+  test("with a result above the size limit changes nothing", () => {
     const { rig, lease } = working({ maxResultBytes: 10 });
     const call = rig.verb(lease, { kind: "complete", result: new Uint8Array(11) });
     expect(rig.reply(call)).toMatchObject({
@@ -105,7 +105,7 @@ describe("a verb", () => {
     expect(rig.snapshot().running).toBe(1);
   });
 
-  test("is kept and said again after a reconnect", () => {
+  test("is resent after a reconnect", () => {
     const { rig, demand, lease } = working();
     const call = rig.verb(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
@@ -121,7 +121,7 @@ describe("a verb", () => {
     expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "done" });
   });
 
-  test("is given up when the demand cannot be reached for too long", () => {
+  test("is abandoned when the demand is unreachable for too long", () => {
     const { rig, lease } = working({ settlementTimeoutMs: 5_000 });
     const call = rig.verb(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
@@ -130,7 +130,7 @@ describe("a verb", () => {
     expect(rig.snapshot().unsettled).toBe(0);
   });
 
-  test("is lost with the queue when the demand's node starts again", () => {
+  test("is lost with the queue when the demand's node restarts", () => {
     const { rig, lease } = working();
     const call = rig.verb(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
@@ -150,7 +150,7 @@ describe("a verb", () => {
     expect(rig.reply(rig.verb(lease, complete))).toMatchObject({ refusal: { code } });
   });
 
-  test("calls that wait for one answer are bounded", () => {
+  test("is refused when too many calls wait for the same response", () => {
     const { rig, lease } = working();
     for (let index = 0; index < 16; index++) rig.verb(lease, complete);
     expect(rig.reply(rig.verb(lease, complete))).toMatchObject({
@@ -158,7 +158,7 @@ describe("a verb", () => {
     });
   });
 
-  test("verbs that wait for the demand are bounded: no credit beyond 1,000", () => {
+  test("counts towards a limit of 1,000 unconfirmed ones, beyond which credit stops", () => {
     const rig = new CapabilityRig({ concurrency: 1_000 });
     const demand = rig.join("web-0");
     const call = rig.pull(1_000);
@@ -171,8 +171,8 @@ describe("a verb", () => {
   });
 });
 
-describe("cancel", () => {
-  test("aborts the work; a heartbeat says so, a result is stale and frees the slot", () => {
+describe("a cancellation", () => {
+  test("aborts the work: a heartbeat reports it, and a result is stale and frees the slot", () => {
     const { rig, demand, lease } = working();
     const effects = demand.cancel(1);
     expect(effects).toContainEqual({
@@ -193,14 +193,14 @@ describe("cancel", () => {
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("a slot whose application never answers is free after the lease's duration", () => {
+  test("frees the slot after the lease duration if the application never responds", () => {
     const { rig, demand } = working();
     demand.cancel(1);
     rig.pass(15_000);
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("of an item that was not handed out forgets it", () => {
+  test("drops an item that was not yet handed out", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -212,8 +212,8 @@ describe("cancel", () => {
   });
 });
 
-describe("heartbeat", () => {
-  test("renews the lease and reports progress", () => {
+describe("a lease", () => {
+  test("is renewed by a heartbeat, which also reports progress", () => {
     const { rig, demand, lease } = working();
     rig.pass(10_000);
     expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ state: "leased" });
@@ -222,7 +222,7 @@ describe("heartbeat", () => {
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
-  test("says how far its own item is, and renewals of the sidecar say nothing", () => {
+  test("carries progress text only in the renewal whose heartbeat supplied it", () => {
     const { rig, demand, lease } = working();
     rig.verb(lease, { kind: "heartbeat", progress: "half" });
     rig.verb(lease, { kind: "heartbeat" });
@@ -232,7 +232,7 @@ describe("heartbeat", () => {
     ]);
   });
 
-  test("without it and without a presence the lease lasts its own duration", () => {
+  test("expires after its duration without a heartbeat or a presence", () => {
     const { rig, demand, lease } = working();
     rig.pass(15_000);
     expect(demand.said("renew")).toEqual([]);
@@ -241,7 +241,7 @@ describe("heartbeat", () => {
     );
   });
 
-  test("a result long after that is stale: the refusal names the lease and how to keep it", () => {
+  test("that expired long ago refuses a result, and explains how to renew it", () => {
     const { rig, lease } = working();
     rig.pass(15_000);
     rig.pass(15_000);
@@ -254,7 +254,7 @@ describe("heartbeat", () => {
     expect(rig.snapshot().lostLeases).toBeUndefined();
   });
 
-  test("that runs out because its Demand cannot be reached is not blamed on the worker", () => {
+  test("that expires while its Demand is unreachable is not blamed on the worker", () => {
     const { rig, lease } = working();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.pass(10_000);
@@ -264,7 +264,7 @@ describe("heartbeat", () => {
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
   });
 
-  test("that runs out while the worker waits for a confirmation is not blamed on it", () => {
+  test("that expires while the worker waits for a confirmation is not blamed on it", () => {
     const { rig, demand, lease } = working({ concurrency: 2 });
     const call = rig.pull();
     demand.deliver(2);
@@ -274,7 +274,7 @@ describe("heartbeat", () => {
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
   });
 
-  test("that runs out after its result was refused tells the refusal, for 5 minutes", () => {
+  test("that expires after its result was refused reports the refusal for 5 minutes", () => {
     const { rig, lease } = working();
     const reason = "No valid Picture: field width: expected number (int32).";
     rig.handle({ type: "resultRefused", lease, reason });
@@ -286,7 +286,7 @@ describe("heartbeat", () => {
     expect(rig.snapshot()).not.toHaveProperty("refusedResults");
   });
 
-  test("a result after that is still passed on: the demand decides", () => {
+  test("that just expired still forwards a result for the demand to decide", () => {
     const { rig, demand, lease } = working();
     rig.pass(15_000);
     const call = rig.verb(lease, complete);
@@ -294,7 +294,7 @@ describe("heartbeat", () => {
     expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "done" });
   });
 
-  test("any other verb after that is stale", () => {
+  test("that has expired refuses any settlement but a result as stale", () => {
     const { rig, lease } = working();
     rig.pass(15_000);
     expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ kind: "refused" });

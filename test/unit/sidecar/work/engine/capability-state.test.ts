@@ -32,7 +32,7 @@ test("more than 1,000 leases that start in one tick are split over messages", ()
   ]);
 });
 
-test("each channel gets a message of its own, and each tick", () => {
+test("started leases are batched into one message per channel and tick", () => {
   const { state, lease, named } = stateOfLeases("joined", "joined");
   state.sendStarted(lease(1, 0));
   state.sendStarted(lease(1, 1));
@@ -45,7 +45,7 @@ test("each channel gets a message of its own, and each tick", () => {
   expect(named()).toEqual([[1, 1]]);
 });
 
-test("nothing is said over a channel whose Hello has no answer yet", () => {
+test("nothing is sent on a channel until its Hello gets a response", () => {
   const { state, lease, named } = stateOfLeases("asking");
   state.sendStarted(lease(1));
   expect(named()).toEqual([]);

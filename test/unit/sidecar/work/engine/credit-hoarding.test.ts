@@ -22,8 +22,8 @@ function scene(): Scene {
   return { rig, keeper, other };
 }
 
-describe("a demand loses its credit to others after 10 s", () => {
-  test("when it says that items wait, and sends none", () => {
+describe("a demand that hoards credit", () => {
+  test("loses it after 10 s if it reports a backlog but delivers nothing", () => {
     const { rig, other } = scene();
     rig.pass(9_999);
     expect(other.limit()).toBe(0);
@@ -31,7 +31,7 @@ describe("a demand loses its credit to others after 10 s", () => {
     expect(other.limit()).toBe(1);
   });
 
-  test("when it does not confirm that credit was taken back", () => {
+  test("loses it after 10 s if it does not confirm a revocation", () => {
     const rig = new CapabilityRig();
     const keeper = rig.join("keeper");
     rig.pull(1, 300_000);
@@ -43,7 +43,7 @@ describe("a demand loses its credit to others after 10 s", () => {
   });
 });
 
-test("a node with seven such queues keeps the credit for 10 s in all, not for 10 s with each", () => {
+test("a node with seven hoarding queues holds the credit for 10 s in total, not 10 s each", () => {
   const rig = new CapabilityRig();
   for (let index = 0; index < 7; index++) {
     rig.join("keeper", { demand: `k${String(index)}` }).backlog(5);
@@ -64,7 +64,7 @@ test("a node with seven such queues keeps the credit for 10 s in all, not for 10
   }
 });
 
-test("a demand that lost its credit is asked again after a minute", () => {
+test("a demand that lost its credit is rejoined after a minute", () => {
   const { rig, keeper } = scene();
   rig.pass(69_999);
   expect(rig.lastChannel("keeper").channel).toBe(keeper.channel);
@@ -74,7 +74,7 @@ test("a demand that lost its credit is asked again after a minute", () => {
   expect(again.said("hello")).toHaveLength(1);
 });
 
-test("what is held of such a demand is renewed and settled", () => {
+test("leases from a hoarding demand are still renewed and settled", () => {
   const rig = new CapabilityRig({ concurrency: 2 });
   const keeper = rig.join("keeper");
   keeper.backlog(5);
@@ -94,7 +94,7 @@ test("what is held of such a demand is renewed and settled", () => {
   expect(keeper.said("complete")).toHaveLength(1);
 });
 
-test("a demand that had credit for long has 10 s to confirm that it was taken back", () => {
+test("a demand that has long had credit still gets 10 s to confirm its revocation", () => {
   const rig = new CapabilityRig();
   const idle = rig.join("idle");
   rig.pull(1, 300_000);

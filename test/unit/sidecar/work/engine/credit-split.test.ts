@@ -5,8 +5,8 @@ import { CreditSplit } from "../../../../../sidecar/work/engine/credit-split.ts"
 import { outstandingOf, type PoolChannel } from "../../../../../sidecar/work/engine/held-lease.ts";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 
-describe("the split", () => {
-  test("goes first to channels with a backlog, in turn", () => {
+describe("splitting credit", () => {
+  test("serves channels with a backlog first, round-robin", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const demands = ["web-0", "web-1", "web-2"].map((nodeId) => rig.join(nodeId));
     for (const demand of demands.slice(0, 2)) demand.backlog(5);
@@ -25,7 +25,7 @@ describe("the split", () => {
     expect(got[0]).not.toBe(got[1]);
   });
 
-  test("idle credit is taken back, and given on only once the demand has confirmed it", () => {
+  test("revokes idle credit, and reassigns it only once the demand confirms", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const idle = rig.join("web-0");
     const busy = rig.join("web-1");
@@ -38,7 +38,7 @@ describe("the split", () => {
     expect(other.limit()).toBe(1);
   });
 
-  test("an item that was on its way when credit was taken back fills the slot", () => {
+  test("counts an item that was in flight during a revocation against the slots", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const [first, second] = [rig.join("web-0"), rig.join("web-1")];
     const call = rig.pull();
@@ -60,7 +60,7 @@ interface FarEnd {
   readonly answers: { readonly kind: "item" | "taken" }[];
 }
 
-test("what may still be delivered never exceeds the free slots, whatever arrives when", () => {
+test("never allows more deliveries than free slots, in any order of messages", () => {
   const step = fc.record({
     kind: fc.constantFrom("free", "hear", "deliver", "answer", "backlog"),
     channel: fc.integer({ min: 0, max: 2 }),

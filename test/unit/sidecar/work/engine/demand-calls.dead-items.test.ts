@@ -38,7 +38,7 @@ describe("the last dead item", () => {
     expect(lastDead(rig)).toBeUndefined();
   });
 
-  test("is another one once it was redriven, and none when all were", () => {
+  test("falls back to the previous one after a redrive, and to none when all are redriven", () => {
     const rig = rigOfDead();
     rig.redrive(5);
     expect(lastDead(rig)?.ticket).toBe(rig.item(4).ticket);
@@ -50,14 +50,14 @@ describe("the last dead item", () => {
 describe("dropped dead items", () => {
   const dropped = (rig: DemandRig) => rig.queue.snapshot(rig.nowMs).deadDropped;
 
-  test("are told for 5 minutes when there was no room for them", () => {
+  test("are reported for 5 minutes if they were dropped for capacity", () => {
     const rig = rigOfDead({ deadLetter: { maxItems: 4 } });
     expect(dropped(rig)).toMatch(/^the last one 1s ago.*raise deadLetter\.maxItems/i);
     rig.pass(299_000);
     expect(dropped(rig)).toBeUndefined();
   });
 
-  test("are not told when they were as old as configured", () => {
+  test("are not reported if they reached their maximum age", () => {
     const rig = rigOfDead({ deadLetter: { maxAgeMs: 2_000 } });
     expect(rig.queue.snapshot(rig.nowMs).totals.deadLettersDropped).toBeGreaterThan(0);
     expect(dropped(rig)).toBeUndefined();
@@ -65,7 +65,7 @@ describe("dropped dead items", () => {
 });
 
 describe("a dead item", () => {
-  test("shows its request and why its attempts failed, the last ten, cut", () => {
+  test("shows its request and the truncated errors of its last ten attempts", () => {
     const rig = new DemandRig({
       retry: { maxAttempts: 12, backoff: { initialMs: 0 } },
       lease: { durationMs: 1_000 },
@@ -89,7 +89,7 @@ describe("a dead item", () => {
     for (const { message } of letter?.attempts ?? []) expect(message).toHaveLength(960);
   });
 
-  test("tells of an attempt that ended by time without a code", () => {
+  test("shows an attempt whose lease expired without an error code", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 }, lease: { durationMs: 1_000 } });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -100,7 +100,7 @@ describe("a dead item", () => {
     ]);
   });
 
-  test("has its whole time again when it is redriven, and stands behind those that wait", () => {
+  test("gets its full deadline again on redrive, and queues behind waiting items", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
     const worker = rig.provider("worker-0", 1);
     const old = rig.add({ deadlineMs: 5_000 });
@@ -118,7 +118,7 @@ describe("a dead item", () => {
 });
 
 describe("many dead items", () => {
-  test("are redriven in portions, those that died first before the others", () => {
+  test("are redriven in batches, in the order in which they died", () => {
     const rig = rigOfDead();
     expect(deadItems(rig, "redrive", { limit: 2 })).toEqual({
       kind: "deadItems",
@@ -129,14 +129,14 @@ describe("many dead items", () => {
     expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ dead: 3, ready: 2 });
   });
 
-  test("are redriven as far as the queue has room", () => {
+  test("are redriven only up to the queue's capacity", () => {
     const rig = rigOfDead({ queue: { maxItems: 3 } });
     rig.add();
     expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [1, 2], left: 3 });
     expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [], left: 3 });
   });
 
-  test("are chosen by ticket, code and age", () => {
+  test("are selected by ticket, code and age", () => {
     const rig = rigOfDead();
     const limit = 100;
     const sequences = new Set([2, 4, 77]);
@@ -151,7 +151,7 @@ describe("many dead items", () => {
     });
   });
 
-  test("are forgotten when they are discarded, with their idempotency keys", () => {
+  test("are deleted with their idempotency keys when they are discarded", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add({ idempotencyKey: "k" });
@@ -162,7 +162,7 @@ describe("many dead items", () => {
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ created: true });
   });
 
-  test("of a queue that ends are not redriven", () => {
+  test("are not redriven while the queue drains", () => {
     const rig = rigOfDead();
     rig.handle({ type: "drain" });
     expect(deadItems(rig, "redrive", { limit: 1 })).toMatchObject({

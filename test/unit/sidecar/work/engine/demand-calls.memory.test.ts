@@ -5,7 +5,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 const large = new Uint8Array(2 ** 21);
 const memory = (isShort: boolean) => ({ type: "memory", isShort, dropBytes: 0 }) as const;
 
-test("it refuses a large item, names the memory, and takes the item when there is some", () => {
+test("a queue short of memory refuses a large item with the reason, until memory is free", () => {
   const rig = new DemandRig();
   rig.handle(memory(true));
   const detail = expect.stringContaining("spillway.dev/memory-limit");
@@ -15,14 +15,14 @@ test("it refuses a large item, names the memory, and takes the item when there i
   expect(rig.tryAdd({}, large)).toMatchObject({ kind: "added" });
 });
 
-test("it takes some small items, so that another queue does not stop it", () => {
+test("a queue short of memory still accepts some small items, so others cannot starve it", () => {
   const rig = new DemandRig();
   rig.handle(memory(true));
   const kinds = Array.from({ length: 1_000 }, () => rig.tryAdd()?.kind);
   expect([kinds.at(0), kinds.at(-1)]).toEqual(["added", "refused"]);
 });
 
-test("a caller that waits for room waits for memory too", () => {
+test("an add with overflow wait also waits for memory", () => {
   const rig = new DemandRig({ queue: { overflow: "wait" } });
   rig.handle(memory(true));
   expect(rig.tryAdd({}, large)).toBeUndefined();

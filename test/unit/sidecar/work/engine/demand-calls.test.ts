@@ -15,7 +15,7 @@ test("a queue reports the program's keys for 5 minutes", () => {
 });
 
 describe("a full queue", () => {
-  test("refuses with QUEUE_FULL, the value, the bound and when to try again", () => {
+  test("refuses with QUEUE_FULL, the value, the limit and when to retry", () => {
     const rig = new DemandRig({ queue: { maxItems: 2 } });
     rig.add();
     rig.add();
@@ -29,7 +29,7 @@ describe("a full queue", () => {
     });
   });
 
-  test("tells that it lacks room for 5 minutes after a refusal, however few items it holds", () => {
+  test("reports a refusal for 5 minutes, however few items it holds", () => {
     const rig = new DemandRig({ queue: { maxItems: 9, maxBytes: 100 } });
     rig.add({}, new Uint8Array(60));
     expect(rig.queue.snapshot(rig.nowMs)).not.toHaveProperty("fullRefusals");
@@ -39,21 +39,21 @@ describe("a full queue", () => {
     expect(lackAfter(300_000)).toBeUndefined();
   });
 
-  test("does not lack room while callers wait for it as configured", () => {
+  test("reports no refusal while callers wait with overflow wait", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     rig.add();
     rig.tryAdd();
     expect(rig.queue.snapshot(rig.nowMs)).not.toHaveProperty("fullRefusals");
   });
 
-  test("is bounded by bytes too", () => {
+  test("is also limited by bytes", () => {
     const rig = new DemandRig({ queue: { maxBytes: 100 } });
     rig.add({}, new Uint8Array(60));
     expect(rig.tryAdd({}, new Uint8Array(41))).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
     rig.add({}, new Uint8Array(40));
   });
 
-  test("counts what is leased and delayed, not what has ended", () => {
+  test("counts leased and delayed items, but not finished ones", () => {
     const rig = new DemandRig({ queue: { maxItems: 2 } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -63,7 +63,7 @@ describe("a full queue", () => {
     expect(rig.tryAdd()?.kind).toBe("added");
   });
 
-  test("holds the caller with overflow wait, first come, first served", () => {
+  test("makes callers wait in FIFO order with overflow wait", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     const first = rig.add();
     expect(rig.tryAdd()).toBeUndefined();
@@ -78,7 +78,7 @@ describe("a full queue", () => {
     expect(rig.queue.snapshot(rig.nowMs).waiters).toBe(1);
   });
 
-  test("forgets a caller that went away", () => {
+  test("drops a waiting caller that has disconnected", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     const first = rig.add();
     rig.tryAdd();
@@ -94,7 +94,7 @@ describe("a full queue", () => {
     expect(rig.queue.snapshot(rig.nowMs).waiters).toBe(4_096);
   });
 
-  test("bounds those who wait, by count and by bytes", () => {
+  test("limits waiting adds by count and by bytes", () => {
     const rig = new DemandRig({
       queue: { maxItems: 1, overflow: "wait", maxWaiters: 2, maxWaitingBytes: 100 },
     });
@@ -107,7 +107,7 @@ describe("a full queue", () => {
     expect(rig.tryAdd()).toMatchObject({ refusal: { code: "TOO_MANY_WAITERS", bound: 2 } });
   });
 
-  test("those who wait are refused when the demand drains", () => {
+  test("refuses waiting adds when the demand drains", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     rig.add();
     rig.tryAdd();
@@ -122,8 +122,8 @@ describe("a full queue", () => {
   });
 });
 
-describe("idempotency key", () => {
-  test("the same key gives the same ticket, and later the same outcome", () => {
+describe("an idempotency key", () => {
+  test("returns the same ticket on a repeat, and later the same outcome", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const first = rig.tryAdd({ idempotencyKey: "k" });
@@ -137,7 +137,7 @@ describe("idempotency key", () => {
     expect(rig.queue.snapshot(rig.nowMs).totals.added).toBe(1);
   });
 
-  test("the same key with another payload is a conflict", () => {
+  test("conflicts when it is reused with another payload", () => {
     const rig = new DemandRig();
     rig.add({ idempotencyKey: "k" }, new Uint8Array([1, 2]));
     expect(rig.tryAdd({ idempotencyKey: "k" }, new Uint8Array([1, 3]))).toMatchObject({
@@ -147,14 +147,14 @@ describe("idempotency key", () => {
     expect(totals).toMatchObject({ refused: 1, refusedFull: 0 });
   });
 
-  test("a copy is answered although the queue is full", () => {
+  test("returns the ticket of a duplicate add even if the queue is full", () => {
     const rig = new DemandRig({ queue: { maxItems: 1 } });
     rig.add({ idempotencyKey: "k" });
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ kind: "added", created: false });
   });
 });
 
-describe("what is refused whatever room there is", () => {
+describe("an invalid add", () => {
   test.each([
     [{ priority: 10 }, "priority is 10"],
     [{ priority: 1.5 }, "priority is 1.5"],
@@ -166,14 +166,14 @@ describe("what is refused whatever room there is", () => {
     [{ orderingKey: "x".repeat(257) }, "orderingKey has 257 characters"],
     [{ orderingKey: "😀".repeat(257) }, "orderingKey has 257 characters"],
     [{ idempotencyKey: "😀".slice(0, 1) }, "half of a surrogate pair"],
-  ])("%o", (options, says) => {
+  ])("is refused regardless of capacity: %o", (options, says) => {
     const reply = new DemandRig().tryAdd(options);
     if (reply?.kind !== "refused") throw new Error("not refused");
     expect(reply.refusal.code).toBe("INVALID_ARGUMENT");
     expect(reply.refusal.detail).toContain(says);
   });
 
-  test("a request above the bound names both sizes", () => {
+  test("with a request above the limit is refused with both sizes", () => {
     const rig = new DemandRig({ queue: { maxPayloadBytes: 10 } });
     expect(rig.tryAdd({}, new Uint8Array(11))).toMatchObject({
       refusal: { code: "PAYLOAD_TOO_LARGE", bound: 10, value: 11 },

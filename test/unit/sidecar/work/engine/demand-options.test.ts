@@ -24,7 +24,7 @@ test("with the defaults, an item is still retried after an outage of an hour", (
 test.each([
   { deadLetter: {}, dead: 1_200 },
   { deadLetter: { maxItems: 5 }, dead: 5 },
-])("a full queue that dies is retained, unless the Demand says otherwise: %j", (row) => {
+])("the dead-letter list holds a whole queue unless the Demand sets a limit: %j", (row) => {
   const written = { queue: { maxItems: 1_200 }, deadLetter: row.deadLetter };
   const rig = new DemandRig(demandOptions(settingsOf(demandSettings, written)));
   const worker = rig.provider("worker-0");

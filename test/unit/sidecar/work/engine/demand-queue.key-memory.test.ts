@@ -5,7 +5,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 
 const items = process.env.CI_FULL === "1" ? 1_000_000 : 40_000;
 
-test("keys that have come and gone leave only those that retention allows", () => {
+test("keys of finished items are retained only within the retention limits", () => {
   const keys = { maxItems: 1_000, maxAgeMs: 86_400_000 };
   const rig = new DemandRig({
     retention: { maxItems: 0, keys },
@@ -56,7 +56,7 @@ test("with default limits, distinct keys stay below 140 MiB, and all of it is co
   expect((open + ended) * Math.max(1, 100_000 / items)).toBeLessThan(140 * 1_048_576);
 });
 
-test("when memory is short, the oldest retained keys go", () => {
+test("the oldest retained keys are evicted when memory is short", () => {
   const rig = new DemandRig({ retention: { maxItems: 0 } });
   for (const idempotencyKey of "abcd") {
     rig.cancel(rig.add({ idempotencyKey }));

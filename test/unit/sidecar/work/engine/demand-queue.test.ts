@@ -27,7 +27,7 @@ describe("delay and deadline", () => {
     });
   });
 
-  test("an item without a deadline of its own has that of the queue, after its delay", () => {
+  test("an item without its own deadline gets the queue's, counted from the end of its delay", () => {
     const rig = new DemandRig({ queue: { deadlineMs: 500 } });
     const [usual, delayed, own] = [{}, { delayMs: 100 }, { deadlineMs: 700 }].map((options) =>
       rig.add(options),
@@ -39,7 +39,7 @@ describe("delay and deadline", () => {
     expect(states()).toEqual(["expired", "expired", "ready"]);
   });
 
-  test("the provider is told what remains, and to stop at the deadline", () => {
+  test("the provider gets the remaining time, and a cancellation at the deadline", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ deadlineMs: 500 });
     rig.pass(200);
@@ -60,7 +60,7 @@ describe("delay and deadline", () => {
   });
 });
 
-describe("cancel", () => {
+describe("a cancellation", () => {
   test("is pushed to the provider that holds the item", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
@@ -72,7 +72,7 @@ describe("cancel", () => {
     });
   });
 
-  test("is idempotent, and one outcome is given", () => {
+  test("is idempotent and produces one outcome", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.cancel(sequence);
@@ -92,7 +92,7 @@ describe("cancel", () => {
     expect(rig.item(sequence).state).toBe("done");
   });
 
-  test("of what is no longer kept says so", () => {
+  test("of an item that is no longer retained returns OUTCOME_DROPPED", () => {
     expect(new DemandRig().cancel(1)).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
   });
 });
@@ -107,7 +107,7 @@ describe("dead letters and outcomes", () => {
     rig.pass(1);
   }
 
-  test("dead letters are visible and bounded; the oldest go first and are counted", () => {
+  test("dead letters are visible and limited; the oldest are dropped first and counted", () => {
     const rig = new DemandRig({ deadLetter: { maxItems: 2 } });
     endAll(rig, 5, "reject");
     expect(rig.queue.list({ limit: 10, state: "dead" }).items.map((item) => item.sequence)).toEqual(
@@ -119,20 +119,20 @@ describe("dead letters and outcomes", () => {
     });
   });
 
-  test("outcomes are bounded by count", () => {
+  test("outcomes are limited by count", () => {
     const rig = new DemandRig({ retention: { maxItems: 3 } });
     endAll(rig, 5, "complete");
     expect(rig.queue.outcomes(0, 10).map((entry) => entry.number)).toEqual([3, 4, 5]);
     expect(rig.queue.snapshot(rig.nowMs).totals.outcomesDropped).toBe(2);
   });
 
-  test("outcomes are bounded by bytes", () => {
+  test("outcomes are limited by bytes", () => {
     const rig = new DemandRig({ retention: { maxBytes: 2_000 } });
     endAll(rig, 5, "complete");
     expect(rig.queue.outcomes(0, 10)).toHaveLength(3);
   });
 
-  test("outcomes go when they come of age", () => {
+  test("outcomes are dropped at their maximum age", () => {
     const rig = new DemandRig({ retention: { maxAgeMs: 1_000 }, deadLetter: { maxAgeMs: 2_000 } });
     endAll(rig, 1, "complete");
     rig.add();
@@ -145,7 +145,7 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
   });
 
-  test("an outcome can be read in the tick that gave it, however tight the bounds", () => {
+  test("an outcome is readable in the tick that produced it, however tight the limits", () => {
     const rig = new DemandRig({ retention: { maxItems: 0 } });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -155,7 +155,7 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.item(sequence)).toBeUndefined();
   });
 
-  test("a reader who comes late gets the outcomes it missed, in order, of both lists", () => {
+  test("a late reader gets the missed outcomes and dead letters in order", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 9);
     for (const verb of ["complete", "reject", "complete"] as const) {
@@ -169,7 +169,7 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.lastOutcome()).toBe(3);
   });
 
-  test("redrive keeps the id, resets the counters and starts run 2 with an outcome of its own", () => {
+  test("redrive keeps the id, resets the counters and starts run 2 with its own outcome", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -183,13 +183,13 @@ describe("dead letters and outcomes", () => {
     expect(rig.queue.outcomes(0, 10).map((entry) => entry.number)).toEqual([2]);
   });
 
-  test("only a dead item is driven again", () => {
+  test("only a dead item can be redriven", () => {
     const rig = new DemandRig();
     expect(rig.redrive(rig.add())).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   });
 });
 
-describe("lists", () => {
+describe("item lists", () => {
   test("are paged", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 5; index++) rig.add();
@@ -201,8 +201,8 @@ describe("lists", () => {
   });
 });
 
-describe("drain", () => {
-  test("nothing is accepted any more, what was accepted is worked off, and then it is said", () => {
+describe("a draining queue", () => {
+  test("refuses adds, finishes the accepted items, and then reports drained", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -216,7 +216,7 @@ describe("drain", () => {
     expect(rig.effects.slice(from).map(({ type }) => type)).toContain("drained");
   });
 
-  test("nobody new is let in, but who holds a lease may settle it", () => {
+  test("admits no provider, but lets lease holders settle", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -229,11 +229,11 @@ describe("drain", () => {
     expect(rig.item(sequence).state).toBe("done");
   });
 
-  test("an idle queue is drained at once", () => {
+  test("is drained at once if it is idle", () => {
     expect(new DemandRig().handle({ type: "drain" })).toContainEqual({ type: "drained" });
   });
 
-  test("close ends every pending item with the reason, and every channel", () => {
+  test("finishes every pending item with the reason on close, and closes every channel", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequences = [rig.add(), rig.add(), rig.add({ delayMs: 9_000 })];
@@ -247,8 +247,8 @@ describe("drain", () => {
   });
 });
 
-describe("pause", () => {
-  test("grants nothing until resume", () => {
+describe("a paused queue", () => {
+  test("grants nothing until it is resumed", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     rig.handle({ type: "pause" });
@@ -261,7 +261,7 @@ describe("pause", () => {
 });
 
 describe("changed options of a running queue", () => {
-  test("a lower maxProviders takes admission from the surplus, which may still settle", () => {
+  test("a lower maxProviders evicts the surplus providers, which may still settle", () => {
     const rig = new DemandRig({ maxProviders: 2 });
     const first = rig.provider("worker-0", 1);
     const second = rig.provider("worker-1", 1);
@@ -274,7 +274,7 @@ describe("changed options of a running queue", () => {
     for (const sequence of sequences) expect(rig.item(sequence).state).toBe("done");
   });
 
-  test("another lease duration is told to the providers that are in", () => {
+  test("a new lease duration is sent to the admitted providers", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const options = queueOptions({ lease: { durationMs: 2_000 } });
@@ -284,7 +284,7 @@ describe("changed options of a running queue", () => {
     ]);
   });
 
-  test("another contract makes every channel introduce itself again", () => {
+  test("a new contract makes every channel repeat Hello", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const contract = { ...rigContract, contractHash: new Uint8Array(32).fill(2) };
@@ -298,8 +298,8 @@ describe("changed options of a running queue", () => {
   });
 });
 
-describe("views", () => {
-  test("counts, oldest ready, deficit and providers", () => {
+describe("the queue's snapshot", () => {
+  test("shows counts, the oldest ready item, the deficit and providers", () => {
     const rig = new DemandRig({ desiredProviders: 3 });
     const worker = rig.provider("worker-0", 2);
     rig.handle({ type: "rtt", nodeId: "worker-0", rttMs: 0.4 });
@@ -319,7 +319,7 @@ describe("views", () => {
   });
 });
 
-test("every ready item of a paused queue counts as blocked", () => {
+test("counts every ready item of a paused queue as blocked", () => {
   const rig = new DemandRig();
   rig.add();
   expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(0);

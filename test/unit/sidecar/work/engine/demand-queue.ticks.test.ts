@@ -38,7 +38,7 @@ function leasesOf(provider: RigProvider): Lease[] {
 }
 
 describe("a tick of many inputs", () => {
-  test("gives one Deliver to each channel", () => {
+  test("sends one Deliver per channel", () => {
     const rig = new DemandRig();
     const workers = [rig.provider("worker-0", 3), rig.provider("worker-1", 2)];
     const effects = rig.tick(() => {
@@ -47,7 +47,7 @@ describe("a tick of many inputs", () => {
     expect(workers.map(({ channel }) => deliverSizes(effects, channel))).toEqual([[3], [2]]);
   });
 
-  test("counts all credit that came in it", () => {
+  test("counts all credit that arrived during the tick", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const effects = rig.tick(() => {
@@ -58,7 +58,7 @@ describe("a tick of many inputs", () => {
     expect(deliverSizes(effects, worker.channel)).toEqual([2]);
   });
 
-  test("gives one Settled to each channel for what came to the same", () => {
+  test("sends one Settled per channel for leases with the same status", () => {
     const { rig, left, right } = twoProviders(3);
     const effects = rig.tick(() => {
       for (let index = 0; index < 3; index++) {
@@ -70,7 +70,7 @@ describe("a tick of many inputs", () => {
     expect(settledLists(effects, right.channel)).toEqual([[2, 4, 6]]);
   });
 
-  test("gives words on one lease in the order of their causes", () => {
+  test("sends the responses for one lease in the order of its settlements", () => {
     const { rig, left } = twoProviders(2);
     const [first = rigLease(0, 0), second = rigLease(0, 0)] = leasesOf(left);
     const effects = rig.tick(() => {
@@ -87,7 +87,7 @@ describe("a tick of many inputs", () => {
     expect(statuses).toEqual([ACCEPTED, STALE_LEASE, ACCEPTED]);
   });
 
-  test("records every outcome before a word on any of them is said", () => {
+  test("records every outcome before it confirms any", () => {
     const { rig, left } = twoProviders(4);
     const effects = rig.tick(() => {
       for (const lease of leasesOf(left)) left.complete(lease);
@@ -96,7 +96,7 @@ describe("a tick of many inputs", () => {
     expect(types).toEqual(["outcome", "outcome", "outcome", "outcome", "send"]);
   });
 
-  test("splits words on more than 1,000 leases over messages", () => {
+  test("splits confirmations of more than 1,000 leases over several messages", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1_000);
     for (let tick = 0; tick < 2; tick++) {
@@ -111,7 +111,7 @@ describe("a tick of many inputs", () => {
     expect(settledLists(effects, worker.channel).map(({ length }) => length)).toEqual([1_000, 500]);
   });
 
-  test("says what was due before what its inputs came to", () => {
+  test("sends the effects of due timers before those of its inputs", () => {
     const { rig, left } = twoProviders(1);
     rig.nowMs += 15_000;
     const effects = rig.tick(() => {
@@ -124,7 +124,7 @@ describe("a tick of many inputs", () => {
     expect(words).toEqual([LEASE_LOST, ACCEPTED]);
   });
 
-  test("lets adds in that wait for room its verbs made, in their order", () => {
+  test("accepts waiting adds in order when its settlements free capacity", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -139,7 +139,7 @@ describe("a tick of many inputs", () => {
   });
 });
 
-describe("a channel that ends in the tick in which its verbs were taken gets its Settled first", () => {
+describe("a channel that closes in the same tick as its settlements", () => {
   function orderOf(effects: readonly DemandEffect[], channel: number): string[] {
     return effects.flatMap((effect) => {
       if (effect.type === "closeChannel" && effect.channelId === channel) return ["closeChannel"];
@@ -148,7 +148,7 @@ describe("a channel that ends in the tick in which its verbs were taken gets its
     });
   }
 
-  test("when it leaves", () => {
+  test("gets its Settled first when the provider leaves", () => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
@@ -157,7 +157,7 @@ describe("a channel that ends in the tick in which its verbs were taken gets its
     expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
 
-  test("when it breaks the protocol", () => {
+  test("gets its Settled first when the provider violates the protocol", () => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
@@ -169,7 +169,7 @@ describe("a channel that ends in the tick in which its verbs were taken gets its
   test.each([
     { how: "the provider opens another one", incarnation: 1 },
     { how: "the provider's node has started again", incarnation: 2 },
-  ])("when $how", ({ incarnation }) => {
+  ])("gets its Settled first when $how", ({ incarnation }) => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
@@ -197,8 +197,8 @@ const steps = fc.array(
 /** Where ticks end: after which steps. */
 const ends = fc.array(fc.boolean(), { minLength: 40, maxLength: 40 });
 
-describe("however inputs fall into ticks", () => {
-  test("items, outcomes, answers and words are the same while nothing is granted", () => {
+describe("the grouping of inputs into ticks", () => {
+  test("does not affect items, outcomes, replies or messages while nothing is granted", () => {
     fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
         const oneByOne = playPaused(script, () => true);

@@ -18,15 +18,15 @@ function codes(rig: DemandRig, sequence: number): string[] {
   return why(rig, sequence).map(({ code }) => code);
 }
 
-describe("a delayed item", () => {
-  test("tells what remains, and that it never failed", () => {
+describe("the explanation of a delayed item", () => {
+  test("shows the remaining delay and no failed attempts", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ delayMs: 1_000 });
     rig.pass(400);
     expect(why(rig, sequence)).toEqual([{ code: "DELAYED", remainingMs: 600, failed: 0 }]);
   });
 
-  test("tells the backoff after a failed attempt", () => {
+  test("shows the backoff after a failed attempt", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -35,14 +35,14 @@ describe("a delayed item", () => {
     expect(why(rig, sequence)).toEqual([{ code: "DELAYED", remainingMs: 700, failed: 1 }]);
   });
 
-  test("tells that it will not be granted either while the demand is paused", () => {
+  test("also shows that the demand is paused", () => {
     const rig = new DemandRig({ paused: true });
     expect(codes(rig, rig.add({ delayMs: 1_000 }))).toEqual(["DELAYED", "PAUSED"]);
   });
 });
 
-describe("an ordering key", () => {
-  test("names the item that it waits for, and nothing of providers", () => {
+describe("the explanation of an item blocked by its ordering key", () => {
+  test("names the blocking item, and omits providers", () => {
     const rig = new DemandRig();
     const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
     const { ticket } = rig.item(first);
@@ -51,8 +51,8 @@ describe("an ordering key", () => {
   });
 });
 
-describe("what holds for the whole queue", () => {
-  test("paused, also while providers have credit", () => {
+describe("the queue-wide reasons of an explanation", () => {
+  test("include paused, even while providers have credit", () => {
     const rig = new DemandRig({ paused: true });
     const sequence = rig.add();
     expect(codes(rig, sequence)).toEqual(["PAUSED", "NO_PROVIDER"]);
@@ -60,7 +60,7 @@ describe("what holds for the whole queue", () => {
     expect(codes(rig, sequence)).toEqual(["PAUSED"]);
   });
 
-  test("draining, with what else holds: who is connected is still granted to", () => {
+  test("include draining along with other reasons, since a draining queue still grants", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.handle({ type: "drain" });
@@ -68,8 +68,8 @@ describe("what holds for the whole queue", () => {
   });
 });
 
-describe("providers", () => {
-  test("without credit are counted with their slots and what they hold", () => {
+describe("providers in an explanation", () => {
+  test("are counted with their slots and leases if they have no credit", () => {
     const rig = new DemandRig();
     rig.provider("worker-0", 1);
     rig.open("worker-1").hello({ capacity: 2 });
@@ -77,7 +77,7 @@ describe("providers", () => {
     expect(why(rig, rig.add())).toEqual([{ code: "NO_CREDIT", connected: 2, slots: 6, leased: 1 }]);
   });
 
-  test("with an obstacle are named, the others counted", () => {
+  test("are named if they are not ready, and otherwise counted", () => {
     const rig = new DemandRig();
     const pushing = rig.provider("worker-0");
     rig.provider("worker-1");
@@ -105,7 +105,7 @@ describe("providers", () => {
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
-  test("say their obstacle again with each channel: another one forgets it", () => {
+  test("lose their not-ready reason when they open a new channel", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
@@ -117,7 +117,7 @@ describe("providers", () => {
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
-  test("an obstacle before Hello breaks the channel", () => {
+  test("lose their channel if they send a not-ready reason before Hello", () => {
     const rig = new DemandRig();
     rig.open("worker-0").say({ case: "obstacle", value: {} });
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);
@@ -125,7 +125,7 @@ describe("providers", () => {
 });
 
 describe("a type mismatch", () => {
-  test("is told after the provider has left, for three of its periods", () => {
+  test("is reported for three retry periods after the provider has left", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     const refused = rig.open("worker-0");
@@ -145,7 +145,7 @@ describe("a type mismatch", () => {
     expect(codes(rig, sequence)).toEqual(["NO_PROVIDER"]);
   });
 
-  test("is over when the provider comes with the right contract", () => {
+  test("is cleared when the provider returns with the right contract", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.open("worker-0").hello({ contract: otherContract });
@@ -153,7 +153,7 @@ describe("a type mismatch", () => {
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
-  test("is over when the demand's own contract changes", () => {
+  test("is cleared when the demand's own contract changes", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.open("worker-0").hello({ contract: otherContract });
@@ -162,7 +162,7 @@ describe("a type mismatch", () => {
     expect(codes(rig, sequence)).toEqual(["NO_PROVIDER"]);
   });
 
-  test("is not told while somebody has credit, and of ten peers at most", () => {
+  test("is reported for at most ten peers, and not while a provider has credit", () => {
     const rig = new DemandRig({ paused: true });
     const sequence = rig.add();
     for (let n = 0; n < 150; n++) {
@@ -177,7 +177,7 @@ describe("a type mismatch", () => {
   });
 });
 
-describe("a leased item", () => {
+describe("the explanation of a leased item", () => {
   test("names its provider, before and after the start", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
@@ -188,7 +188,7 @@ describe("a leased item", () => {
     expect(why(rig, sequence)).toEqual([{ code: "LEASED", provider: "worker-0", runningMs: 400 }]);
   });
 
-  test("tells how long a lost provider keeps it", () => {
+  test("shows how long a disconnected provider retains the lease", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -200,7 +200,7 @@ describe("a leased item", () => {
   });
 });
 
-test("an item that is over says how", () => {
+test("the explanation of a finished item shows how it finished", () => {
   const rig = new DemandRig();
   const worker = rig.provider("worker-0", 3);
   const [done, dead, cancelled] = [rig.add(), rig.add(), rig.add()];

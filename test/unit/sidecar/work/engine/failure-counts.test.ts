@@ -66,7 +66,7 @@ class Failing {
 }
 
 describe("dead items by code", () => {
-  test("agree with a recount, the list and a redrive, whatever happens to the items", () => {
+  test("match a recount, the list and a redrive after any sequence of operations", () => {
     const code = fc.constantFrom("A", "B", "", "ATTEMPTS_EXHAUSTED");
     const action = fc.constantFrom("redrive" as const, "discard" as const);
     const step = fc.oneof(
@@ -113,7 +113,7 @@ describe("dead items by code", () => {
 });
 
 describe("attempts by worker", () => {
-  test("count results, errors and lapses, but neither a release nor work that never began", () => {
+  test("count results, errors and expired leases, but not releases or unstarted work", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 }, lease: { durationMs: 1_000 } });
     const worker = rig.provider("worker");
     const run = (end: (sequence: number) => unknown, starts = true): void => {
@@ -136,7 +136,7 @@ describe("attempts by worker", () => {
     ]);
   });
 
-  test("have 100 rows, and forget a failing worker only when it has been idle for an hour", () => {
+  test("are limited to 100 rows, and evict a failing worker only after an idle hour", () => {
     const rig = new DemandRig();
     const run = (id: string, end: "complete" | "reject"): void => {
       const worker = rig.provider(id, 1);

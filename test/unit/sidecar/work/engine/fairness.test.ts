@@ -54,7 +54,7 @@ test("a small tenant's item is the second grant behind 10,000 of another", () =>
   expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, small, 2, 3]);
 });
 
-test("a new item whose turn it is does not cost its priority the age of older items", () => {
+test("a new item of another key does not reset the aging of its priority", () => {
   const rig = new DemandRig();
   for (const priority of [4, 4, 3]) rig.add({ priority, fairnessKey: "old" });
   rig.pass(90_000);
@@ -79,7 +79,7 @@ test("a key has at most maxItemsPerKey open items, and is refused only then", ()
   fc.assert(property, { numRuns: 60 });
 });
 
-test("a full key is refused by name, and does not make other keys wait", () => {
+test("a full key is named in the refusal, and does not block other keys", () => {
   const rig = new DemandRig({ queue: { maxItemsPerKey: 1, overflow: "wait" } });
   rig.add({ fairnessKey: "a" });
   const detail = expect.stringMatching(/"a".*queue.maxItemsPerKey is 1/) as string;
@@ -90,7 +90,7 @@ test("a full key is refused by name, and does not make other keys wait", () => {
   expect(rig.tryAdd({ fairnessKey: "" })).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
 });
 
-test("a redrive of all dead items passes over those of a full key", () => {
+test("a redrive of all dead items skips those of a full key", () => {
   const rig = new DemandRig({ queue: { maxItemsPerKey: 1 } });
   const worker = rig.provider("worker-0", 2);
   for (const fairnessKey of ["a", "b"]) {

@@ -3,14 +3,14 @@ import { describe, expect, test } from "vitest";
 import { DemandRig, sentTo } from "../../../../support/demand-rig.ts";
 
 describe("credit", () => {
-  test("a new session starts at 0", () => {
+  test("starts at 0 on a new channel", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     rig.add();
     expect(worker.deliveries()).toHaveLength(0);
   });
 
-  test("nothing is sent above it", () => {
+  test("limits the number of deliveries", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 2);
     for (let index = 0; index < 5; index++) rig.add();
@@ -19,7 +19,7 @@ describe("credit", () => {
     expect(worker.deliveries()).toHaveLength(3);
   });
 
-  test("settling an item is not credit", () => {
+  test("is not replenished by settling an item", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -28,7 +28,7 @@ describe("credit", () => {
     expect(worker.deliveries()).toHaveLength(1);
   });
 
-  test("what was not used is taken back, and the answer says what was", () => {
+  test("can be revoked if unused, and the response reports how much was used", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 3);
     rig.add();
@@ -40,7 +40,7 @@ describe("credit", () => {
     expect(worker.deliveries()).toHaveLength(2);
   });
 
-  test("taking back less than was used stops at what was used", () => {
+  test("cannot be revoked below the amount already used", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 2);
     rig.add();
@@ -56,7 +56,7 @@ describe("credit", () => {
 describe("large items", () => {
   const large = new Uint8Array(3 * 1_048_576);
 
-  test("a provider gets no more of them until it has started some", () => {
+  test("are withheld from a provider until it has started earlier ones", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 10);
     for (let index = 0; index < 6; index++) rig.add({}, large);
@@ -69,7 +69,7 @@ describe("large items", () => {
     expect(rig.provider("worker-1", 1).deliveries()).toHaveLength(1);
   });
 
-  test("one of any size is delivered, and then the next", () => {
+  test("are delivered one at a time if necessary, whatever their size", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 10);
     for (let index = 0; index < 3; index++) rig.add({}, new Uint8Array(15 * 1_048_576));
@@ -79,7 +79,7 @@ describe("large items", () => {
     }
   });
 
-  test("a channel that is lost before the start holds nothing back", () => {
+  test("left unstarted on a lost channel do not block later deliveries", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 6; index++) rig.add({}, large);
     const worker = rig.provider("worker-0", 10);
@@ -88,7 +88,7 @@ describe("large items", () => {
     expect(rig.provider("worker-0", 10).deliveries()).toHaveLength(2);
   });
 
-  test("the provider is told that nothing waits only when that is so", () => {
+  test("that are withheld still count in the backlog sent to the provider", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     for (let index = 0; index < 3; index++) rig.add({}, large);
@@ -104,15 +104,15 @@ describe("large items", () => {
   });
 });
 
-describe("ticks", () => {
-  test("ready items are spread over the channels with credit", () => {
+describe("deliveries in one tick", () => {
+  test("are spread over the channels with credit", () => {
     const rig = new DemandRig();
     const workers = [0, 1, 2].map((index) => rig.provider(`worker-${String(index)}`, 10));
     for (let index = 0; index < 9; index++) rig.add();
     expect(workers.map((worker) => worker.deliveries().length)).toEqual([3, 3, 3]);
   });
 
-  test("many items for one channel go out as one message, up to 256", () => {
+  test("are batched into one message per channel, up to 256 items", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 300; index++) rig.add();
     const worker = rig.provider("worker-0", 300);
@@ -122,7 +122,7 @@ describe("ticks", () => {
     expect(batches).toEqual([256, 44]);
   });
 
-  test("a message of items closes after 1 MiB", () => {
+  test("start a new message after 1 MiB", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 4; index++) rig.add({}, new Uint8Array(600_000));
     const worker = rig.provider("worker-0", 4);
@@ -130,8 +130,8 @@ describe("ticks", () => {
   });
 });
 
-describe("backlog", () => {
-  test("is told once to each channel without credit", () => {
+describe("the backlog", () => {
+  test("is reported once to each channel without credit", () => {
     const rig = new DemandRig();
     const workers = [rig.provider("worker-0"), rig.provider("worker-1")];
     rig.add();
@@ -142,7 +142,7 @@ describe("backlog", () => {
     }
   });
 
-  test("is taken back when credit comes and nothing waits", () => {
+  test("is cleared when credit arrives and no item waits", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
@@ -151,7 +151,7 @@ describe("backlog", () => {
     expect(told).toMatchObject([{ case: "backlog", value: { ready: 0 } }]);
   });
 
-  test("is told again when items wait again", () => {
+  test("is reported again when items wait again", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     rig.cancel(rig.add());
@@ -161,7 +161,7 @@ describe("backlog", () => {
     expect(worker.received().at(-1)).toMatchObject({ case: "backlog", value: { ready: 1 } });
   });
 
-  test("nobody is told while the demand is paused", () => {
+  test("is not reported while the demand is paused", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     rig.handle({ type: "pause" });

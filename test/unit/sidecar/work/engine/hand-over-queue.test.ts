@@ -63,8 +63,8 @@ function keptBy(effects: readonly HandOverEffect[]): readonly QueueRecord[] {
   return effects.flatMap((effect) => (effect.type === "writeLog" ? effect.records : []));
 }
 
-describe("a queue on a disk", () => {
-  test("has an item there before whoever added it hears of it", () => {
+describe("a queue with a write-ahead log", () => {
+  test("logs an item before it acknowledges the add", () => {
     const { tick } = queueWith();
     const typesOf = (effects: readonly HandOverEffect[]) => effects.map(({ type }) => type);
     expect(typesOf(tick(0, add(1)))).toEqual(["writeLog"]);
@@ -78,13 +78,13 @@ describe("a queue on a disk", () => {
     expect(typesOf(replies)).toEqual(["reply", "reply"]);
   });
 
-  test("has it there first, also when it is added while something else is being written", () => {
+  test("logs an item first even if it is added during another write", () => {
     const { tick } = queueWith();
     expect(tick(0)).toMatchObject([{ type: "writeLog", records: [] }]);
     expect(tick(1, add(1))).toEqual([]);
   });
 
-  test("has a delivery there before the worker gets it", () => {
+  test("logs a delivery before the worker gets it", () => {
     const { rig, tick } = queueWith();
     rig.provider("worker", 1);
     tick(1_000, add(1));
@@ -95,7 +95,7 @@ describe("a queue on a disk", () => {
     expect(sent.some((it) => it.type === "send" && it.message.kind.case === "deliver")).toBe(true);
   });
 
-  test("that fails holds up nobody", () => {
+  test("does not block replies after a failed write", () => {
     const { tick } = queueWith();
     tick(0, add(1));
     expect(tick(1, { type: "written", write: 1, succeeded: false })).toMatchObject([
@@ -104,7 +104,7 @@ describe("a queue on a disk", () => {
     expect(tick(2, add(2))).toMatchObject([{ type: "reply" }]);
   });
 
-  test("is written again when the disk failed, but not at once", () => {
+  test("retries a failed write after a delay", () => {
     const { whole, tick } = queueWith();
     tick(0, add(1));
     tick(1, { type: "written", write: 1, succeeded: false });
@@ -113,7 +113,7 @@ describe("a queue on a disk", () => {
     expect(keptBy(tick(5_001)).length).toBe(2);
   });
 
-  test("stays there when the process ends, with the last changes", () => {
+  test("logs its last changes when it closes", () => {
     const { tick } = queueWith();
     tick(0, add(1));
     tick(1, add(2));
@@ -121,7 +121,7 @@ describe("a queue on a disk", () => {
     expect(keptBy(last)).toMatchObject([{ sequence: 2n, item: {} }]);
   });
 
-  test("goes on with the next start", () => {
+  test("is restored after a restart", () => {
     const before = queueWith();
     const records = keptBy(before.tick(0, add(1), add(2)));
     const items = records.flatMap(({ item: record }) =>

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { SettlementCache } from "../../../../../sidecar/work/engine/held-lease.ts";
 
-describe("RememberedVerbs", () => {
-  test("holds the latest 1,024 verbs at least and 2,048 at most", () => {
+describe("the settlement cache", () => {
+  test("holds the latest 1,024 to 2,048 settlements", () => {
     const verbs = new SettlementCache();
     for (let number = 1; number <= 5_000; number += 1) {
       verbs.add(String(number), { name: "complete", state: "done" });

@@ -22,7 +22,7 @@ function rig() {
   return { demand, failOne, errorsOf };
 }
 
-test("errors of open items are bounded, and have room again when the items end", () => {
+test("the errors of open items share a memory budget, which finished items release", () => {
   const { demand, failOne, errorsOf } = rig();
   const sequences = Array.from({ length: 1_600 }, failOne);
   const texts = sequences.flatMap(errorsOf).map(({ code = "", message }) => code + message);
@@ -42,7 +42,7 @@ function attemptsOf({ queue, nowMs }: DemandRig, sequence: number) {
   return queue.details(sequence, nowMs)?.attempts;
 }
 
-test("an item shows who ran it when and for how long, also after a redrive and when done", () => {
+test("an item shows each attempt's worker, start and duration, also after a redrive", () => {
   const demand = new DemandRig();
   const [sequence, first, second] = [demand.add(), demand.provider("a", 1), demand.provider("b")];
   first.started();
@@ -62,7 +62,7 @@ test("an item shows who ran it when and for how long, also after a redrive and w
   expect(attemptsOf(demand, sequence)).toMatchObject([failed, { ...last, end: "done" }]);
 });
 
-test("the attempt that gives the result is one of the ten", () => {
+test("the successful attempt counts towards the ten retained attempts", () => {
   const { demand, failOne } = rig();
   const sequence = failOne();
   demand.pass(60_000);
@@ -71,7 +71,7 @@ test("the attempt that gives the result is one of the ten", () => {
   expect(attemptsOf(demand, sequence)?.at(-1)).toMatchObject({ worker: "last", end: "done" });
 });
 
-test("a late result turns its lapsed attempt into a done one", () => {
+test("a late result marks its expired attempt as done", () => {
   const demand = new DemandRig({ lease: { durationMs: 1_000 } });
   const [sequence, worker] = [demand.add(), demand.provider("a", 1)];
   worker.started();
@@ -91,7 +91,7 @@ test("an attempt that was cancelled is shown, and one that was released is not",
   expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", code: "CANCELLED" }]);
 });
 
-test("the attempts of an ended item count towards the retention's bytes until it is dropped", () => {
+test("a finished item's attempts count towards the retention bytes until it is dropped", () => {
   const { demand, failOne } = rig();
   demand.cancel(failOne());
   expect(demand.queue.bytes.ended).toBeGreaterThan(10 * 2 * 1_024);

@@ -7,7 +7,7 @@ function search({ queue }: DemandRig, query: Partial<ItemSearch>) {
   return { found: items.map(({ age }) => age.sequence), next };
 }
 
-test("each filter finds its items, also ended ones, the newest first", () => {
+test("each filter finds its items, including finished ones, newest first", () => {
   const rig = new DemandRig();
   const [first, second] = [rig.provider("first"), rig.provider("second")];
   const done = rig.add({ orderingKey: "BAD" });
@@ -37,7 +37,7 @@ test("each filter finds its items, also ended ones, the newest first", () => {
   expect(found({ worker: "second", key: "order-1" })).toEqual([dead]);
 });
 
-test("a call stops after 10,000 items, but finds a rare state behind them at once", () => {
+test("a search stops after 10,000 items, but finds a rare state beyond them at once", () => {
   const rig = new DemandRig({ queue: { maxItems: 20_000 } });
   const worker = rig.provider("worker", 2);
   const dead = rig.add({ idempotencyKey: "old" });
@@ -51,7 +51,7 @@ test("a call stops after 10,000 items, but finds a rare state behind them at onc
   expect(search(rig, { state: "leased" })).toEqual({ found: [leased] });
 });
 
-test("an adopted item is listed by its age, not by when it came", () => {
+test("an adopted item is listed by its age, not by its time of adoption", () => {
   const [other, rig] = [
     new DemandRig({}, { self: { nodeId: "web-1", incarnation: 1 } }),
     new DemandRig(),

@@ -152,7 +152,7 @@ const step = fc.oneof(
   },
 );
 
-test("any history gives the states that scanning a list gives", () => {
+test("the store matches a plain list model after any sequence of operations", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const rig = new DemandRig(

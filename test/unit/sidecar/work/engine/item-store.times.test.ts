@@ -49,7 +49,7 @@ describe("the times of items", () => {
     expect(rig.queue.takeTimes().ranMs).toEqual([40]);
   });
 
-  test("nothing is kept while nobody takes them", () => {
+  test("no times are recorded while there is no consumer for them", () => {
     const rig = new DemandRig();
     rig.add();
     const provider = rig.provider("worker", 1);

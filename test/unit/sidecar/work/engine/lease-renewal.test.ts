@@ -71,7 +71,7 @@ test("a lease lasts from the sending of its last acknowledged renewal", () => {
   expect(all("leaseEnded")).toMatchObject([{ reason: "LEASE_LOST" }]);
 });
 
-test("a delivery that may have been held back for most of its lease is released", () => {
+test("a delivery that may have been delayed for most of its lease is released", () => {
   const { deliver, runUntil, sent, pulled } = joinedPool();
   runUntil(10_000);
   deliver();
@@ -89,7 +89,7 @@ test("the pool follows a later term with its leases, and never an earlier one", 
   expect(all("leaseEnded")).toEqual([]);
 });
 
-test("a late result does not go to the queue that follows a lost one", () => {
+test("a late result is not sent to the successor of a lost queue", () => {
   const { give, announce, admit, deliver, runUntil, sent, pulled } = joinedPool();
   deliver();
   runUntil(16_000);

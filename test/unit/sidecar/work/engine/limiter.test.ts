@@ -91,7 +91,7 @@ test("through hand-overs and failovers, an item is granted exactly if no limit f
   fc.assert(property, { numRuns: 150 });
 });
 
-test("grants that wait for the backup obey the rate when they leave, and all leave", () => {
+test("grants that wait for the backup obey the rate when they are sent, and all are sent", () => {
   const stalls = fc.array(fc.tuple(fc.nat(1_500), fc.nat(3)), { maxLength: 20 });
   const scopes = fc.constantFrom("demand", "perKey");
   const property = fc.property(scopes, rates, stalls, (scope, rate, waits) => {
@@ -132,7 +132,7 @@ test("a queue that has long been idle has no tokens after an adoption", () => {
   expect(worker.deliveries()).toHaveLength(1);
 });
 
-test("a key that a flood of others has forced out gets no new burst", () => {
+test("a key that was evicted by a flood of other keys gets no new burst", () => {
   const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 0.001, burst: 1 } } });
   const worker = rig.provider("worker-0", 9);
   rig.pass(1_000_000);
@@ -188,7 +188,7 @@ describe("fail with holdKey", () => {
     return { rig, worker };
   }
 
-  test("stops its key only, counts no attempt, and retains the order", () => {
+  test("blocks only its key, counts no attempt, and retains the order", () => {
     const { rig, worker } = held();
     expect(worker.fail(worker.lease(), { holdKeyMs: 10_000 }).status).toBe(SettledStatus.ACCEPTED);
     worker.credit(9);
@@ -204,7 +204,7 @@ describe("fail with holdKey", () => {
     expect(rig.queue.size).toBe(3);
   });
 
-  test("does not save an item whose error is final", () => {
+  test("does not retry an item whose error is not retryable", () => {
     const { rig, worker } = held({ retryable: false });
     worker.credit(9);
     expect([1, 2, 3].map((it) => rig.item(it).state)).toEqual(["dead", "ready", "leased"]);

@@ -9,7 +9,7 @@ import { leaseOf } from "../../../../../sidecar/work/engine/messages.ts";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 
-test("every message that the engines send is the same after the wire", () => {
+test("every message from a demand round-trips through the wire format", () => {
   const demand = new DemandRig({ maxProviders: 1 });
   const worker = demand.provider("worker-0", 1);
   demand.add({ deadlineMs: 100, traceparent: "00-1-2-01" });
@@ -42,7 +42,7 @@ test("every message that the engines send is the same after the wire", () => {
   ]);
 });
 
-test("every message that the provider sends is the same after the wire", () => {
+test("every message from a provider round-trips through the wire format", () => {
   const rig = new CapabilityRig({ concurrency: 9 });
   const demand = rig.join("web-0");
   const error = { code: "BAD", message: "no", retryable: true, details: "{}" };

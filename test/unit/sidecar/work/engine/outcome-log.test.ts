@@ -6,8 +6,8 @@ import { eventually } from "../../../../support/eventually.ts";
 
 const mebibyte = 1_048_576;
 
-describe("the log of outcomes", () => {
-  test("holds no result that its bounds have dropped", async () => {
+describe("the outcome log", () => {
+  test("frees the memory of results that its limits have dropped", async () => {
     const rig = new DemandRig({ retention: { maxBytes: 4 * mebibyte } });
     const worker = rig.provider("worker-0", 200);
     // What the rig itself remembers of effects would hold them too.
@@ -27,8 +27,8 @@ describe("the log of outcomes", () => {
   });
 });
 
-describe("a result that is kept", () => {
-  test("holds neither the message it came in nor what lay beside it", async () => {
+describe("a retained result", () => {
+  test("does not pin the buffer of the message that carried it", async () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
@@ -46,8 +46,8 @@ describe("a result that is kept", () => {
   });
 });
 
-describe("an item that is over", () => {
-  test("holds its request no longer", async () => {
+describe("a finished item", () => {
+  test("frees its request", async () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
@@ -66,7 +66,7 @@ describe("an item that is over", () => {
 });
 
 describe("dead items that were redriven", () => {
-  test("hold nothing in the log, also behind one that is still dead", async () => {
+  test("free their memory in the log, even behind an item that is still dead", async () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
@@ -90,7 +90,7 @@ describe("dead items that were redriven", () => {
 });
 
 describe("cancelling", () => {
-  test("an item of a lost provider forgets the provider", () => {
+  test("the last item of a lost provider removes that provider", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 50; index += 1) {
       const worker = rig.provider(`worker-${String(index)}`, 1);

@@ -11,8 +11,8 @@ function wanted(rig: CapabilityRig): readonly string[] {
   return [];
 }
 
-describe("joining", () => {
-  test("wants a session with the node of a known demand, and says Hello once it is there", () => {
+describe("a provider that joins demands", () => {
+  test("requests a connection to a known demand's node, and sends Hello once it is open", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     expect(wanted(rig)).toEqual(["web-0"]);
@@ -23,7 +23,7 @@ describe("joining", () => {
     ]);
   });
 
-  test("up to maxDemands, those below desired first", () => {
+  test("joins up to maxDemands, first those below their desired providers", () => {
     const rig = new CapabilityRig({ maxDemands: 2 });
     rig.handle({
       type: "candidates",
@@ -44,13 +44,13 @@ describe("joining", () => {
     expect(wanted(rig).toSorted()).toEqual(["b", "d"]);
   });
 
-  test("a demand with all its providers is not asked", () => {
+  test("skips a demand that has all its providers", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0", { connected: 2, desired: 1, max: 2 });
     expect(wanted(rig)).toEqual([]);
   });
 
-  test("two demands of one node are two channels of one session", () => {
+  test("uses two channels of one connection for two demands of one node", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     rig.announce("web-0", { demand: "previews" });
@@ -59,7 +59,7 @@ describe("joining", () => {
     expect(wanted(rig)).toEqual(["web-0"]);
   });
 
-  test("the start is jittered, so that providers do not all come at once", () => {
+  test("starts with jitter, so that providers do not all join at once", () => {
     const rig = new CapabilityRig({ joinJitterMs: 1_000 }, 0.4);
     rig.announce("web-0");
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
@@ -70,7 +70,7 @@ describe("joining", () => {
     expect(rig.openedChannels()).toBe(1);
   });
 
-  test("providers with other luck choose other demands of the same list", () => {
+  test("chooses another demand from the same list with another random number", () => {
     const chosen = [0, 0.5, 0.99].map((luck) => {
       const rig = new CapabilityRig({ maxDemands: 1 }, luck);
       const candidates = ["a", "b", "c"].map((nodeId) => ({
@@ -88,8 +88,8 @@ describe("joining", () => {
   });
 });
 
-describe("refusals", () => {
-  test("FULL lowers the believed deficit and is asked again after its time", () => {
+describe("an unsuccessful Hello", () => {
+  test("with FULL lowers the estimated deficit, and is retried after its delay", () => {
     const rig = new CapabilityRig();
     const demand = rig.meet("web-0");
     demand.full(1_500);
@@ -101,7 +101,7 @@ describe("refusals", () => {
     expect(rig.openedChannels()).toBe(2);
   });
 
-  test("an announcement before its time does not make it ask earlier", () => {
+  test("is not retried early because of an announcement", () => {
     const rig = new CapabilityRig();
     rig.meet("web-0").full(1_500);
     rig.announce("web-0");
@@ -111,7 +111,7 @@ describe("refusals", () => {
     expect(rig.openedChannels()).toBe(2);
   });
 
-  test("a full demand makes room for another", () => {
+  test("with FULL lets the provider join another demand", () => {
     const rig = new CapabilityRig({ maxDemands: 1 });
     const first = rig.meet("web-0");
     rig.announce("web-1");
@@ -123,7 +123,7 @@ describe("refusals", () => {
   test.each([
     ["draining", 5_000],
     ["incompatible", 30_000],
-  ] as const)("%s is asked again after %d ms, with the reason shown", (kind, retryMs) => {
+  ] as const)("with %s is retried after %d ms, and the reason is shown", (kind, retryMs) => {
     const rig = new CapabilityRig();
     rig.meet("web-0").say({ case: kind, value: { reason: "because" } });
     expect(rig.snapshot().demands[0]).toMatchObject({ state: kind });
@@ -134,7 +134,7 @@ describe("refusals", () => {
     expect(rig.openedChannels()).toBe(2);
   });
 
-  test("no response to Hello is given up after 5 s", () => {
+  test("without a response times out after 5 s", () => {
     const rig = new CapabilityRig();
     const demand = rig.meet("web-0");
     rig.pass(5_000);
@@ -144,8 +144,8 @@ describe("refusals", () => {
   });
 });
 
-describe("loss", () => {
-  test("a node that cannot be reached is left for a while, longer each time", () => {
+describe("lost nodes and demands", () => {
+  test("an unreachable node is redialled with increasing backoff", () => {
     const rig = new CapabilityRig();
     rig.announce("web-0");
     rig.handle({ type: "dialFailed", nodeId: "web-0" });
@@ -159,7 +159,7 @@ describe("loss", () => {
     expect(wanted(rig)).toEqual(["web-0"]);
   });
 
-  test("a session that is lost stays wanted, and its demand is asked at once when it is back", () => {
+  test("a lost connection stays wanted, and its demand is rejoined at once on reconnect", () => {
     const rig = new CapabilityRig();
     rig.join("web-0");
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
@@ -168,7 +168,7 @@ describe("loss", () => {
     expect(rig.openedChannels()).toBe(2);
   });
 
-  test("a demand that is announced no more is forgotten, but not while it is linked", () => {
+  test("a demand that is no longer announced is removed, but not while it is joined", () => {
     const rig = new CapabilityRig();
     rig.join("web-0");
     rig.announce("web-1");
@@ -181,7 +181,7 @@ describe("loss", () => {
   });
 });
 
-test("candidates are bounded", () => {
+test("the number of candidates is limited", () => {
   const rig = new CapabilityRig();
   const candidates = Array.from({ length: 10_001 }, (_, index) => ({
     nodeId: `n-${String(index)}`,
@@ -198,7 +198,7 @@ test("candidates are bounded", () => {
 describe("a demand that does not know the contract", () => {
   const ask = { case: "incompatible", value: { reason: "unknown", describe: true } } as const;
 
-  test("gets another Hello at once, with the descriptor set and what is held", () => {
+  test("gets another Hello at once, with the descriptor set and the held leases", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     const demand = rig.join("web-0");
     rig.pull();
@@ -209,7 +209,7 @@ describe("a demand that does not know the contract", () => {
     ]);
   });
 
-  test("and asks again is left alone for a while, not asked for ever", () => {
+  test("is retried only after a delay if it requests the descriptors again", () => {
     const rig = new CapabilityRig();
     rig.meet("web-0").say(ask);
     rig.lastChannel("web-0").say(ask);

@@ -20,7 +20,7 @@ function say(worker: RigProvider, lease: Lease, text: string): void {
   worker.renew([lease], true, text);
 }
 
-test("belongs to its own item, and stays until the application says something else", () => {
+test("progress belongs to one item, and stays until the application reports new progress", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "1 of 3");
   const saidAtMs = rig.nowMs;
@@ -34,7 +34,7 @@ test("belongs to its own item, and stays until the application says something el
   expect(rig.item(sequences[0]).progress).toEqual({ text: "2 of 3", reportedAtMs: rig.nowMs });
 });
 
-test("is over with its attempt", () => {
+test("progress is cleared when its attempt ends", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "half");
   worker.release(first);
@@ -43,13 +43,13 @@ test("is over with its attempt", () => {
   expect(rig.item(sequences[0])).toMatchObject({ state: "leased", progress: undefined });
 });
 
-test("is one line within its bound, whatever a peer sends", () => {
+test("progress text is one line of limited length, whatever a peer sends", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, `a\n\u001b[31m${"x".repeat(10_000)}`);
   expect(rig.item(sequences[0]).progress?.text).toMatch(/^a \[31mx{250}…$/);
 });
 
-test("explain tells it with its age, and how long the application has worked", () => {
+test("an explanation shows the progress, its age and the running time", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "half");
   rig.pass(300);
@@ -63,7 +63,7 @@ test("explain tells it with its age, and how long the application has worked", (
   ]);
 });
 
-test("the queue shows the item that runs longest of those whose progress is known", () => {
+test("the queue shows the longest-running item that has reported progress", () => {
   const { rig, worker, sequences, first, second } = working();
   const shown = () => rig.queue.snapshot(rig.nowMs).progress;
   expect(shown()).toBeUndefined();

@@ -11,8 +11,8 @@ import {
 } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 
-describe("the four answers to Hello", () => {
-  test("ADMIT names the incarnation, the lease duration, maxRuntime and the providers", () => {
+describe("the response to Hello", () => {
+  test("ADMIT carries the incarnation, the lease duration, maxRuntime and the providers", () => {
     const rig = new DemandRig({ desiredProviders: 2, maxProviders: 3 });
     expect(rig.open("worker-0").hello()).toMatchObject({
       case: "admit",
@@ -26,7 +26,7 @@ describe("the four answers to Hello", () => {
     });
   });
 
-  test("FULL says when to ask again", () => {
+  test("FULL carries the retry delay", () => {
     const rig = new DemandRig({ maxProviders: 1 });
     rig.provider("worker-0");
     const answer = rig.open("worker-1").hello();
@@ -36,7 +36,7 @@ describe("the four answers to Hello", () => {
     expect(answer.value.retryAfterMs).toBeLessThanOrEqual(2_000);
   });
 
-  test("DRAINING while the demand ends", () => {
+  test("DRAINING is sent while the demand drains", () => {
     const rig = new DemandRig();
     rig.handle({ type: "drain" });
     expect(rig.open("worker-0").hello()).toMatchObject({ case: "draining" });
@@ -65,7 +65,7 @@ describe("maxProviders", () => {
     expect(rig.queue.providers().connected).toBe(2);
   });
 
-  test("a provider that comes back over a new channel keeps its place; the old channel is closed", () => {
+  test("a provider that reconnects keeps its admission, and the old channel is closed", () => {
     const rig = new DemandRig({ maxProviders: 1 });
     const old = rig.provider("worker-0", 1);
     const back = rig.open("worker-0");
@@ -78,7 +78,7 @@ describe("maxProviders", () => {
     expect(rig.queue.providers().connected).toBe(1);
   });
 
-  test("credit of an old channel is worth nothing on the new one", () => {
+  test("credit of an old channel does not carry over to the new one", () => {
     const rig = new DemandRig();
     rig.provider("worker-0", 5);
     const back = rig.provider("worker-0");
@@ -88,7 +88,7 @@ describe("maxProviders", () => {
     expect(rig.item(sequence).state).toBe("leased");
   });
 
-  test("a provider's death raises the deficit at once, also while its leases are kept", () => {
+  test("a lost provider raises the deficit at once, even while its leases are retained", () => {
     const rig = new DemandRig({ desiredProviders: 1, maxProviders: 1 });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -98,7 +98,7 @@ describe("maxProviders", () => {
     expect(rig.item(sequence).state).toBe("leased");
   });
 
-  test("who finds its place taken may still settle what it held, and gets nothing", () => {
+  test("a returning provider that gets FULL may settle its leases, but gets no items", () => {
     const rig = new DemandRig({ maxProviders: 1 });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -117,7 +117,7 @@ describe("maxProviders", () => {
     expect(rig.item(sequence).state).toBe("done");
   });
 
-  test("an older incarnation is turned away", () => {
+  test("an older incarnation is refused", () => {
     const rig = new DemandRig();
     rig.provider("worker-0", 0, 5);
     const old = rig.open("worker-0", 4);
@@ -128,7 +128,7 @@ describe("maxProviders", () => {
     expect(rig.queue.providers().connected).toBe(1);
   });
 
-  test("is exact under any order of joining, leaving and coming back", () => {
+  test("is enforced exactly in any order of joins, leaves and reconnects", () => {
     const step = fc.record({
       kind: fc.constantFrom("join", "lose", "leave", "restart"),
       node: fc.integer({ min: 0, max: 5 }),
@@ -167,8 +167,8 @@ describe("maxProviders", () => {
   });
 });
 
-describe("announcements of changed numbers", () => {
-  test("follow a change at once, and further changes together", () => {
+describe("announcements of provider counts", () => {
+  test("are sent at once for the first change, and batched for further changes", () => {
     const rig = new DemandRig();
     const changes = (): number =>
       rig.effects.filter(({ type }) => type === "providersChanged").length;
@@ -183,7 +183,7 @@ describe("announcements of changed numbers", () => {
   });
 });
 
-describe("a peer that breaks the protocol loses its channel and nothing else", () => {
+describe("protocol enforcement", () => {
   test.each([
     ["another demand's name", (channel: RigProvider) => channel.hello({ demand: "other" })],
     ["credit before Hello", (channel: RigProvider) => channel.credit(1)],
@@ -220,7 +220,7 @@ describe("a peer that breaks the protocol loses its channel and nothing else", (
         channel.renew(Array.from({ length: 1_001 }, () => rigLease(1, 1)));
       },
     ],
-  ])("%s", (_what, act) => {
+  ])("closes only the channel of the offending peer: %s", (_what, act) => {
     const rig = new DemandRig();
     const channel = rig.open("worker-0");
     act(channel);
@@ -231,13 +231,13 @@ describe("a peer that breaks the protocol loses its channel and nothing else", (
     expect(rig.queue.providers().connected).toBe(0);
   });
 
-  test("a message of a later version is ignored", () => {
+  test("ignores a message of a later version", () => {
     const rig = new DemandRig();
     const channel = rig.provider("worker-0");
     expect(channel.say({ case: undefined })).toEqual([]);
   });
 
-  test("channels are bounded", () => {
+  test("limits the number of channels", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 4_096; index++) rig.open(`node-${String(index)}`);
     rig.open("one-more");
@@ -264,7 +264,7 @@ describe("a contract with another hash", () => {
     return { rig: new DemandRig({}, { compareContracts }), asked: () => count };
   }
 
-  test("is asked for once, judged once, and then known by its hash", () => {
+  test("is requested once, validated once, and then cached by its hash", () => {
     const { rig, asked } = judgedRig({ difference: undefined, isVerified: true });
     expect(rig.open("worker-0").hello({ contract: newer })).toMatchObject({
       case: "incompatible",
@@ -275,7 +275,7 @@ describe("a contract with another hash", () => {
     expect(asked()).toBe(1);
   });
 
-  test("that differs is refused with what differs, and not asked for again", () => {
+  test("is refused with the difference if incompatible, and not requested again", () => {
     const { rig, asked } = judgedRig({ difference: "size is larger", isVerified: true });
     for (const contract of [described, newer]) {
       expect(rig.open("worker-0").hello({ contract })).toMatchObject({
@@ -286,7 +286,7 @@ describe("a contract with another hash", () => {
     expect(asked()).toBe(1);
   });
 
-  test("is not judged by a description that is not its own", () => {
+  test("is not cached if its descriptors do not match its hash", () => {
     const { rig, asked } = judgedRig({ difference: "a lie", isVerified: false });
     rig.open("worker-0").hello({ contract: described });
     expect(rig.open("worker-1").hello({ contract: newer })).toMatchObject({
@@ -295,7 +295,7 @@ describe("a contract with another hash", () => {
     expect(asked()).toBe(1);
   });
 
-  test("is judged anew when the demand's own contract changes", () => {
+  test("is validated again when the demand's own contract changes", () => {
     const { rig } = judgedRig({ difference: undefined, isVerified: true });
     const worker = rig.open("worker-0");
     worker.hello({ contract: described });

@@ -6,7 +6,7 @@ const epochMs = 1_800_000_000_000;
 const idle = { added: 0, done: 0, failed: 0, waiting: 0, running: 0 };
 const noTimes = { waitedMs: [], ranMs: [] };
 
-test("steps are aligned to the wall clock, and say how much of them the queue has seen", () => {
+test("steps are aligned to the wall clock, and show how much of each was observed", () => {
   expect(new QueueHistory(epochMs + 20_000).steps(epochMs + 65_000)).toEqual(
     [10_000, 30_000, 5_000].map((durationMs, index) => {
       return { ...idle, startAtMs: epochMs + index * 30_000, durationMs, waited: [], ran: [] };
@@ -14,7 +14,7 @@ test("steps are aligned to the wall clock, and say how much of them the queue ha
   );
 });
 
-test("a step counts only its own events, and a depth lasts through steps without any", () => {
+test("a step counts only its own events, and the depth carries over through empty steps", () => {
   const history = new QueueHistory(epochMs);
   history.record({ ...idle, added: 5, waiting: 5 }, noTimes, epochMs);
   history.record({ added: 7, done: 2, failed: 1, waiting: 4, running: 1 }, noTimes, epochMs + 1);
@@ -43,7 +43,7 @@ test.each([3_600_000, 365 * 86_400_000])("after %i ms the old counts are gone", 
   for (const step of steps) expect(step).toMatchObject({ added: 0, waiting: 3, waited: [] });
 });
 
-test("a clock that is set back a little loses nothing, and one set back far begins again", () => {
+test("a small backward clock jump loses nothing, and a large one resets the history", () => {
   const history = new QueueHistory(epochMs);
   history.record({ ...idle, added: 1 }, noTimes, epochMs);
   history.record({ ...idle, added: 2 }, noTimes, epochMs - 1_000);

@@ -8,7 +8,7 @@ function order(rig: DemandRig, count: number): number[] {
 }
 
 describe("priority", () => {
-  test("9 is most urgent, 4 is the default, the original order counts inside one", () => {
+  test("9 is most urgent, 4 is the default, and equal priorities are FIFO", () => {
     const rig = new DemandRig();
     for (const priority of [0, undefined, 4, 9, 5, 9]) {
       rig.add(priority === undefined ? {} : { priority });
@@ -16,7 +16,7 @@ describe("priority", () => {
     expect(order(rig, 6)).toEqual([4, 6, 5, 2, 3, 1]);
   });
 
-  test("30 s of waiting are worth a point, so nothing starves", () => {
+  test("30 s of waiting add one point, so that no item starves", () => {
     const rig = new DemandRig();
     rig.add({ priority: 3 });
     rig.pass(29_999);
@@ -40,7 +40,7 @@ describe("priority", () => {
 });
 
 describe("ordering key", () => {
-  test("at most one in flight per key, in the order of adding, priority ignored inside", () => {
+  test("allows one item in flight per key, in FIFO order regardless of priority", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 9);
     const first = rig.add({ orderingKey: "a" });
@@ -55,7 +55,7 @@ describe("ordering key", () => {
     expect(states()).toEqual(["done", "leased", "ready", "leased"]);
   });
 
-  test("backoff blocks its key only; dead frees it", () => {
+  test("an item in backoff blocks only its key, and a dead item unblocks it", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 2, backoff: { initialMs: 1_000 } } });
     const worker = rig.provider("worker-0", 9);
     const first = rig.add({ orderingKey: "a" });
@@ -82,7 +82,7 @@ describe("ordering key", () => {
     expect(worker.deliveries().map(({ lease }) => Number(lease?.sequence))).toEqual([first]);
   });
 
-  test("an item that ends while it stands behind another leaves its key in order", () => {
+  test("an item that finishes while queued behind another leaves its key in order", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 9);
     const sequences = [1, 2, 3].map(() => rig.add({ orderingKey: "a" }));

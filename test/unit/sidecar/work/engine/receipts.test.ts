@@ -39,7 +39,7 @@ test("a receipt outlives its item's outcome, until it is confirmed or 10 minutes
   expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
 });
 
-test("an add that an idempotency key answered gets that ticket again after the key has gone", () => {
+test("a repeat of a deduplicated add gets the same ticket after its idempotency key expires", () => {
   const rig = new DemandRig({ retention: { maxAgeMs: 1_000 } });
   const keyed = { idempotencyKey: "order-1" };
   const ticket = ticketOf(rig.tryAdd(keyed));
@@ -57,7 +57,7 @@ test("an add that an idempotency key answered gets that ticket again after the k
   }
 });
 
-test("a repeat shares the place of a first add that waits for room, even if that caller leaves", () => {
+test("a repeat shares the position of its waiting first add, even if that caller leaves", () => {
   const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait", maxWaiters: 2 } });
   const blocking = rig.add();
   rig.tryAdd(first(1));
@@ -91,7 +91,7 @@ test.each([{ producerId: "" }, { producerId: "x".repeat(65) }, { number: 0 }, { 
   },
 );
 
-test("neither a producer that never confirms, nor many that leave, fill the memory", () => {
+test("receipts stay bounded if a producer never confirms, or if many producers leave", () => {
   const receipts = new Receipts(() => undefined);
   let sequence = 0;
   const add = (producerId: string, number: number): void => {

@@ -39,7 +39,7 @@ function response(call: number, numbers: readonly number[] = []): HandOverInput 
 
 const created = (call: number) => ({ call, reply: { kind: "added", created: true } });
 
-test("1,000 repeats cost one request to each pod, and later adds stay behind them", () => {
+test("1,000 repeats need one request to each pod, and later adds stay behind them", () => {
   const { tick } = restarted(["web-1", "web-2"]);
   const numbers = Array.from({ length: 1_000 }, (_, index) => index + 1);
   const asked = numbers.flatMap((number) => tick(0, add(number, true)));
@@ -53,12 +53,12 @@ test("1,000 repeats cost one request to each pod, and later adds stay behind the
   expect(tick(3, add(1_001, true))).toMatchObject([created(1_001)]);
 });
 
-test("a repeat of an add that was sent to this start asks no other pod", () => {
+test("a repeat of an add that was sent to this incarnation queries no other pod", () => {
   const { tick } = restarted(["web-1"]);
   expect(tick(0, add(1, false), add(2, true))).toMatchObject([created(1), created(2)]);
 });
 
-test("all pods are asked again if one has left without a response", () => {
+test("all pods are queried again if one has left without a response", () => {
   const { tick, pods } = restarted(["web-1", "web-2"]);
   tick(0, add(1, true));
   pods.present = ["web-2"];
@@ -67,7 +67,7 @@ test("all pods are asked again if one has left without a response", () => {
   expect(tick(501, response(3, [1]))).toMatchObject([{ reply: { ticket: earlier(1) } }]);
 });
 
-test("while pods may be unknown, a repeat waits 20 s and is refused, and later adds go on", () => {
+test("while pods may be unknown, a repeat is refused after 20 s, and later adds proceed", () => {
   const { queue, tick, pods } = restarted([]);
   pods.isComplete = false;
   let [nowMs, effects] = [0, tick(0, add(1, true), add(2, false))];

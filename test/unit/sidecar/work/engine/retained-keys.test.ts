@@ -46,7 +46,7 @@ test("a key lasts for maxAge from its add, wherever the queue moves", () => {
   expect(ticketOf(next, "k")).not.toBe(ticket);
 });
 
-test("beyond maxItems the oldest keys go", () => {
+test("the oldest keys are evicted beyond maxItems", () => {
   const rig = new DemandRig({ retention: { maxItems: 0, keys: { ...keys, maxItems: 2 } } });
   const tickets = ["a", "b", "c"].map((key) => (rig.pass(1), ticketOf(rig, key)));
   expect(["c", "b", "a"].map((key) => tickets.includes(ticketOf(rig, key)))).toEqual([
@@ -56,12 +56,12 @@ test("beyond maxItems the oldest keys go", () => {
   ]);
 });
 
-test("with keys.maxItems of 0, a key goes with its outcome", () => {
+test("with keys.maxItems of 0, a key is dropped with its outcome", () => {
   const rig = new DemandRig({ retention: { maxItems: 0, keys: { maxItems: 0 } } });
   expect(ticketOf(rig, "k")).not.toBe(ticketOf(rig, "k"));
 });
 
-test("a log of the changes restores a key, under the ticket by which the log knows it", () => {
+test("replaying the change log restores a key under the ticket that the log recorded", () => {
   const rig = new DemandRig(options);
   rig.queue.trackChanges(true);
   const ticket = ticketOf(rig, "k");

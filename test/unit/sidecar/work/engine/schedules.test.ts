@@ -26,7 +26,7 @@ function rigOf(over: PartialDemandOptions, clock = { offsetMs: 0 }, nextEpochMs 
 
 const added = (rig: DemandRig): number => rig.queue.tally().added;
 
-test("through outages and wrong clocks, each time adds one item or is counted as skipped", () => {
+test("through outages and wrong clocks, each occurrence adds one item or counts as skipped", () => {
   const step = fc.record({
     is: fc.constantFrom("pass", "pass", "end", "failover", "handOver"),
     ms: fc.nat(4 * minuteMs),
@@ -65,7 +65,7 @@ test("through outages and wrong clocks, each time adds one item or is counted as
   fc.assert(property, { numRuns: 200 });
 });
 
-test("the last time changes in the tick that adds its item, even to a full queue", () => {
+test("the last run time is updated in the tick that adds the item, even to a full queue", () => {
   const rig = rigOf({ ...options, queue: { maxItems: 1 } });
   rig.add();
   rig.queue.trackChanges(true);
@@ -83,7 +83,7 @@ test("the last time changes in the tick that adds its item, even to a full queue
   ]);
 });
 
-test("after a gap of any length, the last missed time is found in few steps", () => {
+test("after a gap of any length, the last missed occurrence is found in few steps", () => {
   // The times are uneven, as those of office hours: the first 200 of every 1,000 minutes.
   const uneven: Calendar["nextEpochMs"] = (rule, afterMs) => {
     const timeMs = periodic(rule, afterMs);
@@ -115,7 +115,7 @@ test("a jump of the wall clock is noticed within a minute", () => {
   expect(rig.queue.schedules()).toMatchObject([{ lastEpochMs, skipped: 1 }]);
 });
 
-test("a changed expression has no missed times, and a removed schedule leaves no record", () => {
+test("a changed expression has no missed runs, and a removed schedule leaves no record", () => {
   const rig = rigOf({ schedules: [{ ...schedule, cron: "1000" }] });
   const configure = (over: PartialDemandOptions) =>
     rig.handle({ type: "configure", contract: rigContract, options: queueOptions(over) });
@@ -126,7 +126,7 @@ test("a changed expression has no missed times, and a removed schedule leaves no
   expect([rig.queue.size, rig.queue.nextDeadlineMs()]).toEqual([0, Infinity]);
 });
 
-test("a queue that is ending leaves its times to the next, also to one that has begun", () => {
+test("a draining queue leaves due runs to its successor, even one that is already running", () => {
   const [rig, next] = [rigOf(options), rigOf(options)];
   rig.pass(0);
   rig.handle({ type: "drain" });

@@ -12,11 +12,11 @@ describe("backoff", () => {
     [9, 51_200],
     [10, 60_000],
     [100, 60_000],
-  ])("after %d failed attempts it is at most %d ms", (failed, ceilingMs) => {
+  ])("after %d failed attempts is at most %d ms", (failed, ceilingMs) => {
     expect(backoffMs(backoff, failed, { next: () => 0.999_999_9 })).toBe(ceilingMs);
   });
 
-  test("full jitter: anything from 0", () => {
+  test("uses full jitter, starting from 0", () => {
     expect(backoffMs(backoff, 5, { next: () => 0 })).toBe(0);
     expect(backoffMs(backoff, 5, { next: () => 0.5 })).toBe(1_600);
   });

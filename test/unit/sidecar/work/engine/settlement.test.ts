@@ -17,7 +17,7 @@ function leased(
   return { rig, worker, sequence };
 }
 
-describe("how a lease ends, and whether it counts as a failed attempt", () => {
+describe("counting failed attempts", () => {
   test("fail counts", () => {
     const { rig, worker, sequence } = leased(true);
     expect(worker.fail()).toEqual({ status: ACCEPTED, state: "delayed" });
@@ -35,7 +35,7 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(rig.queue.snapshot(rig.nowMs).totals.dead).toBe(1);
   });
 
-  test("maxRuntime passed counts, however often the lease was renewed", () => {
+  test("exceeding maxRuntime counts, however often the lease was renewed", () => {
     const { rig, worker, sequence } = leased(true, { lease: { maxRuntimeMs: 20_000 } });
     for (let elapsed = 0; elapsed < 19_000; elapsed += 5_000) {
       rig.pass(4_900);
@@ -58,7 +58,7 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 1 });
   });
 
-  test("progressTimeout passed counts; renewal alone is no progress", () => {
+  test("exceeding progressTimeout counts, and a renewal alone is not progress", () => {
     const { rig, worker, sequence } = leased(true, { lease: { progressTimeoutMs: 8_000 } });
     rig.pass(5_000);
     worker.renew(undefined, true);
@@ -77,7 +77,7 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
-  test("never started does not count, and the item is ready at once", () => {
+  test("a lease that never started does not count, and the item is ready at once", () => {
     const { rig, sequence } = leased(false);
     rig.pass(15_000);
     expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 0, acquired: 1 });
@@ -97,7 +97,7 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(rig.item(sequence)).toMatchObject({ failed: 0, acquired: 1 });
   });
 
-  test("transport lost, same incarnation back within the lease: the lease is kept", () => {
+  test("a lease survives a lost connection if the same incarnation returns in time", () => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     worker.lost();
@@ -113,14 +113,14 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(back.complete(lease)).toEqual({ status: ACCEPTED, state: "done" });
   });
 
-  test("a lease that the returning provider does not name was never received, and ends", () => {
+  test("a lease that the returning provider does not list was never received, and ends", () => {
     const { rig, worker, sequence } = leased(false);
     worker.lost();
     rig.open("worker-0").hello();
     expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 0 });
   });
 
-  test("leases of an earlier start of the demand's node are not kept", () => {
+  test("leases from an earlier incarnation of the demand's node are not retained", () => {
     const { rig, worker, sequence } = leased(false);
     const lease = worker.lease();
     worker.lost();
@@ -129,16 +129,16 @@ describe("how a lease ends, and whether it counts as a failed attempt", () => {
     expect(rig.item(sequence).state).toBe("ready");
   });
 
-  test("a clean goodbye ends what the provider holds at once", () => {
+  test("a clean leave ends the provider's leases at once", () => {
     const { rig, worker, sequence } = leased(true);
     worker.lost(true);
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 });
 
-describe("a stale token changes nothing", () => {
+describe("a stale lease token", () => {
   test.each(["complete", "fail", "reject", "release"] as const)(
-    "%s by who never held it",
+    "changes nothing on %s from a provider that never held the lease",
     (verb) => {
       const { rig, worker, sequence } = leased(true);
       const other = rig.provider("worker-1");
@@ -148,7 +148,7 @@ describe("a stale token changes nothing", () => {
   );
 
   test.each(["complete", "fail", "reject", "release"] as const)(
-    "%s of an older delivery",
+    "changes nothing on %s of an older delivery",
     (verb) => {
       const { rig, worker, sequence } = leased(false);
       const old = worker.lease();
@@ -160,7 +160,7 @@ describe("a stale token changes nothing", () => {
     },
   );
 
-  test("fail, reject and release of an expired lease are stale even while the item waits", () => {
+  test("is refused on fail, reject and release after expiry, even while the item waits", () => {
     const { rig, worker, sequence } = leased(true);
     rig.pass(15_000);
     for (const verb of ["fail", "reject", "release"] as const) {
@@ -169,12 +169,12 @@ describe("a stale token changes nothing", () => {
     expect(rig.item(sequence).failed).toBe(1);
   });
 
-  test("a verb on a lease that never was", () => {
+  test("is refused if its lease never existed", () => {
     const { worker } = leased(true);
     expect(worker.complete(rigLease(99, 1))).toEqual({ status: STALE_LEASE, state: "" });
   });
 
-  test("renewing a lease that is gone is answered", () => {
+  test("gets LEASE_LOST on renewal", () => {
     const { rig, worker } = leased(true);
     rig.pass(15_000);
     const [answer] = sentTo(worker.renew(), worker.channel);
@@ -194,7 +194,7 @@ describe("late results", () => {
     expect(rig.item(sequence).outcome?.kind).toBe("result");
   });
 
-  test("complete is accepted from a provider that was away so long that it was forgotten", () => {
+  test("complete is accepted from a provider that was disconnected and then forgotten", () => {
     const { rig, worker } = leased(true);
     const lease = worker.lease();
     worker.lost();
@@ -212,8 +212,8 @@ describe("late results", () => {
   });
 });
 
-describe("each verb is idempotent", () => {
-  test.each(["complete", "fail", "reject", "release"] as const)("%s twice", (verb) => {
+describe("repeated settlements", () => {
+  test.each(["complete", "fail", "reject", "release"] as const)("%s is idempotent", (verb) => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     const first = worker[verb](lease);
@@ -222,7 +222,7 @@ describe("each verb is idempotent", () => {
     expect(rig.item(sequence)).toEqual(before);
   });
 
-  test("a copy of fail is confirmed although the item was granted again", () => {
+  test("a duplicate fail is confirmed even after the item was granted again", () => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     worker.fail(lease, { delayMs: 0 });
@@ -232,7 +232,7 @@ describe("each verb is idempotent", () => {
     expect(rig.item(sequence).failed).toBe(1);
   });
 
-  test("another verb after the first is stale", () => {
+  test("a different settlement after the first is stale", () => {
     const { worker } = leased(true);
     const lease = worker.lease();
     worker.complete(lease);
@@ -241,7 +241,7 @@ describe("each verb is idempotent", () => {
 });
 
 describe("results", () => {
-  test("an invalid result is a failed attempt and says so", () => {
+  test("an invalid result is a failed attempt, and is reported as invalid", () => {
     const results = { check: () => "field width is missing" };
     const compareContracts = () => ({ difference: undefined, isVerified: true });
     const rig = new DemandRig({}, { results, compareContracts });
@@ -254,7 +254,7 @@ describe("results", () => {
     expect(rig.item(sequence).failed).toBe(1);
   });
 
-  test("a result above the bound is a failed attempt", () => {
+  test("a result above the size limit is a failed attempt", () => {
     const rig = new DemandRig({ queue: { maxPayloadBytes: 10 } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -262,7 +262,7 @@ describe("results", () => {
   });
 });
 
-describe("two counters", () => {
+describe("attempt limits", () => {
   test("a poison item that kills its worker still reaches the limit", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 3 } });
     const sequence = rig.add();
@@ -297,7 +297,7 @@ describe("two counters", () => {
 });
 
 describe("backoff", () => {
-  test("one policy for fail and expiry: random up to the ceiling that doubles", () => {
+  test("fail and expiry both use a random delay up to a ceiling that doubles", () => {
     const rig = new DemandRig({ retry: { backoff: { initialMs: 1_000 } } }, { random: 0.999_999 });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -311,7 +311,7 @@ describe("backoff", () => {
     expect(rig.item(sequence).delayedUntilMs).toBe(rig.nowMs + 2_000);
   });
 
-  test("an explicit delay overrides", () => {
+  test("an explicit delay overrides the backoff", () => {
     const { rig, worker, sequence } = leased(true);
     worker.fail(undefined, { delayMs: 30_000 });
     rig.pass(29_999);

@@ -45,13 +45,13 @@ function slowHashOf(key: Uint8Array, value: bigint): bigint {
 }
 
 /** Source: SipHash reference code, `vectors.h`, the message 0 … 7. */
-test("the reference's hash of 8 bytes", () => {
+test("the hash of 8 bytes matches the reference vector", () => {
   const value = 0x0706050403020100n;
   expect(slowHashOf(referenceKey, value)).toBe(0x93f5f5799a932462n);
   expect(hashOf(referenceKey, Number(value))).toBe(0x93f5f5799a932462n);
 });
 
-test("every number and key gives what the paper says", () => {
+test("the hash matches the paper's algorithm for any number and key", () => {
   const keys = fc.uint8Array({ minLength: 16, maxLength: 16 });
   fc.assert(
     fc.property(keys, fc.maxSafeNat(), (key, value) => {

@@ -63,7 +63,7 @@ test("a lease token is the ticket, a dot and base64url of work.v1.LeaseToken", (
   );
 });
 
-test("no text ends the process", () => {
+test("parsing an arbitrary string as a ticket or lease token never throws", () => {
   fc.assert(
     fc.property(
       fc.oneof(fc.string(), fc.base64String(), fc.stringMatching(/^[-_A-Za-z0-9]*$/)),
@@ -83,28 +83,31 @@ function answerTo(text: string): unknown {
   return result.ok ? result.value : result.refusal.code;
 }
 
-describe("what is answered about a ticket", () => {
+describe("checking a ticket", () => {
   test.each([
     ["one of ours", "web-0", 5, 10],
     ["another node's", "web-1", 5, "QUEUE_LOST"],
     ["of an earlier start", "web-0", 4, "QUEUE_LOST"],
     ["of a later start", "web-0", 6, "UNKNOWN_TICKET"],
-  ])("%s", (...[, id, start, answer]) => {
+  ])("gives the expected result for this ticket: %s", (...[, id, start, answer]) => {
     expect(answerTo(rigTickets(id, start).write(10))).toBe(answer);
   });
 
-  test.each(["", "?", "AAAAA", "a".repeat(300), "CgV3ZWItMB"])("%j is no ticket", (text) => {
-    expect(answerTo(text)).toBe("UNKNOWN_TICKET");
-  });
+  test.each(["", "?", "AAAAA", "a".repeat(300), "CgV3ZWItMB"])(
+    "refuses %j as not a ticket",
+    (text) => {
+      expect(answerTo(text)).toBe("UNKNOWN_TICKET");
+    },
+  );
 
-  test("two texts never name one ticket: bits left over must be zero", () => {
+  test("requires zero padding bits, so that two strings never name one ticket", () => {
     const text = rigTickets("web-0", 5).write(1);
     const swapped = `${text.slice(0, -1)}${String.fromCharCode(text.charCodeAt(text.length - 1) + 1)}`;
     expect(answerTo(swapped)).toBe("UNKNOWN_TICKET");
   });
 });
 
-describe("who has a ticket cannot make another's from it", () => {
+describe("a forged ticket", () => {
   const own = messageOf(rigTickets("web-0", 5).write(10));
 
   test.each<[string, Partial<TicketMessage>]>([
@@ -112,18 +115,18 @@ describe("who has a ticket cannot make another's from it", () => {
     ["by counting up", { sequence: 11n }],
     ["without a mark", { sequence: 9n, mark: 0n }],
     ["with a mark that is off by one bit", { mark: own.mark ^ 1n }],
-  ])("%s", (_how, change) => {
+  ])("is refused if made from a valid one %s", (_how, change) => {
     expect(answerTo(textOf(own))).toBe(10);
     expect(answerTo(textOf({ ...own, ...change }))).toBe("UNKNOWN_TICKET");
   });
 
-  test("with the key of another start", () => {
+  test("is refused if signed with another incarnation's key", () => {
     const guessed = new Tickets({ nodeId: "web-0", incarnation: 5 }, new Uint8Array(16).fill(1));
     expect(answerTo(guessed.write(9))).toBe("UNKNOWN_TICKET");
   });
 });
 
-test("a lease of an earlier start is stale, any other text is no lease", () => {
+test("a lease token of an earlier incarnation is stale, and any other string is unknown", () => {
   const ticket = rigTickets("web-0", 1).write(1);
   expect(leaseRefusal(new LeaseTokenWriter(1).write(ticket, 1) ?? "").code).toBe("STALE_LEASE");
   expect(leaseRefusal("nonsense").code).toBe("UNKNOWN_LEASE");

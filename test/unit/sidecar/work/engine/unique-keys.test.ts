@@ -7,7 +7,7 @@ const adds = fc
   .tuple(mixedAdds, fc.constantFrom("x", "y", "z"))
   .map(([{ orderingKey: _orderingKey, ...options }, uniqueKey]) => ({ ...options, uniqueKey }));
 
-test("a key runs one item at a time, one more waits, and that has the last request", () => {
+test("a unique key has one running item and one waiting item, with the latest request", () => {
   const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
     const player = new QueuePlayer({}, isReplicated);
     const open = (key: string | undefined) =>
@@ -43,7 +43,7 @@ test("a key runs one item at a time, one more waits, and that has the last reque
   fc.assert(property, { numRuns: 150 });
 });
 
-test("a debounced item starts one delay after the last add, and after ten at the latest", () => {
+test("a debounced item starts one delay after the last add, and at most after ten delays", () => {
   const property = fc.property(
     fc.array(fc.nat(99), { maxLength: 40 }),
     fc.nat(40),
@@ -105,7 +105,7 @@ test("a repeat of an add does not overwrite a later request", () => {
   expect(rig.queue.details(1, rig.nowMs)?.request).toEqual(Uint8Array.of(3));
 });
 
-test("the item behind a running one says so, and a redrive does not pass them", () => {
+test("an item behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refused", () => {
   const rig = new DemandRig();
   const worker = rig.provider("worker-0", 9);
   const dead = rig.add({ uniqueKey: "x" });

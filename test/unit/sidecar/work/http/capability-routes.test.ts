@@ -41,7 +41,7 @@ async function connections({ app }: ApiFixture): Promise<number> {
 }
 
 describe("pull", () => {
-  test("answers up to max items, each with lease, attempt, request, deadline", async () => {
+  test("returns up to max items, each with lease, attempt, request and deadline", async () => {
     const fixture = await apiFixture();
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     await addItem(fixture, { "spillway-deadline": "90s", traceparent });
@@ -64,7 +64,7 @@ describe("pull", () => {
     expect((await pull(fixture, { wait: "0s" })).json()).toEqual({ items: [] });
   });
 
-  test("makes JSON of long requests a turn each: peers are heard in between", async () => {
+  test("yields to the event loop between large requests that it converts to JSON", async () => {
     const fixture = await apiFixture();
     for (let item = 0; item < 5; item++) await fixture.node.add("pictures", longPayload, {});
     const turns = turnsOfJson(fixture.node);
@@ -72,14 +72,14 @@ describe("pull", () => {
     expect(new Set(turns).size).toBe(5);
   });
 
-  test("gives back the items for which its JSON has no room", async () => {
+  test("releases the items that do not fit into its JSON response", async () => {
     const fixture = await apiFixture();
     for (let item = 0; item < 5; item++) await fixture.node.add("pictures", escapedPayload(), {});
     expect((await pull(fixture, { max: 5 })).json().items).toHaveLength(2);
     expect(fixture.node.demands()[0]?.counts).toMatchObject({ leased: 2, ready: 3 });
   });
 
-  test("gives one item as protobuf, its facts as headers, 204 when there is none", async () => {
+  test("returns one item as protobuf with metadata in headers, or 204 if there is none", async () => {
     const fixture = await apiFixture();
     await addItem(fixture, { "spillway-deadline": "1s" });
     const accept = { accept: "application/x-protobuf" };
@@ -121,7 +121,7 @@ describe("pull", () => {
     expect(presence.json()).toMatchObject({ status: 404, code: "UNKNOWN_PRESENCE" });
   });
 
-  test("an item whose payload has no JSON form is rejected, not handed out", async () => {
+  test("rejects an item whose payload has no JSON form instead of handing it out", async () => {
     const fixture = await apiFixture();
     await fixture.node.add("pictures", new Uint8Array([0x0a, 9]), {});
     await addItem(fixture);
@@ -132,7 +132,7 @@ describe("pull", () => {
     ]);
   });
 
-  test("ends at the node when its client goes away while it waits", async () => {
+  test("is cancelled at the node when its waiting client disconnects", async () => {
     const { socketPath, node } = await listening();
     const path = "/v1/capabilities/resizer/pull";
     const call = open(socketPath, { method: "POST", path, headers: json, body: "{}" });
@@ -141,7 +141,7 @@ describe("pull", () => {
     await eventually(() => node.waitingPulls === 0);
   });
 
-  test("gives its items back when the client goes away before it has them", async () => {
+  test("releases its items when the client disconnects before receiving them", async () => {
     const { socketPath, node, app } = await listening();
     // The node answers in the very moment in which the connection is cut.
     const pulled = node.pull.bind(node);
@@ -163,7 +163,7 @@ describe("pull", () => {
     expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
-  test("gives its items back when the client closes without reading the answer", async () => {
+  test("releases its items when the client closes without reading the response", async () => {
     const fixture = await listening();
     await addItem(fixture);
     const client = connect(fixture.socketPath).pause();
@@ -174,7 +174,7 @@ describe("pull", () => {
     expect(fixture.node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
-  test("the client that has read its answer keeps the items when it closes", async () => {
+  test("does not release its items when the client closes after reading the response", async () => {
     const fixture = await listening();
     await addItem(fixture);
     const client = connect(fixture.socketPath).resume();
@@ -189,7 +189,7 @@ describe("pull", () => {
 describe("presence", () => {
   const path = "/v1/capabilities/resizer/presence";
 
-  test("tells its id first, is open while the stream is, and ends with it", async () => {
+  test("sends its id first, and lasts as long as the stream", async () => {
     const { socketPath, node } = await listening();
     const stream = await openStream(socketPath, path);
     await eventually(() => stream.events.length === 1);
@@ -199,7 +199,7 @@ describe("presence", () => {
     await eventually(() => node.presences.size === 0);
   });
 
-  test("tells of leases that end, and forgets those that were settled", async () => {
+  test("reports lost leases, and stops tracking settled ones", async () => {
     const fixture = await listening();
     const { socketPath, node } = fixture;
     const stream = await openStream(socketPath, path);
@@ -219,7 +219,7 @@ describe("presence", () => {
     expect(node.listenedLeases).toBe(0);
   });
 
-  test("listens for no lease once its stream is closed", async () => {
+  test("removes its lease listeners when its stream closes", async () => {
     const fixture = await listening();
     const stream = await openStream(fixture.socketPath, path);
     await eventually(() => stream.events.length === 1);

@@ -19,7 +19,7 @@ async function post({ app }: ApiFixture, action: string, payload: object, demand
 }
 
 describe("dead items of a demand", () => {
-  test("are redriven or discarded in portions; the answer says how many are left", async () => {
+  test("are redriven or discarded in batches, and the response has the remaining count", async () => {
     const fixture = await withDeadItems();
     const redriven = await post(fixture, "redrive", { limit: 1 });
     expect([redriven.statusCode, redriven.json()]).toEqual([200, { redriven: 1, left: 2 }]);
@@ -29,7 +29,7 @@ describe("dead items of a demand", () => {
     });
   });
 
-  test("are chosen by tickets, code and age", async () => {
+  test("are selected by tickets, code and age", async () => {
     const fixture = await withDeadItems();
     await post(fixture, "redrive", { code: "BAD", olderThan: "1h" });
     await post(fixture, "discard", { tickets: ["t1", "t2"] });
@@ -45,7 +45,7 @@ describe("dead items of a demand", () => {
     [{ tickets: [] }, "tickets"],
     [{ ticket: "t1" }, "ticket"],
     [{}, undefined],
-  ])("are left alone by %j, which is refused", async (body, fieldPath) => {
+  ])("are not changed by the invalid request %j", async (body, fieldPath) => {
     const fixture = await withDeadItems();
     const answer = await post(fixture, "discard", body);
     const problem = answer.json<{ code: string; fieldPath?: string }>();
@@ -53,7 +53,7 @@ describe("dead items of a demand", () => {
     expect(fixture.node.deadQueries).toEqual([]);
   });
 
-  test("of an unknown demand: 404", async () => {
+  test("return 404 for an unknown demand", async () => {
     const answer = await post(await withDeadItems(), "redrive", {}, "other");
     expect(answer.json()).toMatchObject({ status: 404, code: "UNKNOWN_DEMAND" });
   });

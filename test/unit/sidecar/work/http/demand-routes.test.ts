@@ -25,8 +25,8 @@ async function finish(
 
 const path = "/v1/demands/pictures/outcomes";
 
-describe("outcomes", () => {
-  test("tell each outcome to every reader, with an id to resume after", async () => {
+describe("the outcome stream", () => {
+  test("sends each outcome to every reader, with an id to resume from", async () => {
     const fixture = await listening();
     const streams = [
       await openStream(fixture.socketPath, path),
@@ -44,7 +44,7 @@ describe("outcomes", () => {
     }
   });
 
-  test("begin after Last-Event-ID, in order, without a gap to what comes then", async () => {
+  test("resumes after Last-Event-ID in order, without a gap before live outcomes", async () => {
     const fixture = await listening();
     for (let n = 0; n < 3; n++) await finish(fixture, "a");
     const stream = await openStream(fixture.socketPath, path, { "last-event-id": "1" });
@@ -53,7 +53,7 @@ describe("outcomes", () => {
     expect(stream.events.map(({ id }) => id)).toEqual(["2", "3", "4"]);
   });
 
-  test("of one submitter only, when it is named", async () => {
+  test("is filtered by submitter if one is given", async () => {
     const fixture = await listening();
     const stream = await openStream(fixture.socketPath, `${path}?submitter=b`);
     await finish(fixture, "a");
@@ -62,14 +62,14 @@ describe("outcomes", () => {
     expect(JSON.parse(stream.events[0]?.data ?? "")).toMatchObject({ ticket: "t2" });
   });
 
-  test("end when the demand is dropped, so that readers look for it again", async () => {
+  test("closes when the demand is dropped, so that readers reconnect", async () => {
     const fixture = await listening();
     await openStream(fixture.socketPath, path);
     fixture.node.endOutcomes();
     await eventually(() => fixture.node.subscriptions === 0);
   });
 
-  test("are unsubscribed when the reader goes away", async () => {
+  test("unsubscribes when the reader disconnects", async () => {
     const fixture = await listening();
     const stream = await openStream(fixture.socketPath, path);
     expect(fixture.node.subscriptions).toBe(1);
@@ -82,14 +82,14 @@ describe("outcomes", () => {
     [`${path}?submitter=`, {}, 400, "INVALID_ARGUMENT"],
     [`${path}?submitter=${"x".repeat(257)}`, {}, 400, "INVALID_ARGUMENT"],
     [path, { "last-event-id": "x".repeat(65) }, 400, "INVALID_ARGUMENT"],
-  ])("of %.50s are refused as a problem", async (url, headers, status, code) => {
+  ])("refuses %.50s with a problem response", async (url, headers, status, code) => {
     const { socketPath, node } = await listening();
     const answer = await socketCall(socketPath, { path: url, headers });
     expect(JSON.parse(answer.text)).toMatchObject({ status, code });
     expect(node.subscriptions).toBe(0);
   });
 
-  test("a result whose contract is gone is told as base64", async () => {
+  test("sends a result as base64 if its contract is gone", async () => {
     const fixture = await apiFixture();
     await finish(fixture, "a");
     fixture.node.contractOf = () => undefined;
@@ -124,7 +124,7 @@ describe("demands", () => {
   });
 
   test.each(["limit=0", "limit=1001", "limit=x", "cursor=", "page=2", `cursor=${"x".repeat(257)}`])(
-    "?%.20s is refused or means nothing",
+    "refuse the query ?%.20s, or ignore it if it is empty",
     async (query) => {
       const { app } = await apiFixture();
       const answer = await app.inject(`/v1/demands?${query}`);
@@ -145,7 +145,7 @@ describe("items of a demand", () => {
     return (await app.inject(`${items}${query}`)).json<ItemsAnswer>();
   }
 
-  test("are listed in pages, oldest first, without a gap or a repetition", async () => {
+  test("are listed in pages, oldest first, without gaps or duplicates", async () => {
     const fixture = await apiFixture();
     for (let n = 0; n < 5; n++) await fixture.node.add("pictures", new Uint8Array(), {});
     const tickets: string[] = [];
@@ -170,7 +170,7 @@ describe("items of a demand", () => {
     expect(await listed(fixture, "?state=dead")).toEqual({ items: [] });
   });
 
-  test("with small results whose JSON is long end a page sooner", async () => {
+  test("get a shorter page if small results expand to long JSON", async () => {
     const fixture = await apiFixture();
     for (let n = 0; n < 3; n++) await finish(fixture, "a");
     const contract = fixture.node.contractOf("demand", "pictures");

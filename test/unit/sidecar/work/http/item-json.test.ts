@@ -28,7 +28,7 @@ function shownResult(text: string): Record<string, unknown> {
   return (JSON.parse(shown.toString()) as { outcome: Record<string, unknown> }).outcome;
 }
 
-test("a result whose JSON is six times as long as itself is told in base64", () => {
+test("a result whose JSON is six times its size is returned as base64", () => {
   expect(shownResult("a")).toEqual({ run: 1, result: { text: "a" } });
   const { result, resultProtobuf } = shownResult("\u0001".repeat(6_000_000));
   expect(result).toBeUndefined();

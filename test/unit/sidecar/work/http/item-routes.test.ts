@@ -54,7 +54,7 @@ describe("POST items", () => {
     expect((await add(fixture, { headers, body: Buffer.alloc(0) })).statusCode).toBe(202);
   });
 
-  test("hands every header on to the node", async () => {
+  test("passes every option header to the node", async () => {
     const fixture = await apiFixture();
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     await add(fixture, {
@@ -84,7 +84,7 @@ describe("POST items", () => {
     ["müller", "latin1"],
     ["東".repeat(256), "utf8"],
     ["😀".repeat(256), "utf8"],
-  ] as const)("takes the key %.6s in %s as the same key as in a batch", async (key, encoding) => {
+  ] as const)("treats the key %.6s in %s as the same key as in a batch", async (key, encoding) => {
     const fixture = await apiFixture();
     const options = { idempotencyKey: key, orderingKey: key, submitter: key };
     const header = Buffer.from(key, encoding).toString("latin1");
@@ -100,7 +100,7 @@ describe("POST items", () => {
     expect(batch.json()).toMatchObject({ items: [{ ticket: "t1" }] });
   });
 
-  test("a malformed trace context is dropped, as the standard asks", async () => {
+  test("drops a malformed trace context, as the standard requires", async () => {
     const fixture = await apiFixture();
     for (const traceparent of [
       "x",
@@ -125,7 +125,7 @@ describe("POST items", () => {
     ["idempotency-key", longKey, 256],
     ["prefer", "wait=301", "5m"],
     ["prefer", "wait=x", undefined],
-  ])("refuses the header %s: %.20s, naming it and its bound", async (name, value, bound) => {
+  ])("refuses the header %s: %.20s, naming it and its limit", async (name, value, bound) => {
     const answer = await add(await apiFixture(), { headers: { [name]: value } });
     expect(answer.statusCode).toBe(400);
     expect(answer.headers["content-type"]).toMatch(/^application\/problem\+json/);
@@ -137,7 +137,7 @@ describe("POST items", () => {
     expect(problem.fieldPath).toBe(`headers.${written}`);
   });
 
-  test("refuses a payload that is no such message: 422 with type, field and rule", async () => {
+  test("refuses a payload that does not match the contract: 422 with type, field and rule", async () => {
     const fixture = await apiFixture();
     const answer = await add(fixture, { body: { parts: [{}, { width: -1 }] } });
     expect(answer.statusCode).toBe(422);
@@ -153,7 +153,7 @@ describe("POST items", () => {
     expect((await add(fixture, { headers: json, body: Buffer.from("{") })).statusCode).toBe(422);
   });
 
-  test("refuses other media types, and none: 415 naming those it takes", async () => {
+  test("refuses an unsupported or missing media type: 415 with the supported ones", async () => {
     const fixture = await apiFixture();
     for (const type of ["text/plain", "application/x-www-form-urlencoded", "nonsense"]) {
       const answer = await add(fixture, {
@@ -169,7 +169,7 @@ describe("POST items", () => {
     expect(none.statusCode).toBe(415);
   });
 
-  test("refuses what is over the bounds: 413 with bound", async () => {
+  test("refuses a request above the size limits: 413 with the limit", async () => {
     const fixture = await apiFixture();
     const headers = { "content-type": "application/x-protobuf" };
     const large = Buffer.alloc(16 * 1024 * 1024);
@@ -181,7 +181,7 @@ describe("POST items", () => {
     expect(larger.json()).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 24 * 1024 * 1024 });
   });
 
-  test("the same idempotency key: the same ticket; with another payload: 409", async () => {
+  test("returns the same ticket for the same idempotency key, and 409 for another payload", async () => {
     const fixture = await apiFixture();
     const headers = { "idempotency-key": "k" };
     expect((await add(fixture, { headers })).json()).toMatchObject({ ticket: "t1" });
@@ -191,7 +191,7 @@ describe("POST items", () => {
     expect(other.json()).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
   });
 
-  test("the idempotency key of an ended item: 200 with it; a dead one names redrive", async () => {
+  test("returns 200 and the item for a finished item's key, and suggests redrive if dead", async () => {
     const fixture = await apiFixture();
     for (const key of ["done", "cancelled", "dead"]) {
       await add(fixture, { headers: { "idempotency-key": key } });
@@ -208,7 +208,7 @@ describe("POST items", () => {
     }
   });
 
-  test("a full queue: 429 with bound and Retry-After in whole seconds, rounded up", async () => {
+  test("returns 429 for a full queue, with the limit and Retry-After rounded up to seconds", async () => {
     const fixture = await apiFixture();
     fixture.node.maxItems = 1;
     await add(fixture);
@@ -218,7 +218,7 @@ describe("POST items", () => {
     expect(answer.json()).toMatchObject({ code: "QUEUE_FULL", bound: 1 });
   });
 
-  test("an unknown demand: 404; a name that is none: 400", async () => {
+  test("returns 404 for an unknown demand, and 400 for an invalid name", async () => {
     const { app } = await apiFixture();
     const unknown = await app.inject({
       method: "POST",
@@ -235,7 +235,7 @@ describe("POST items", () => {
 });
 
 describe("Prefer: wait", () => {
-  test("answers 200 with the item once there is an outcome", async () => {
+  test("returns 200 with the item once there is an outcome", async () => {
     const fixture = await apiFixture();
     const answer = add(fixture, { headers: { prefer: "respond-async, wait=10" } });
     await workOnce(fixture);
@@ -253,12 +253,12 @@ describe("Prefer: wait", () => {
     });
   });
 
-  test("answers 202 when the time is over first", async () => {
+  test("returns 202 if the wait times out first", async () => {
     const answer = await add(await apiFixture(), { headers: { prefer: "wait=0" } });
     expect(answer.statusCode).toBe(202);
   });
 
-  test("answers the bare result to who prefers protobuf", async () => {
+  test("returns the bare result to a client that prefers protobuf", async () => {
     const fixture = await apiFixture();
     const accept = "application/x-protobuf, application/json;q=0.5";
     const answer = add(fixture, { headers: { prefer: "wait=10", accept } });
@@ -272,7 +272,7 @@ describe("Prefer: wait", () => {
 });
 
 describe("GET items", () => {
-  test("answers the item as it is", async () => {
+  test("returns the item in its current state", async () => {
     const fixture = await apiFixture();
     await add(fixture, { headers: { "spillway-priority": "7" } });
     const answer = await fixture.app.inject("/v1/items/t1");
@@ -291,7 +291,7 @@ describe("GET items", () => {
     }
   });
 
-  test("answers the unfinished item when the time is over", async () => {
+  test("returns the unfinished item when the wait times out", async () => {
     const fixture = await apiFixture();
     await add(fixture);
     expect((await fixture.app.inject("/v1/items/t1?wait=0")).json()).toMatchObject({
@@ -308,12 +308,12 @@ describe("GET items", () => {
     ["/v1/items/t1?wat=1", 400, "INVALID_ARGUMENT"],
     ["/v1/items/a.b", 400, "INVALID_ARGUMENT"],
     [`/v1/items/${"a".repeat(513)}`, 400, "INVALID_ARGUMENT"],
-  ])("%s answers %i %s", async (url, status, code) => {
+  ])("%s returns %i %s", async (url, status, code) => {
     const { app } = await apiFixture();
     expect((await app.inject(url)).json()).toMatchObject({ status, code });
   });
 
-  test("shows the application's error, its details as JSON or as the text they are", async () => {
+  test("shows the application's error, with details as JSON or as a plain string", async () => {
     const fixture = await apiFixture();
     for (const details of ['{"a":1}', "not json", ""]) {
       await add(fixture);
@@ -333,7 +333,7 @@ describe("GET items", () => {
 });
 
 describe("DELETE items", () => {
-  test("cancels, and again: the same answer", async () => {
+  test("cancels the item, and is idempotent", async () => {
     const fixture = await apiFixture();
     await add(fixture);
     for (let call = 0; call < 2; call++) {
@@ -345,7 +345,7 @@ describe("DELETE items", () => {
     }
   });
 
-  test("refuses an item that ended otherwise: 409", async () => {
+  test("refuses an item that already has another outcome: 409", async () => {
     const fixture = await apiFixture();
     await add(fixture);
     await workOnce(fixture);
@@ -354,10 +354,10 @@ describe("DELETE items", () => {
   });
 });
 
-describe("batch", () => {
+describe("a batch add", () => {
   const url = `${items}/batch`;
 
-  test("answers one entry for each item, in order: a ticket or its own problem", async () => {
+  test("returns one entry for each item, in order: a ticket or a problem", async () => {
     const fixture = await apiFixture();
     const payload = {
       items: [
@@ -401,7 +401,7 @@ describe("batch", () => {
     expect(answer.json()).toMatchObject({ status: 400, fieldPath: "items", bound: 1_000 });
   });
 
-  test("a nested value beyond the bound is refused, not parsed", async () => {
+  test("refuses a value nested beyond the limit without parsing it", async () => {
     const { app } = await apiFixture();
     const payload = `{"items":[{"request":${'{"parts":['.repeat(60_000)}`;
     const headers = { "content-type": "application/json" };
@@ -410,7 +410,7 @@ describe("batch", () => {
   });
 });
 
-test("a whole number keeps its digits from an add to its answer", async () => {
+test("a large integer keeps all its digits from the add to the result", async () => {
   const { app } = await apiFixture();
   const id = "1234567890123456789";
   const post = async (url: string, payload: string) => {
@@ -428,7 +428,7 @@ test("a whole number keeps its digits from an add to its answer", async () => {
   expect((await app.inject("/v1/items/t2")).body).toContain(`"details":{"id":${id}}`);
 });
 
-test("with overflow wait an add is answered once there is room", async () => {
+test("with overflow wait, an add returns once the queue has capacity", async () => {
   const fixture = await apiFixture();
   fixture.node.maxItems = 1;
   fixture.node.waitForRoom = true;
@@ -445,7 +445,7 @@ test("with overflow wait an add is answered once there is room", async () => {
 });
 
 describe("a dead item", () => {
-  test("shows its request, and is tried again at the path that it names", async () => {
+  test("shows its request, and is redriven at the path that it names", async () => {
     const fixture = await apiFixture();
     await add(fixture, { body: { url: "a", width: 3 } });
     await rejectOnce(fixture);
@@ -473,7 +473,7 @@ describe("a dead item", () => {
   });
 });
 
-test("an item whose error has details nested thousands deep can be read: they are a text", async () => {
+test("an item with error details nested thousands deep is readable, with them as a string", async () => {
   const fixture = await apiFixture();
   await add(fixture);
   const pulled = await fixture.node.pull("resizer", { max: 1, waitMs: 1_000 });

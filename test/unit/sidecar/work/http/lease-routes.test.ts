@@ -16,7 +16,7 @@ function verb({ app }: ApiFixture, lease: string, name: string, payload?: object
 }
 
 describe("complete", () => {
-  test("takes the response message as JSON and as protobuf", async () => {
+  test("accepts the response message as JSON and as protobuf", async () => {
     const fixture = await apiFixture();
     const json = await verb(fixture, await leased(fixture), "complete", {
       image: "AAE=",
@@ -36,7 +36,7 @@ describe("complete", () => {
     expect(results[0]).toEqual(results[1]);
   });
 
-  test("refuses what is no response message: 422, and the lease is kept", async () => {
+  test("refuses an invalid response message with 422, and the lease stays valid", async () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
     const answer = await verb(fixture, lease, "complete", { image: "not base64!" });
@@ -56,7 +56,7 @@ describe("complete", () => {
     ['{"breadth":4711}', "field breadth: pictures.Picture has no such field"],
     ['"a secret"', "the payload: expected object"],
     ["a secret", "the payload: is not valid JSON: byte 1 is not allowed there"],
-  ])("tells why the result %s was refused, and nothing of its values", async (payload, why) => {
+  ])("explains why the result %s was refused, without quoting its values", async (payload, why) => {
     const fixture = await apiFixture();
     const url = `/v1/leases/${await leased(fixture)}/complete`;
     const headers = { "content-type": "application/json" };
@@ -64,7 +64,7 @@ describe("complete", () => {
     expect(fixture.node.refusedResults).toEqual([`No valid pictures.Picture: ${why}.`]);
   });
 
-  test("refuses a result at once whose field has a name of a million dots and an x", async () => {
+  test("quickly refuses a result whose field name is a million dots and an x", async () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
     // Quadratic time would be many minutes, and the test would time out.
@@ -82,7 +82,7 @@ describe("complete", () => {
     expect(stale.json()).toMatchObject({ status: 409, code: "STALE_LEASE" });
   });
 
-  test("refuses a lease that nobody holds in the words of the node", async () => {
+  test("passes on the node's refusal of a lease that is not held", async () => {
     const fixture = await apiFixture();
     const refusal = { code: "STALE_LEASE", detail: "The lease ran out." } as const;
     fixture.node.settle = async () => ({ ok: false, refusal });
@@ -90,7 +90,7 @@ describe("complete", () => {
     expect(answer.json()).toMatchObject({ status: 409, ...refusal });
   });
 
-  test("looks for a lease as pools write it", async () => {
+  test("accepts the pools' lease token format, and returns UNKNOWN_LEASE for an unknown one", async () => {
     const ticket = rigTickets("web-0", 1).write(1);
     const lease = new LeaseTokenWriter(1).write(ticket, 1) ?? "";
     const answer = await verb(await apiFixture(), lease, "complete", {});
@@ -112,7 +112,7 @@ describe("fail, reject, release, heartbeat", () => {
     });
   });
 
-  test("fail: not retryable when it says so; reject never is", async () => {
+  test("fail is not retryable if the body sets that, and reject never is", async () => {
     const fixture = await apiFixture();
     await verb(fixture, await leased(fixture), "fail", { retryable: false });
     await verb(fixture, await leased(fixture), "reject", { error: { message: "bad" } });
@@ -135,7 +135,7 @@ describe("fail, reject, release, heartbeat", () => {
     ]);
   });
 
-  test("what a heartbeat says of the progress is read with the item", async () => {
+  test("progress from a heartbeat is returned with the item", async () => {
     const fixture = await apiFixture();
     await verb(fixture, await leased(fixture), "heartbeat", { progress: "50 %" });
     const item = await fixture.app.inject({ method: "GET", url: "/v1/items/t1" });
@@ -160,7 +160,7 @@ describe("fail, reject, release, heartbeat", () => {
     expect(fixture.node.settled).toEqual([]);
   });
 
-  test("tells the length of a text that is too long, and does not repeat it", async () => {
+  test("a string that is too long is refused with its length, without being echoed", async () => {
     const fixture = await apiFixture();
     const payload = { error: { code: "x".repeat(70) } };
     const answer = await verb(fixture, await leased(fixture), "fail", payload);
@@ -169,7 +169,7 @@ describe("fail, reject, release, heartbeat", () => {
     expect(answer.body).not.toContain("xx");
   });
 
-  test("refuses a body over 128 KiB: 413 with the bound", async () => {
+  test("a body over 128 KiB is refused: 413 with the limit", async () => {
     const fixture = await apiFixture();
     const payload = { error: { details: "x".repeat(200_000) } };
     const answer = await verb(fixture, await leased(fixture), "fail", payload);

@@ -13,7 +13,7 @@ async function isOwn(port: number): Promise<boolean> {
   return isAcceptedByOwnUser(socket);
 }
 
-test("a program of this user may have items, on either kind of address", async () => {
+test("a listener of the same user is trusted, on an IPv4 or IPv6 address", async () => {
   for (const host of ["127.0.0.1", "::"]) {
     const server = createServer().listen(0, host);
     onTestFinished(() => void server.close());
@@ -22,7 +22,7 @@ test("a program of this user may have items, on either kind of address", async (
   }
 });
 
-test("is looked for once: other users may have made the list of connections long", async () => {
+test("a listener's owner is looked up once and cached while it listens", async () => {
   const port = await reservePort();
   const server = createServer().listen(port, "127.0.0.1");
   await once(server, "listening");
@@ -47,17 +47,20 @@ async function listen(port: number, uid: number): Promise<{ port: number; end: (
   return { port: Number(told), end };
 }
 
-skipUnless(isRoot(), "needs root: it runs a program as another user")("another user", () => {
-  test("gets nothing", async () => {
-    const { port } = await listen(0, 65_534);
-    expect(await isOwn(port)).toBe(false);
-  });
+skipUnless(isRoot(), "needs root: it runs a program as another user")(
+  "a listener of another user",
+  () => {
+    test("is not trusted", async () => {
+      const { port } = await listen(0, 65_534);
+      expect(await isOwn(port)).toBe(false);
+    });
 
-  test("gets nothing either when the program has ended whose port it takes", async () => {
-    const { port, end } = await listen(await reservePort(), 0);
-    expect(await isOwn(port)).toBe(true);
-    await end();
-    await listen(port, 65_534);
-    expect(await isOwn(port)).toBe(false);
-  });
-});
+    test("is not trusted after taking over the port of a trusted program", async () => {
+      const { port, end } = await listen(await reservePort(), 0);
+      expect(await isOwn(port)).toBe(true);
+      await end();
+      await listen(port, 65_534);
+      expect(await isOwn(port)).toBe(false);
+    });
+  },
+);

@@ -92,7 +92,7 @@ const doneAttempts = [
 ];
 
 describe("without a token", () => {
-  test("the listener gives history, dead items by code and attempts by worker", async () => {
+  test("the listener serves history, dead items by code and attempts by worker", async () => {
     const { cluster, web } = await rig();
     const ops = endpointOf(cluster, web, false);
     const { queues } = await valueOf(fetchActivity(ops, { demand: "echo", steps: true }));
@@ -108,7 +108,7 @@ describe("without a token", () => {
     expect((await valueOf(fetchActivity(ops, { demand: "other" }))).queues).toEqual([]);
   });
 
-  test("it neither lists, shows nor changes items", async () => {
+  test("the listener does not list, show or change items", async () => {
     const { cluster, web, dead } = await rig();
     const ops = endpointOf(cluster, web, false);
     const calls = [fetchItems(ops, {}), fetchItem(ops, dead), fetchPayloads(ops, dead)];
@@ -118,7 +118,7 @@ describe("without a token", () => {
     expect(web.node.demands.item(dead).ok).toBe(true);
   });
 
-  test("an item that it has added and waited for comes without its attempts", async () => {
+  test("an add that waits for its outcome returns the item without its attempts", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
     await web.node.demands.cancel(ready);
     const call = { method: "POST", path: "/v1/demands/echo/items", timeoutMs: 0 } as const;
@@ -135,7 +135,7 @@ describe("without a token", () => {
 });
 
 describe("with a token", () => {
-  test("a list goes on after any of its items", async () => {
+  test("a list can resume after any of its items", async () => {
     const { ops, done, dead, ready } = await rig();
     const { items } = await valueOf(fetchItems(ops, {}));
     expect(items).toMatchObject([
@@ -172,7 +172,7 @@ describe("with a token", () => {
     });
   });
 
-  test("a change names each item that it changed or refused, and no item of another pod", async () => {
+  test("a change lists each changed or refused item, and no item of another pod", async () => {
     const { cluster, other, ops, done, dead, ready, settle } = await rig();
     const all = [done, dead, ready, ready, await cluster.add(other, "echo")];
     const change = async (action: Parameters<typeof changeItems>[1]) => {
@@ -208,7 +208,7 @@ describe("with a token", () => {
   });
 });
 
-test("any pod names the one that has an item, and shows the application its attempts", async () => {
+test("any pod names the pod that has an item, and shows its attempts to the application", async () => {
   const { cluster, other, done } = await rig();
   const work = createWorkService(other.node);
   expect(await cluster.after(work.explain(done), 5_000)).toMatchObject({

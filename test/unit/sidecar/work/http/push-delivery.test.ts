@@ -97,7 +97,7 @@ function deliverTo(
 const job = new Uint8Array([0x0a, 1, 0x61, 0x10, 7]);
 
 describe("a delivery", () => {
-  test("posts the request as JSON with its facts, and completes with the answer", async () => {
+  test("posts the request as JSON with its metadata, and completes with the response", async () => {
     const seen: { headers: IncomingMessage["headers"]; url: string; body: string }[] = [];
     const app = await application((request, response, body) => {
       seen.push({ headers: request.headers, url: request.url ?? "", body });
@@ -127,7 +127,7 @@ describe("a delivery", () => {
     expect(text).toContain('spillway_push_accepting{capability="resizer"} 1');
   });
 
-  test("makes JSON of long requests a turn each: peers are heard in between", async () => {
+  test("yields to the event loop between large requests that it converts to JSON", async () => {
     const app = await application((_request, response) => response.end());
     const { node, delivery } = deliverTo(app.port, { concurrency: 5 });
     const turns = turnsOfJson(node);
@@ -137,7 +137,7 @@ describe("a delivery", () => {
     expect(new Set(turns).size).toBe(5);
   });
 
-  test("rejects on 4xx, fails on 5xx and is tried again", async () => {
+  test("is rejected on 4xx, and fails and is retried on 5xx", async () => {
     let calls = 0;
     const app = await application((_request, response, body) => {
       calls += 1;
@@ -173,7 +173,7 @@ describe("a delivery", () => {
     });
   });
 
-  test("fails when the answer breaks off", async () => {
+  test("fails when the response is truncated", async () => {
     let calls = 0;
     const app = await application((request, response) => {
       calls += 1;
@@ -191,7 +191,7 @@ describe("a delivery", () => {
     });
   });
 
-  test("fails when the application wants to speak another protocol", async () => {
+  test("fails when the application switches protocols", async () => {
     const app = await application((_request, response) => {
       response.writeHead(101, { upgrade: "websocket", connection: "upgrade" }).flushHeaders();
     });
@@ -233,7 +233,7 @@ describe("a delivery", () => {
     expect(bodies[1]).toBe('{"width":8}');
   });
 
-  test("holds as many items at the application as its concurrency, and no more", async () => {
+  test("never exceeds the application's concurrency", async () => {
     const open: ServerResponse[] = [];
     const app = await application((_request, response) => void open.push(response));
     const { node, delivery } = deliverTo(app.port, { concurrency: 3 });
@@ -251,12 +251,12 @@ describe("a delivery", () => {
   });
 });
 
-describe("memory", () => {
+describe("the memory budget", () => {
   /** An `url` of 15 MiB. */
   const large = new Uint8Array(5 + 15 * 2 ** 20).fill(0x61);
   large.set([0x0a, 0x80, 0x80, 0xc0, 0x07]);
 
-  test("no item is pulled while applications have not taken those that fill the budget", async () => {
+  test("stops pulls while it is full of requests that the application has not read", async () => {
     const requests: [IncomingMessage, ServerResponse][] = [];
     const app = createServer((...exchange) => void requests.push(exchange));
     await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
@@ -275,7 +275,7 @@ describe("memory", () => {
     await eventually(() => node.demands()[0]?.counts.done === 12);
   });
 
-  test("a large response is read while unread requests fill their budget", async () => {
+  test("lets a large response be read while unread requests fill their share", async () => {
     const exchanges: [IncomingMessage, ServerResponse][] = [];
     const app = createServer((...exchange) => void exchanges.push(exchange));
     await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
@@ -287,7 +287,7 @@ describe("memory", () => {
     await eventually(() => node.demands()[0]?.counts.done === 1);
   });
 
-  test("requests that waited together are made into JSON only while the budget has room", async () => {
+  test("lets waiting requests be converted to JSON only while it has capacity", async () => {
     const requests: IncomingMessage[] = [];
     const app = createServer((request) => void requests.push(request));
     await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
@@ -312,7 +312,7 @@ describe("memory", () => {
     await eventually(() => requests.length === 4);
   });
 
-  test("a request counts with the size of its JSON", async () => {
+  test("counts a request by the size of its JSON", async () => {
     const requests: IncomingMessage[] = [];
     const app = createServer((request) => void requests.push(request));
     await new Promise<void>((resolve) => void app.listen(0, "127.0.0.1", resolve));
@@ -323,7 +323,7 @@ describe("memory", () => {
     expect(budget.requests.usedBytes).toBe(Number(headers["content-length"]));
   });
 
-  test("answers that are more than the budget together all come to their end", async () => {
+  test("lets all responses complete even if together they exceed it", async () => {
     const app = await application((_request, response) => {
       response.setHeader("content-type", "application/json");
       response.write(Buffer.alloc(20 * 2 ** 20, 0x20));
@@ -345,8 +345,8 @@ function obstacleOf(node: MemoryNode): string | undefined {
   return node.obstacles.at(-1)?.detail;
 }
 
-describe("credit follows the port", () => {
-  test("nothing is pulled until it accepts a connection; then at once", async () => {
+describe("the application's readiness", () => {
+  test("nothing is pulled until the port accepts a connection, and then pulls start at once", async () => {
     const reserved = await application(() => undefined);
     await reserved.stop();
     const { node, metrics } = deliverTo(reserved.port);
@@ -362,7 +362,7 @@ describe("credit follows the port", () => {
     expect(node.obstacles.at(-1)).toBeUndefined();
   });
 
-  test("a ready path must answer 2xx", async () => {
+  test("a ready path must return 2xx", async () => {
     let ready = false;
     const app = await application((request, response) => {
       if (request.url === "/ready") response.statusCode = ready ? 200 : 503;
@@ -392,7 +392,7 @@ describe("credit follows the port", () => {
 
 describe("a path that the application does not have", () => {
   test.each([404, 405])(
-    "answers %i: items wait, and the obstacle names the route",
+    "returns %i: items wait, and the not-ready reason names the route",
     async (status) => {
       let routed = false;
       let calls = 0;
@@ -415,10 +415,10 @@ describe("a path that the application does not have", () => {
   );
 });
 
-describe("items that are answered 404 by a new worker", () => {
+describe("items that get 404 from a new worker", () => {
   const bad = new Uint8Array([0x0a, 3, 0x62, 0x61, 0x64]);
 
-  test("do not keep it from those of others, however many they are", async () => {
+  test("do not block other items, however many there are", async () => {
     const app = await application((_request, response, body) => {
       response.writeHead(body.includes('"bad"') ? 404 : 204).end();
     });
@@ -429,7 +429,7 @@ describe("items that are answered 404 by a new worker", () => {
     await eventually(() => (node.demands()[0]?.counts.dead ?? 0) > 0);
   });
 
-  test("are there for other workers at once, and wait when none takes them", async () => {
+  test("are released at once for other workers, and with a delay the second time", async () => {
     const app = await application((_request, response) => response.writeHead(404).end());
     const { node } = deliverTo(app.port);
     await node.add("pictures", bad, {});
@@ -440,7 +440,7 @@ describe("items that are answered 404 by a new worker", () => {
   });
 });
 
-test("posts nothing to a program that may not have it, and says whose it is", async () => {
+test("nothing is posted to another user's program, and the not-ready reason explains why", async () => {
   const bodies: string[] = [];
   const app = await application((_request, response, body) => {
     bodies.push(body);
@@ -453,8 +453,8 @@ test("posts nothing to a program that may not have it, and says whose it is", as
   expect(bodies).toEqual([]);
 });
 
-describe("closing", () => {
-  test("takes the obstacle back at once: the next delivery says its own", () => {
+describe("closing push delivery", () => {
+  test("clears the not-ready reason at once", () => {
     const { node, delivery } = deliverTo(1);
     expect(obstacleOf(node)).toBeDefined();
     void delivery.close(0);
@@ -462,7 +462,7 @@ describe("closing", () => {
     expect(obstacleOf(node)).toBeUndefined();
   });
 
-  test("lets items finish within the grace, pulls nothing more, ends the presence", async () => {
+  test("lets items finish within the grace period, stops pulling, and closes the presence", async () => {
     const open: ServerResponse[] = [];
     const app = await application((_request, response) => void open.push(response));
     const { node, delivery } = deliverTo(app.port);
@@ -477,7 +477,7 @@ describe("closing", () => {
     expect(node.presences.size).toBe(0);
   });
 
-  test("releases what has not finished after the grace, and cuts its connection", async () => {
+  test("releases unfinished items after the grace period, and closes their connections", async () => {
     let cut = false;
     const app = await application((request) => void request.socket.on("close", () => (cut = true)));
     const { node, delivery } = deliverTo(app.port);
@@ -488,7 +488,7 @@ describe("closing", () => {
     await eventually(() => cut);
   });
 
-  test("is quick while nothing listens, and harmless twice", async () => {
+  test("is quick while nothing listens, and is idempotent", async () => {
     const { delivery } = deliverTo(1);
     await delivery.close(5_000);
     await delivery.close(5_000);

@@ -26,19 +26,19 @@ function verbOf({ status, contentType = "", retryAfter, holdKey, body = "" }: An
   );
 }
 
-describe("2xx completes", () => {
+describe("a 2xx response", () => {
   test.each([
     [200, "application/json", '{"width":5}'],
     [201, "application/json; charset=utf-8", '{"width":5}'],
     [200, "application/x-protobuf", new Uint8Array([0x10, 5])],
-  ])("%i with %s", (status, contentType, body) => {
+  ])("completes the item: %i with %s", (status, contentType, body) => {
     expect(verbOf({ status, contentType, body })).toEqual({
       kind: "complete",
       result: new Uint8Array([0x10, 5]),
     });
   });
 
-  test("204, or an empty body of any type, is the empty message", () => {
+  test("is the empty message if it is 204 or has an empty body of any type", () => {
     const complete = { kind: "complete", result: new Uint8Array() };
     expect(verbOf({ status: 204 })).toEqual(complete);
     expect(verbOf({ status: 200, contentType: "text/html" })).toEqual(complete);
@@ -50,7 +50,7 @@ describe("2xx completes", () => {
     ["application/x-protobuf", "\u0001\u0002", "INVALID_PAYLOAD"],
     ["text/html", "<p>", "UNSUPPORTED_MEDIA_TYPE"],
   ])(
-    "but %s with a body that is no response message is a failed attempt",
+    "is a failed attempt if its %s body is not a valid response message",
     (contentType, body, code) => {
       expect(verbOf({ status: 200, contentType, body })).toMatchObject({
         kind: "fail",
@@ -60,14 +60,14 @@ describe("2xx completes", () => {
   );
 });
 
-describe("a result that is refused is not quoted: its error is shown to more people", () => {
+describe("the error for a refused result", () => {
   test.each([
     ["application/json", "Ann 4111 1111 1111 1111"],
     ["application/json", '"Ann 4111 1111 1111 1111"'],
     ["application/json", '{"width":"Ann 4111"}'],
     ["application/json", '["Ann 4111"]'],
     ["application/x-protobuf", "Ann 4111 1111 1111 1111"],
-  ])("%s %s", (contentType, body) => {
+  ])("does not quote the result: %s %s", (contentType, body) => {
     const verb = verbOf({ status: 200, contentType, body });
     const message = verb.kind === "fail" ? verb.error.message : "";
     expect(message).toMatch(/^No valid .*\.$/);
@@ -76,16 +76,19 @@ describe("a result that is refused is not quoted: its error is shown to more peo
 });
 
 describe("other statuses", () => {
-  test.each([400, 401, 404, 409, 413, 422, 301, 304])("%i rejects", (status) => {
+  test.each([400, 401, 404, 409, 413, 422, 301, 304])("%i rejects the item", (status) => {
     expect(verbOf({ status })).toMatchObject({
       kind: "reject",
       error: { code: `HTTP_${String(status)}`, retryable: false },
     });
   });
 
-  test.each([408, 425, 429, 500, 502, 503, 504, 599])("%i fails, to be tried again", (status) => {
-    expect(verbOf({ status })).toMatchObject({ kind: "fail", error: { retryable: true } });
-  });
+  test.each([408, 425, 429, 500, 502, 503, 504, 599])(
+    "%i fails the attempt, to be retried",
+    (status) => {
+      expect(verbOf({ status })).toMatchObject({ kind: "fail", error: { retryable: true } });
+    },
+  );
 
   test.each([
     ["7", 7_000],
@@ -97,11 +100,11 @@ describe("other statuses", () => {
     expect(verbOf({ status: 503, retryAfter })).toMatchObject({ kind: "fail", delayMs });
   });
 
-  test.each(["soon", "", "-5", "1.5"])("Retry-After %j says nothing", (retryAfter) => {
+  test.each(["soon", "", "-5", "1.5"])("an invalid Retry-After %j is ignored", (retryAfter) => {
     expect(verbOf({ status: 503, retryAfter })).not.toHaveProperty("delayMs");
   });
 
-  test("no Retry-After leaves the delay to the backoff; a reject has none", () => {
+  test("without Retry-After the backoff sets the delay, and a reject has no delay", () => {
     expect(verbOf({ status: 503 })).not.toHaveProperty("delayMs");
     expect(verbOf({ status: 400, retryAfter: "5" })).not.toHaveProperty("delayMs");
   });
@@ -119,14 +122,14 @@ describe("the error that the producer sees", () => {
     [json, "not json", ["HTTP_400", unsaid, ""]],
     [json, '"text"', ["HTTP_400", unsaid, ""]],
     [json, '{"code":5,"message":null}', ["HTTP_400", unsaid, ""]],
-  ])("from %s %s", (contentType, body, [code, message, details]) => {
+  ])("is derived from the response %s %s", (contentType, body, [code, message, details]) => {
     expect(verbOf({ status: 400, contentType, body })).toEqual({
       kind: "reject",
       error: { code, message, details, retryable: false },
     });
   });
 
-  test("is cut to its bounds", () => {
+  test("is truncated to its limits", () => {
     const body = JSON.stringify({
       code: "c".repeat(100),
       message: "m".repeat(5_000),
@@ -154,7 +157,7 @@ test.each([
   expect(settlementOfResponse(answer, codec, nowEpochMs)).toMatchObject(verb);
 });
 
-test("an error whose details are nested thousands deep is told without them", () => {
+test("error details nested thousands deep are omitted from the error", () => {
   const details = `${"[".repeat(3_000)}${"]".repeat(3_000)}`;
   const body = `{"code":"BAD","details":${details}}`;
   expect(verbOf({ status: 400, contentType: "application/json", body })).toMatchObject({

@@ -54,7 +54,7 @@ describe.each<DescMessage>([ItemSchema, ToQueueSchema, PodMessageSchema])("$name
   const message = initOf(schema).map((it) => create(schema, it));
   const isSame = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
 
-  test("is written and read as protobuf-es does it", () => {
+  test("is encoded and decoded exactly as by protobuf-es", () => {
     fc.assert(
       fc.property(message, (it) => {
         const bytes = toBinary(schema, it);
@@ -81,7 +81,7 @@ describe.each<DescMessage>([ItemSchema, ToQueueSchema, PodMessageSchema])("$name
   });
 });
 
-test("fields of a newer version are skipped, and a message that is cut short is refused", () => {
+test("fields of a newer version are skipped, and a truncated message is refused", () => {
   const codec = compileCodec(ItemSchema);
   const unknown = [0xf8, 0x07, 1, 0xfa, 0x07, 1, 9, 0xfd, 0x07, 1, 2, 3, 4];
   const bytes = Uint8Array.of(...unknown, 0x0a, 2, 0x61, 0x62);

@@ -74,7 +74,7 @@ test("numbers that other pods are told in turn are none that no message has room
   }
 });
 
-test("the largest item that failed with the longest texts is a message that others take", () => {
+test("the largest item with the longest errors still fits into a valid message", () => {
   const letters = (count: number) => "漢".repeat(count);
   const error = { code: letters(64), message: letters(4_096), details: letters(16_384) };
   const item = {
@@ -92,7 +92,7 @@ test("the largest item that failed with the longest texts is a message that othe
   expect(told({ request: new Uint8Array(largestPayloadBytes + 1) })).toBeUndefined();
 });
 
-test("a small item does not keep the large message in memory that brought it", () => {
+test("a small item does not pin the large message that carried it", () => {
   const outcome = { kind: { case: "result", value: new Uint8Array([2]) } } as const;
   const unknownField = Buffer.concat([
     Buffer.from([0x7a, 0x80, 0x80, 0x40]),

@@ -103,8 +103,8 @@ function broken(message: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> {
     });
 }
 
-describe("work messages by hand", () => {
-  test("a message of a provider has the bytes of the generated codec", () => {
+describe("the hand-written codec of work messages", () => {
+  test("encodes a provider's message to the same bytes as the generated codec", () => {
     fc.assert(
       fc.property(toDemand, (message) => {
         expect(encodeToDemand(message)).toEqual(toBinary(ToDemandSchema, message));
@@ -112,7 +112,7 @@ describe("work messages by hand", () => {
     );
   });
 
-  test("a message of a demand has the bytes of the generated codec", () => {
+  test("encodes a demand's message to the same bytes as the generated codec", () => {
     fc.assert(
       fc.property(toProvider, (message) => {
         expect(encodeToProvider(message)).toEqual(toBinary(ToProviderSchema, message));
@@ -120,7 +120,7 @@ describe("work messages by hand", () => {
     );
   });
 
-  test("a message is read as the generated codec reads it", () => {
+  test("decodes a message as the generated codec does", () => {
     fc.assert(
       fc.property(toDemand, toProvider, (up, down) => {
         const [upBytes, downBytes] = [encodeToDemand(up), encodeToProvider(down)];
@@ -136,7 +136,7 @@ describe("work messages by hand", () => {
     );
   });
 
-  test("bytes that are broken are never read otherwise than by the generated codec", () => {
+  test("never decodes corrupt bytes differently from the generated codec", () => {
     const upBytes = toDemand.map((message) => encodeToDemand(message));
     const downBytes = toProvider.map((message) => encodeToProvider(message));
     fc.assert(
@@ -152,7 +152,7 @@ describe("work messages by hand", () => {
     );
   });
 
-  test("what every item sends is written and read by hand", () => {
+  test("handles the hot messages that every item needs", () => {
     const sent = { sequence: 70_000n, delivery: 1 };
     const payload = new Uint8Array(128).fill(7);
     const ups: ToDemandInit[] = [
@@ -182,7 +182,7 @@ describe("work messages by hand", () => {
     }
   });
 
-  test("a payload that was read outlives the bytes it came in", () => {
+  test("returns payloads that outlive the input buffer", () => {
     const result = new Uint8Array(100).fill(3);
     const kind = {
       case: "complete",
@@ -194,7 +194,7 @@ describe("work messages by hand", () => {
     expect(decoded).toEqual({ ok: true, value: create(ToDemandSchema, { kind }) });
   });
 
-  test("what breaks a bound is refused, also when it was read by hand", () => {
+  test("refuses a message that exceeds a limit", () => {
     const items = Array.from({ length: workMessageLimits.deliveries + 1 }, () => ({
       lease: { sequence: 1n, delivery: 1 },
     }));
@@ -254,7 +254,7 @@ describe("work messages by hand", () => {
     });
   });
 
-  test("the sentence of an obstacle is bounded", () => {
+  test("the detail of a not-ready reason is limited in length", () => {
     const detail = "x".repeat(workMessageLimits.sentenceLength + 1);
     const obstacle = create(ToDemandSchema, { kind: { case: "obstacle", value: { detail } } });
     expect(decodeToDemand(encodeToDemand(obstacle))).toEqual({
@@ -263,12 +263,12 @@ describe("work messages by hand", () => {
     });
   });
 
-  test("bytes that are no message are refused with a reason", () => {
+  test("bytes that are not a message are refused with a reason", () => {
     expect(decodeToDemand(Uint8Array.of(0x22, 0x05, 0x01))).toMatchObject({ ok: false });
     expect(decodeToProvider(Uint8Array.of(0x2a, 0x05, 0x01))).toMatchObject({ ok: false });
   });
 
-  test("a kind of a later version is let through, for the engines to leave it be", () => {
+  test("a message kind of a later version is passed on for the engines to ignore", () => {
     const later = Uint8Array.of(0xfa, 0x01, 0x01, 0x07);
     expect(decodeToDemand(later)).toMatchObject({ ok: true, value: { kind: { case: undefined } } });
     expect(decodeToProvider(later)).toMatchObject({

@@ -65,7 +65,7 @@ describe("the next primary", () => {
     },
   );
 
-  test("never uses a sequence or an outcome's number again", () => {
+  test("never reuses a sequence or an outcome number", () => {
     const rig = new PodsRig({ retention: { maxAgeMs: 100 } });
     rig.add("b");
     const { say, leases } = work(rig, 1);
@@ -105,7 +105,7 @@ describe("the next primary", () => {
   });
 });
 
-describe("a lease that runs out", () => {
+describe("an expired lease", () => {
   function failedAttemptsAfter(event: (rig: PodsRig) => void): number | undefined {
     const rig = new PodsRig();
     rig.add("b");
@@ -117,15 +117,15 @@ describe("a lease that runs out", () => {
     return item?.failed;
   }
 
-  test("counts as an attempt while the queue works", () => {
+  test("counts as an attempt while the queue is healthy", () => {
     expect(failedAttemptsAfter(() => undefined)).toBe(1);
   });
 
-  test("counts as none after a failover", () => {
+  test("does not count as an attempt after a failover", () => {
     expect(failedAttemptsAfter((rig) => rig.set("ended", "a"))).toBe(0);
   });
 
-  test("counts as none while the backup is silent", () => {
+  test("does not count as an attempt while the backup is unresponsive", () => {
     const silence = (rig: PodsRig): void => {
       rig.isAuthorityAway = true;
       rig.isHeld = (from) => from === "c";
@@ -157,7 +157,7 @@ describe("backups", () => {
     expect(rig.pod("b").replicaRecords).toBe(2_000);
   });
 
-  test("a third pod is settled while the pair stays, and else only once it is named", () => {
+  test("a third pod is settled if primary and backup stay, or once the term names it", () => {
     const rig = new PodsRig();
     expect(rig.pod("b").isSettled).toBe(true);
     rig.isHeld = (_, to) => to === "b";
@@ -180,7 +180,7 @@ describe("backups", () => {
     expect(rig.all("reply")).toHaveLength(2_002);
   });
 
-  test("a proposed backup takes over, although the authority never heard of it", () => {
+  test("a proposed backup takes over even if the authority never got the proposal", () => {
     const rig = new PodsRig();
     rig.add("a");
     rig.set("stopping", "c");
@@ -197,7 +197,7 @@ describe("backups", () => {
     expect(rig.queue.openItems).toBe(1);
   });
 
-  test("a pod that is short of memory is not filled, and holds up no add", () => {
+  test("a pod that is short of memory is not filled, and blocks no add", () => {
     const rig = new PodsRig();
     rig.give("b", { type: "memory", isShort: true, dropBytes: 0 });
     rig.add("a");

@@ -37,7 +37,7 @@ async function withDeadItems() {
   return { cluster, pods, worker, tickets, valueOf, list };
 }
 
-test("pages list each dead item of the Demand once, whichever pod is asked for each", async () => {
+test("pages list each dead item of the Demand once, whichever pod serves each page", async () => {
   const { pods, tickets, list } = await withDeadItems();
   for (const limit of [1, 2, 4, 9]) {
     const listed: string[] = [];
@@ -51,7 +51,7 @@ test("pages list each dead item of the Demand once, whichever pod is asked for e
   }
 });
 
-test("large results end a page sooner, after one item at least", async () => {
+test("large results shorten a page, but it has at least one item", async () => {
   const { cluster, pods, worker, valueOf } = await withDeadItems();
   // Field 1 with 3 MiB.
   const result = Buffer.concat([Buffer.from("0a8080c001", "hex"), Buffer.alloc(3 * 2 ** 20)]);

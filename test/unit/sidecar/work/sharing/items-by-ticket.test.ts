@@ -62,7 +62,7 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(items.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
   });
 
-  test("can be looked at while a client waits a thousand times for another one", async () => {
+  test("can be looked up while over a thousand waits for another item are open", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const { items } = second.node.sharing;
     const others = await cluster.add(first, "echo");
@@ -74,7 +74,7 @@ describe("an item of another pod of the Demand", () => {
     expect(new Set(states)).toEqual(new Set(["ready"]));
   });
 
-  test("can be looked at while a client waits for another one, also once the connection is new", async () => {
+  test("can be looked up during a wait for another item, also after a reconnect", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const { items } = second.node.sharing;
     const others = await cluster.add(first, "echo");
@@ -87,7 +87,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.after(waiting, 60_000);
   });
 
-  test("is lost only when all pods have said that they do not have it", async () => {
+  test("is reported lost only when all pods have responded that they do not have it", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const { items } = second.node.sharing;
     await first.kill();
@@ -99,13 +99,13 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
   });
 
-  test("may be with others that a pod which has just started does not know yet", async () => {
+  test("gets QUEUE_AWAY at a new pod that does not know the other pods yet", async () => {
     const { cluster, ticket, at } = await twoPods();
     const { items } = (await cluster.start("web-2", { demands })).node.sharing;
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
-  test("is not told to a pod that only says itself that it has the Demand", async () => {
+  test("is not disclosed to a pod that merely claims to have the Demand", async () => {
     const { cluster, first, ticket, at } = await twoPods();
     const stranger = await cluster.start("stranger", {
       demands,
@@ -119,7 +119,7 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(items.item(ticket))).toMatchObject({ value: { state: "ready" } });
   });
 
-  test("is not told to who has the Demand by its own word, before an operator says who has", async () => {
+  test("is not disclosed to an unverified pod before the operator lists the Demand's pods", async () => {
     const cluster = new NodeCluster();
     const first = await cluster.start("web-0", { demands, isControlled: true });
     const stranger = await cluster.start("stranger", {
@@ -133,7 +133,7 @@ describe("an item of another pod of the Demand", () => {
     expect(await asked).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
-  test("is not told to a pod that has another Demand in common", async () => {
+  test("is not disclosed to a pod that only shares another Demand", async () => {
     const cluster = new NodeCluster();
     const both = [{ name: "echo" }, { name: "secret" }];
     const first = await cluster.start("web-0", { demands: both });
@@ -146,7 +146,7 @@ describe("an item of another pod of the Demand", () => {
     expect(await Promise.all(found)).toMatchObject([{ ok: true }, { ok: false }]);
   });
 
-  test("is asked for now and again when its pod answers at once, whatever wait it is asked for", async () => {
+  test("is polled at a limited rate if its pod responds at once instead of waiting", async () => {
     const { cluster, first, second, ticket } = await twoPods();
     const { channels } = first.node.neighbourhood;
     let asked = 0;
@@ -166,14 +166,14 @@ describe("an item of another pod of the Demand", () => {
     expect(asked).toBeLessThan(15);
   });
 
-  test("is found by each of a burst of calls beyond those that run at once", async () => {
+  test("is found by every call of a burst that exceeds the concurrency limit", async () => {
     const { cluster, second, ticket } = await twoPods();
     const burst = Array.from({ length: 2_500 }, () => second.node.sharing.items.item(ticket));
     const found = await cluster.after(Promise.all(burst), 20_000);
     expect(found.filter(({ ok }) => !ok)).toEqual([]);
   });
 
-  test("is found while strangers ask for thousands of invented ones, and a pod is away", async () => {
+  test("is found during thousands of lookups of forged tickets while a pod is down", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const away = await cluster.start("web-2", { demands });
     await cluster.time.elapse(1_000);
@@ -200,7 +200,7 @@ describe("an item of another pod of the Demand", () => {
     expect(last).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
-  test("is not told to a pod without the Demand", async () => {
+  test("is not disclosed to a pod without the Demand", async () => {
     const { cluster, worker, ticket } = await twoPods();
     const calls = new QueueClient(
       { nodeId: "web-0", demand: "echo" },
@@ -271,7 +271,7 @@ describe("a program that waits for an item", () => {
     },
   );
 
-  test("gets no outcome from a sidecar that ends while the item stays on its disk", async () => {
+  test("gets no outcome from a sidecar that stops while the item stays on its disk", async () => {
     const onDisk = [{ name: "echo", durability: "disk" as const }];
     const { cluster, pods } = await podsOf(1, { demands: onDisk, openStore: emptyDisk });
     const ticket = await cluster.after(cluster.add(pods[0], "echo"), 1_000);
@@ -282,7 +282,7 @@ describe("a program that waits for an item", () => {
   });
 });
 
-describe("an item is not called lost", () => {
+describe("an item is not reported lost", () => {
   test("by a pod without its Demand, whether that has other Demands or none", async () => {
     const { cluster, worker, ticket } = await twoPods();
     const other = await cluster.start("other", { demands: [{ name: "mails" }] });
@@ -338,7 +338,7 @@ describe("an item is not called lost", () => {
     expect(await lookUp(cluster, pods[0], ticket.write(1))).toBe(code);
   });
 
-  test("by a pod without a claim, since a pod that is gone may have had one", async () => {
+  test("by a pod without a volume claim, since a terminated pod may have had one", async () => {
     const onDisk = [{ name: "echo", durability: "disk" as const }];
     const spec = { demands: onDisk, openStore: emptyDisk, isPersistent: false };
     const { cluster, pods } = await podsOf(1, spec);
@@ -358,7 +358,7 @@ describe("an item is not called lost", () => {
     expect(await lookUp(cluster, pod, ticket.write(1))).toBe(code);
   });
 
-  test("if it has ended and was dropped, before or after a hand-over", async () => {
+  test("if it has finished and was dropped, before or after a hand-over", async () => {
     const { cluster, pods } = await podsOf(3, { demands: [{ name: "echo", kept: 1 }] });
     const [first, ...others] = pods;
     const cancel = (pod: ClusterNode, ticket: string) =>
@@ -378,7 +378,7 @@ describe("an item is not called lost", () => {
   });
 });
 
-test("an invented ticket cannot put an invalid node id into a report to the operator", async () => {
+test("a forged ticket cannot put an invalid node id into a report to the operator", async () => {
   const { cluster, pods } = await podsOf(1);
   const invented = new Tickets({ nodeId: "no id!", incarnation: 1 }, new Uint8Array(16), "echo");
   expect(await lookUp(cluster, pods[0], invented.write(1))).toBe("UNKNOWN_TICKET");

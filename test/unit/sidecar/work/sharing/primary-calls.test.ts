@@ -43,7 +43,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
 });
 
 describe("while the primary is cut off", () => {
-  test("a lookup and a wait at another pod get their response from the next one", async () => {
+  test("a lookup and a wait at another pod get their response from the next primary", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
@@ -54,7 +54,7 @@ describe("while the primary is cut off", () => {
     expect(await pods.cluster.after(waiting, 100)).toMatchObject({ value: { state: "done" } });
   });
 
-  test("it says nothing of an item, neither of one that it has nor of a later one", async () => {
+  test("it returns QUEUE_AWAY both for its own items and for items added later", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
@@ -71,7 +71,7 @@ describe("while the primary is cut off", () => {
     expect(await pods.value(primary.work.item(ticket))).toMatchObject({ state: "ready" });
   });
 
-  test("a view at another pod says that it has no numbers", async () => {
+  test("a view at another pod reports that it has no counts", async () => {
     const pods = await ReplicatedPods.start();
     const { work } = pods.role("forwarder");
     pods.cutOff(pods.role("primary"));
@@ -80,7 +80,7 @@ describe("while the primary is cut off", () => {
   });
 });
 
-test("a missing item is unknown, dropped or lost, whichever is true", async () => {
+test("a missing item is correctly reported as unknown, dropped or lost", async () => {
   const pods = await ReplicatedPods.start(3, { retention: { maxItems: 1 } });
   const pod = pods.role("forwarder");
   const queueId = pods.cluster.authority.termOf("echo")?.queueId;

@@ -58,7 +58,7 @@ test("a pod that gives an item with an impossible delivery does not end who take
   expect(gone).toMatchObject({ value: { state: "ready" } });
 });
 
-test("what is no message is asked of nobody, and answered as a failure", async () => {
+test("an invalid request is not sent, and an invalid response becomes INTERNAL", async () => {
   const { victim, ask } = await threePods();
   const give = create(GiveSchema, { leases: [{ incarnation: tooLarge }] });
   expect(await ask({ case: "give", value: give })).toBeUndefined();

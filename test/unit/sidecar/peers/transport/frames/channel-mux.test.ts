@@ -106,7 +106,7 @@ function filled(sizeBytes: number, seed: number): Uint8Array {
 }
 
 describe("ChannelMux", () => {
-  test("whatever is sent, held, closed and when it travels: order, wholeness, bounds", () => {
+  test("delivers messages intact and in order under any sends, pauses and closes", () => {
     const step = fc.record({
       what: fc.constantFrom(
         ...(["send", "send", "send", "open", "close", "travel"] as const),
@@ -178,7 +178,7 @@ describe("ChannelMux", () => {
     );
   });
 
-  test("what is held never takes more than one window of memory a channel", () => {
+  test("buffers at most one window for a paused channel", () => {
     const [a, b] = pair();
     b.mux.pause(0);
     for (let i = 0; i < 100; i++) a.mux.send(0, filled(20, i));
@@ -191,7 +191,7 @@ describe("ChannelMux", () => {
   });
 
   test.each(["before", "after"])(
-    "a channel that is closed %s its memory is granted leaves nothing reserved",
+    "leaves no memory reserved for a channel that is closed %s its memory is granted",
     async (when) => {
       const [a, b] = pair();
       const other = b.budget.open();
@@ -207,7 +207,7 @@ describe("ChannelMux", () => {
     },
   );
 
-  test("channels take turns when each message is a reason to hold all", () => {
+  test("delivers round-robin when each message pauses all channels", () => {
     const [a, b] = pair();
     b.mux.pauseAll();
     const channels = [0, a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
@@ -221,7 +221,7 @@ describe("ChannelMux", () => {
     expect(b.order).toEqual([...channels, ...channels].map((channel) => `${channel}:1`));
   });
 
-  test("channels that are opened and closed while all are held are forgotten at once", () => {
+  test("drops an empty channel at once if it is opened and closed while all are paused", () => {
     const [a, b] = pair();
     b.mux.pauseAll();
     for (let time = 0; time < 100; time += 1) {
@@ -239,7 +239,7 @@ describe("ChannelMux", () => {
     expect(b.order.slice(100)).toEqual([`${channel}:1`, `${channel} closed`]);
   });
 
-  test("credit comes back at half a window, not with every message", () => {
+  test("returns credit after half a window, not after every message", () => {
     const [a, b] = pair();
     a.mux.send(0, filled(100, 1));
     settle(a, b);
@@ -249,7 +249,7 @@ describe("ChannelMux", () => {
     expect(b.take()).toHaveLength(1);
   });
 
-  test("segments of two channels take turns", () => {
+  test("interleaves the segments of two channels", () => {
     const [a, b] = pair();
     const first = a.mux.openChannel() ?? 0;
     const second = a.mux.openChannel() ?? 0;
@@ -259,7 +259,7 @@ describe("ChannelMux", () => {
     expect(b.order).toEqual([`${second}:250`, `${first}:1000`]);
   });
 
-  test("a channel that overflows delivers what it accepted, then ends at both sides", () => {
+  test("delivers what an overflowing channel has accepted, then closes it on both sides", () => {
     const [a, b] = pair();
     const [full, other] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
     let accepted = 0;
@@ -275,7 +275,7 @@ describe("ChannelMux", () => {
     expect([a.closed, a.violations, a.sendBudget.usedBytes]).toEqual([[full], [], 0]);
   });
 
-  test("lazy messages beyond the budget all arrive, and each is encoded when it is next", () => {
+  test("delivers lazy messages beyond the budget, and encodes each only when it is next", () => {
     const [a, b] = pair();
     const channels = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
     let encoded = 0;
@@ -290,7 +290,7 @@ describe("ChannelMux", () => {
     expect([b.order.length, mostAhead, a.closed]).toEqual([100, 1, []]);
   });
 
-  test("a stream sends one large message at a time while slow peers hold the whole budget", () => {
+  test("sends one large message at a time while slow peers hold the whole budget", () => {
     const [a, b] = pair();
     a.sendBudget.open().tryReserve(a.sendBudget.limitBytes);
     const [first, second] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
@@ -301,7 +301,7 @@ describe("ChannelMux", () => {
     expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
   });
 
-  test("channel 0 cannot end, so its overflow ends the stream and frees its memory", () => {
+  test("fails the stream and frees its memory when channel 0, which cannot close, overflows", () => {
     const [a] = pair();
     expect(a.mux.send(0, filled(5_000, 1))).toBe(true);
     while (a.mux.send(0, filled(5_000, 1)));
@@ -310,7 +310,7 @@ describe("ChannelMux", () => {
     expect(a.mux.openChannel()).toBeUndefined();
   });
 
-  test("channels have a bound at each side, and closing one makes room", () => {
+  test("limits the open channels, and frees a slot when one is closed", () => {
     const [a, b] = pair();
     const opened = [1, 2, 3, 4, 5].map(() => a.mux.openChannel());
     expect(opened).toEqual([1, 3, 5, 7, undefined]);
@@ -324,7 +324,7 @@ describe("ChannelMux", () => {
     expect(b.violations).toEqual([]);
   });
 
-  test("a listener that closes the channel it is told of hears no more of it", () => {
+  test("delivers no more messages after a listener has closed their channel", () => {
     const a = new Side(true);
     const b = new Side(false);
     const channel = a.mux.openChannel() ?? 0;
@@ -336,7 +336,7 @@ describe("ChannelMux", () => {
     expect(b.budget.usedBytes).toBe(0);
   });
 
-  test("any frames: a violation with a code or none, never a throw, never over the budget", () => {
+  test("never throws or exceeds the budget on random frames, and reports at most one violation", () => {
     const frame = fc.tuple(
       fc.oneof(fc.integer({ min: 15, max: 22 }), fc.nat(255)),
       fc.oneof(fc.nat(6), fc.nat(0xffff_ffff)),

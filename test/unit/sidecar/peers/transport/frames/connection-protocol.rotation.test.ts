@@ -4,7 +4,7 @@ import { CertificateRotation } from "../../../../../../sidecar/peers/transport/f
 const hourMs = 3_600_000;
 
 describe("CertificateRotation", () => {
-  test("a connection is replaced halfway, again at half of what is left, and ends in time", () => {
+  test("schedules replacements at each half of the remaining lifetime, and closes at expiry", () => {
     const life = new CertificateRotation(24 * hourMs, 0);
     const replacedAt: number[] = [];
     let nowMs = 0;
@@ -17,7 +17,7 @@ describe("CertificateRotation", () => {
     expect(replacedAt).toHaveLength(10);
   });
 
-  test("without certificates that are checked it goes on for ever", () => {
+  test("schedules nothing if certificates are not verified", () => {
     expect(new CertificateRotation(Infinity, 5).nextDeadlineMs()).toBe(Infinity);
     expect(new CertificateRotation(Infinity, 5).due(1e15)).toBeUndefined();
   });

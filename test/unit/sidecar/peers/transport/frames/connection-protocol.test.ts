@@ -57,8 +57,8 @@ function open(dialled = true): ConnectionProtocol {
   return subject;
 }
 
-describe("opening", () => {
-  test("the dialler says HELLO first, the acceptor once the dialler is proven and wanted", () => {
+describe("the connection handshake", () => {
+  test("the dialler sends HELLO first, the acceptor only after it has admitted the dialler", () => {
     const dialler = side("a", "b", true);
     expect(kinds(dialler.handle({ type: "start" }, 0))).toEqual(["send-preface"]);
     expect(kinds(dialler.handle({ type: "preface", preface: offer.preface }, 1))).toEqual([
@@ -74,7 +74,7 @@ describe("opening", () => {
     expect(kinds(effects)).toEqual(["frame 1", "opened", "frame 3"]);
   });
 
-  test("a connection that is not wanted is refused with the given code", () => {
+  test("a connection that is not admitted is refused with the given code", () => {
     const subject = side("b", "a", false);
     subject.handle({ type: "preface", preface: offer.preface }, 0);
     subject.handle(hello("a"), 0);
@@ -87,7 +87,7 @@ describe("opening", () => {
   test.each([
     ["advertisement", 0],
     ["HELLO", 1],
-  ])("without %s in 5 s: OPEN_TIMEOUT", (_what, steps) => {
+  ])("a peer that sends no %s within 5 s causes OPEN_TIMEOUT", (_what, steps) => {
     const subject = side("a", "b", true);
     subject.handle({ type: "start" }, 0);
     if (steps > 0) subject.handle({ type: "preface", preface: offer.preface }, 0);
@@ -96,7 +96,7 @@ describe("opening", () => {
     expect(ended(subject.advance(5_000))).toMatchObject({ code: "OPEN_TIMEOUT" });
   });
 
-  test("a certificate and HELLO of another cluster than ours: IDENTITY_MISMATCH", () => {
+  test("a certificate and HELLO from another cluster cause IDENTITY_MISMATCH", () => {
     const other = { clusterId: "other", namespace: "n", nodeId: "b" };
     const subject = new ConnectionProtocol({
       dialled: false,
@@ -113,7 +113,7 @@ describe("opening", () => {
     expect(ended(effects)).toMatchObject({ code: "IDENTITY_MISMATCH" });
   });
 
-  test("a loss before the end of the opening is a loss", () => {
+  test("losing the transport before it completes causes TRANSPORT_LOST", () => {
     const subject = side("a", "b", true);
     const effects = subject.handle({ type: "lost", reason: "reset" }, 0);
     expect(effects).toEqual([
@@ -124,7 +124,7 @@ describe("opening", () => {
 });
 
 describe("an open connection", () => {
-  test("pings every second and ends after three of silence, without GOODBYE", () => {
+  test("pings every second, and closes without GOODBYE after 3 s without a frame", () => {
     const subject = open();
     expect(kinds(subject.advance(1_000))).toEqual(["frame 3"]);
     expect(kinds(subject.advance(2_000))).toEqual(["frame 3"]);
@@ -133,7 +133,7 @@ describe("an open connection", () => {
     expect(ended(effects)).toMatchObject({ code: "HEARTBEAT_TIMEOUT", clean: false });
   });
 
-  test("any frame keeps it alive", () => {
+  test("is kept alive by any frame", () => {
     const subject = open();
     for (let nowMs = 500; nowMs < 20_000; nowMs += 500) {
       subject.markAlive(nowMs);
@@ -141,7 +141,7 @@ describe("an open connection", () => {
     }
   });
 
-  test("answers a ping with its number and measures its own", () => {
+  test("echoes a ping's number in its pong, and measures the RTT of its own pings", () => {
     const subject = open();
     const body = Uint8Array.of(9, 8, 7, 6);
     expect(subject.handle({ type: "frame", frameType: frameType.ping, body }, 5)).toEqual([
@@ -154,7 +154,7 @@ describe("an open connection", () => {
     expect(subject.rttMs).toBe(12);
   });
 
-  test("GOODBYE of the peer is a clean end", () => {
+  test("closes cleanly on the peer's GOODBYE", () => {
     const subject = open();
     const other = open(false);
     const effects = other.handle({ type: "close", code: "DRAINING", reason: "leaving" }, 9);
@@ -166,7 +166,7 @@ describe("an open connection", () => {
     expect(ended(end)).toMatchObject({ code: "DRAINING", reason: "leaving", clean: true });
   });
 
-  test("after its own GOODBYE it waits for the peer to cut, at most half a second", () => {
+  test("waits at most 500 ms after its own GOODBYE for the peer to disconnect", () => {
     const subject = open();
     const effects = subject.handle({ type: "close", code: "IDLE", reason: "" }, 100);
     expect(kinds(effects)).toEqual(["frame 2", "ended"]);
@@ -192,13 +192,13 @@ describe("an open connection", () => {
     ["a ping of 3 bytes", frameType.ping, new Uint8Array(3)],
     ["a GOODBYE that is none", frameType.goodbye, Uint8Array.of(0xff)],
     ["a data frame", frameType.message, new Uint8Array(0)],
-  ])("%s: MALFORMED", (_what, type, body) => {
+  ])("closes with MALFORMED on %s", (_what, type, body) => {
     const effects = open().handle({ type: "frame", frameType: type, body }, 0);
     expect(ended(effects)).toMatchObject({ code: "MALFORMED", clean: true });
   });
 });
 
-test("whatever comes in whichever order: at most one end, and never a throw", () => {
+test("a connection closes at most once and never throws, for any inputs in any order", () => {
   const input = fc.oneof(
     fc.constant<ConnectionInput>({ type: "start" }),
     fc.constant<ConnectionInput>({ type: "preface", preface: offer.preface }),

@@ -21,7 +21,7 @@ const hello = {
 };
 
 describe("HELLO", () => {
-  test("comes back as it was", () => {
+  test("round-trips through encoding and decoding", () => {
     expect(decodeHello(encodeHello(hello))).toMatchObject(hello);
   });
 
@@ -31,7 +31,7 @@ describe("HELLO", () => {
     ["a cluster with a line break", { clusterId: "a\nb" }],
     ["a namespace with a slash", { namespace: "a/b" }],
     ["an incarnation above 2^53", { incarnation: 2n ** 60n }],
-  ])("%s is refused", (_what, change) => {
+  ])("is refused with %s", (_what, change) => {
     const message = create(SessionHelloSchema, {
       clusterId: "c",
       namespace: "n",
@@ -42,7 +42,7 @@ describe("HELLO", () => {
     expect(decodeHello(toBinary(SessionHelloSchema, message))).toBeUndefined();
   });
 
-  test("any bytes: a HELLO or undefined, never a throw", () => {
+  test("and GOODBYE decoding never throw on random bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         decodeHello(bytes);
@@ -53,7 +53,7 @@ describe("HELLO", () => {
 });
 
 describe("GOODBYE", () => {
-  test("comes back as it was; a long reason is cut, control characters are gone", () => {
+  test("round-trips, with a long reason truncated and control characters replaced", () => {
     expect(decodeGoodbye(encodeGoodbye("IDLE", "nothing to do"))).toEqual({
       code: "IDLE",
       reason: "nothing to do",
@@ -62,7 +62,7 @@ describe("GOODBYE", () => {
     expect(decodeGoodbye(encodeGoodbye("IDLE", "a\nb\u0000c\ud800"))?.reason).toBe("a b c\ufffd");
   });
 
-  test("a code outside the list is refused", () => {
+  test("is refused with an unknown code", () => {
     const bytes = toBinary(GoodbyeSchema, create(GoodbyeSchema, { code: "TIRED", reason: "" }));
     expect(decodeGoodbye(bytes)).toBeUndefined();
   });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FeatureOffer } from "../../../../../../sidecar/peers/transport/frames/feature-offer.ts";
 
-test("two sides compute the same values, whichever sets they have, or both none", () => {
+test("two sides agree on the same values or both fail, whatever they offer", () => {
   const versions = fc.uniqueArray(fc.integer({ min: 1, max: 5 }), { minLength: 1 });
   const sorted = versions.map((list) => list.sort((a, b) => a - b));
   fc.assert(
@@ -26,7 +26,7 @@ test("two sides compute the same values, whichever sets they have, or both none"
   );
 });
 
-test("any bytes: an agreement or a violation, never a throw", () => {
+test("random bytes result in an agreement or a violation, never an exception", () => {
   const offer = new FeatureOffer();
   const mutated = fc
     .array(fc.tuple(fc.nat(offer.preface.length - 1), fc.nat(255)), { maxLength: 6 })

@@ -54,7 +54,7 @@ const frames = fc.array(
 );
 
 describe("FrameDecoder", () => {
-  test("gives back every frame, wherever the chunks end", () => {
+  test("decodes every frame, wherever the chunks are split", () => {
     fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (sent, places) => {
         const { subject, seen } = decoder();
@@ -66,7 +66,7 @@ describe("FrameDecoder", () => {
     );
   });
 
-  test("a frame inside a chunk is a view of it, one that spans chunks is not", () => {
+  test("returns a view for a frame within one chunk, and a copy for one that spans chunks", () => {
     const bytes = encode([{ type: 1, channel: 2, body: [3, 4, 5] }]);
     const whole = decoder();
     whole.subject.push(bytes);
@@ -76,7 +76,7 @@ describe("FrameDecoder", () => {
     expect(parts.views[0]?.buffer).not.toBe(bytes.buffer);
   });
 
-  test("any bytes: a violation with a code or nothing, never a throw", () => {
+  test("never throws on random bytes, and gives each violation a code", () => {
     const bytes = fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 });
     fc.assert(
       fc.property(bytes, (chunks) => {
@@ -89,7 +89,7 @@ describe("FrameDecoder", () => {
     );
   });
 
-  test("right frames with some bytes changed: a violation or frames, never a throw", () => {
+  test("never throws on valid frames with mutated bytes", () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
     fc.assert(
       fc.property(frames, changes, fc.array(fc.nat(), { maxLength: 8 }), (sent, edits, places) => {
@@ -101,14 +101,14 @@ describe("FrameDecoder", () => {
     );
   });
 
-  test("a frame above the bound is refused by its length alone", () => {
+  test("refuses a frame above the size limit by its length alone", () => {
     const { subject, seen } = decoder(100);
     expect(subject.push(Uint8Array.of(101, 0, 0, 0))).toMatchObject({ code: "LIMIT_EXCEEDED" });
     expect(subject.push(encode([{ type: 1, channel: 1, body: [] }]))).toBeUndefined();
     expect(seen).toEqual([]);
   });
 
-  test.each([0, 1])("a frame of %i bytes is refused, in one chunk and in two", (size) => {
+  test.each([0, 1])("refuses a frame of %i bytes, in one chunk or in two", (size) => {
     const bytes = Uint8Array.of(size, 0, 0, 0, 9);
     expect(decoder().subject.push(bytes)).toMatchObject({ code: "MALFORMED" });
     const parts = decoder().subject;
@@ -116,12 +116,12 @@ describe("FrameDecoder", () => {
     expect(parts.push(bytes.subarray(2))).toMatchObject({ code: "MALFORMED" });
   });
 
-  test("a channel that is no number is refused", () => {
+  test("refuses a channel number that is not a valid varint", () => {
     const bytes = Uint8Array.of(3, 0, 0, 0, 18, 0x80, 0x80);
     expect(decoder().subject.push(bytes)).toMatchObject({ code: "MALFORMED" });
   });
 
-  test("a sink that wants no more gets no more", () => {
+  test("stops delivering frames once the sink returns false", () => {
     const { subject, seen } = decoder(1_000, 2);
     const frame = { type: 1, channel: 1, body: [1] };
     subject.push(encode([frame, frame, frame]));

@@ -14,7 +14,7 @@ function writer(slabBytes = 1_000, headroomBytes = 8) {
 }
 
 describe("FrameWriter", () => {
-  test("frames of a turn go out as one batch, byte for byte as laid out", () => {
+  test("writes the frames of one tick as one batch, in the exact wire layout", () => {
     const { subject, batches } = writer();
     subject.frame(frameType.message, 5, Uint8Array.of(1, 2));
     subject.number(frameType.credit, 300, 131_072);
@@ -33,7 +33,7 @@ describe("FrameWriter", () => {
     expect(subject.pending).toBe(false);
   });
 
-  test("before each batch there is room, and no two pieces of memory are the same", () => {
+  test("leaves headroom before each batch, and never overlaps two batches", () => {
     const { subject, batches } = writer(300, 16);
     for (let i = 0; i < 50; i++) {
       subject.frame(frameType.message, 1, new Uint8Array(40));
@@ -53,7 +53,7 @@ describe("FrameWriter", () => {
     expect(used.size).toBeGreaterThan(1);
   });
 
-  test("a batch that no slab can hold goes out in pieces, in order", () => {
+  test("splits a batch that is larger than a slab, and keeps its order", () => {
     const { subject, batches } = writer(100);
     for (let i = 0; i < 20; i++) subject.frame(frameType.message, 1, Uint8Array.of(i));
     subject.frame(frameType.message, 1, new Uint8Array(5_000));

@@ -11,7 +11,7 @@ import {
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
 
 describe("varint", () => {
-  test("every 32-bit number comes back and takes the bytes it is said to take", () => {
+  test("every 32-bit number round-trips in exactly varintSize bytes", () => {
     fc.assert(
       fc.property(u32, fc.nat(5), (value, position) => {
         const bytes = new Uint8Array(12);
@@ -34,7 +34,7 @@ describe("varint", () => {
   });
 });
 
-test("u32 comes back, little-endian", () => {
+test("a u32 round-trips in little-endian order", () => {
   fc.assert(
     fc.property(u32, (value) => {
       const bytes = new Uint8Array(6);

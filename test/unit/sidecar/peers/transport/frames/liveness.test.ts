@@ -12,7 +12,7 @@ describe("Liveness", () => {
     expect(subject.duePing(1_100)).toBe(2);
   });
 
-  test("after this process stood still the peer gets a heartbeat to be heard", () => {
+  test("the peer gets one more heartbeat interval to respond after this process was paused", () => {
     const subject = new Liveness(connectionTiming, 0);
     subject.duePing(0);
     expect(subject.isDead(10_000)).toBe(false);
@@ -21,7 +21,7 @@ describe("Liveness", () => {
     expect(subject.isDead(11_000)).toBe(true);
   });
 
-  test("the round trip is an average that leans to the past, as RFC 6298 has it", () => {
+  test("the RTT is a smoothed average, as in RFC 6298", () => {
     const subject = new Liveness(connectionTiming, 0);
     subject.onPong(subject.duePing(0) ?? 0, 8);
     expect(subject.rttMs).toBe(8);
@@ -29,7 +29,7 @@ describe("Liveness", () => {
     expect(subject.rttMs).toBe(9);
   });
 
-  test("an answer to nothing, an old one and a second one change nothing", () => {
+  test("unsolicited, stale and duplicate pongs do not change the RTT", () => {
     const subject = new Liveness(connectionTiming, 0);
     subject.onPong(1, 5);
     subject.onPong(0xffff_ffff, 5);

@@ -8,8 +8,8 @@ function batch(pool: SlabPool, slab: Slab, sizeBytes: number): void {
   pool.release(slab);
 }
 
-describe("while a batch is under way", () => {
-  test("the slab's rest is given out again, never what was used", () => {
+describe("a slab with a batch in flight", () => {
+  test("is handed out again, but only its unused part", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 400);
@@ -18,14 +18,14 @@ describe("while a batch is under way", () => {
     expect(again.used).toBe(400);
   });
 
-  test("a slab with a small rest is given to nobody", () => {
+  test("is not handed out if little of it is left", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 950);
     expect(pool.acquire(10)).not.toBe(slab);
   });
 
-  test("a slab that is lent keeps what was used, whatever is written", () => {
+  test("is not reset while it is acquired, even when the batch has been written", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 400);
@@ -35,8 +35,8 @@ describe("while a batch is under way", () => {
   });
 });
 
-describe("once all its batches are written", () => {
-  test("a slab that waits begins anew", () => {
+describe("a slab whose batches are all written", () => {
+  test("is reset if it is idle in the pool", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 400);
@@ -47,7 +47,7 @@ describe("once all its batches are written", () => {
     expect(slab.used).toBe(0);
   });
 
-  test("a full slab comes back", () => {
+  test("returns to the pool if it was full", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 950);
@@ -56,7 +56,7 @@ describe("once all its batches are written", () => {
     expect(slab.used).toBe(0);
   });
 
-  test("a slab whose rest was too small for a need comes back", () => {
+  test("returns to the pool if its free part was too small for a request", () => {
     const pool = new SlabPool(1_000);
     const slab = pool.acquire(10);
     batch(pool, slab, 400);
@@ -66,7 +66,7 @@ describe("once all its batches are written", () => {
   });
 });
 
-test("after a failed write the slab's bytes are never used again", () => {
+test("a slab is never reused after a failed write", () => {
   const pool = new SlabPool(1_000);
   const slab = pool.acquire(10);
   batch(pool, slab, 950);
@@ -74,12 +74,12 @@ test("after a failed write the slab's bytes are never used again", () => {
   expect(pool.acquire(10)).not.toBe(slab);
 });
 
-test("a slab that is lent is nobody else's", () => {
+test("an acquired slab is not handed out a second time", () => {
   const pool = new SlabPool(1_000);
   expect(pool.acquire(10)).not.toBe(pool.acquire(10));
 });
 
-test("a greater need gets a greater slab, which is not kept", () => {
+test("an oversized request gets a larger slab, which is not pooled", () => {
   const pool = new SlabPool(1_000);
   const slab = pool.acquire(5_000);
   expect(slab.bytes.length).toBe(5_000);

@@ -85,7 +85,7 @@ const integers = fc.oneof(
 );
 
 describe("writeVarint", () => {
-  it("writes what the package writes", () => {
+  it("writes the same bytes as the WebTransport package", () => {
     fc.assert(
       fc.property(integers, (value) => {
         const ours = Buffer.alloc(8);
@@ -99,7 +99,7 @@ describe("writeVarint", () => {
 });
 
 describe("CapsuleReader", () => {
-  it("tells the same, however the bytes are cut", () => {
+  it("emits the same events however the bytes are split", () => {
     const capsule = fc.oneof(
       fc
         .tuple(fc.nat(300), fc.uint8Array({ maxLength: 200 }))
@@ -134,7 +134,7 @@ describe("CapsuleReader", () => {
     );
   });
 
-  it("tells each capsule", () => {
+  it("emits an event for each capsule", () => {
     expect(
       read(
         Buffer.concat([
@@ -156,7 +156,7 @@ describe("CapsuleReader", () => {
     ]);
   });
 
-  it("never throws and never tells anything after `malformed`", () => {
+  it("never throws, and emits nothing after `malformed`", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 10 }), (chunks) => {
         const events = read(...chunks);
@@ -185,7 +185,7 @@ describe("CapsuleReader", () => {
     expect(recorder.events).toEqual([]);
   });
 
-  it("keeps no chunk: what its end cut is copied", () => {
+  it("copies a partial capsule instead of retaining the chunk", () => {
     const whole = Buffer.concat([data(1, Buffer.from("abc")), closeCapsule(7, "bye")]);
     for (let cut = 1; cut < whole.length; cut += 1) {
       const recorder = new Recorder();
@@ -200,7 +200,7 @@ describe("CapsuleReader", () => {
 });
 
 describe("dataHeaderBytes", () => {
-  it("is what the header takes, and never more than the room that streams ask for", () => {
+  it("returns the size of the header, which never exceeds maxDataHeaderBytes", () => {
     fc.assert(
       fc.property(fc.nat(16_383), fc.nat(2 ** 31 - 1), (id, payloadBytes) => {
         const target = new Uint8Array(32);

@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 
 describe("readCredentials", () => {
-  it("knows whose leaf it is", async () => {
+  it("reads the node's identity from the leaf certificate", async () => {
     const { identity, notAfterMs, noCa } = await readCredentials(right);
     expect(identity).toMatchObject({ clusterId: "test", namespace: "test", nodeId: "a" });
     expect(identity.fingerprint).toMatch(/^[0-9a-f]{64}$/);
@@ -40,7 +40,7 @@ describe("readCredentials", () => {
     await expect(readCredentials({ ...right, privateKey: { file } })).resolves.toBeDefined();
   });
 
-  it("keeps both authorities of a text that joins two, with or without a newline", async () => {
+  it("reads both CAs from concatenated PEM, with or without a newline between them", async () => {
     const other = await createTestCluster("other");
     const [one, two] = [cluster.authority.certificatePem, other.authority.certificatePem];
     for (const pem of [one + two, one.trimEnd() + two]) {
@@ -77,7 +77,7 @@ describe("readCredentials", () => {
 });
 
 describe("selfSignedCredentials", () => {
-  it("names the node and asks no authority", async () => {
+  it("identifies the node and requires no CA", async () => {
     const name = { clusterId: "c", namespace: "n", nodeId: "x" };
     const credentials = await readCredentials(await selfSignedCredentials(name, Date.now()));
     expect(credentials.identity).toMatchObject(name);

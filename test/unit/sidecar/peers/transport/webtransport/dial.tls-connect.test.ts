@@ -8,7 +8,7 @@ const original = tls.connect;
 const connect = (...args: unknown[]): unknown => Reflect.apply(tls.connect, tls, args);
 
 describe("withTlsConnect", () => {
-  it("stands in for one call and is gone after it", () => {
+  it("replaces tls.connect for one call, and then restores it", () => {
     const socket = {} as Tls.TLSSocket;
     const seen: unknown[] = [];
     const { made, socket: given } = withTlsConnect(
@@ -29,7 +29,7 @@ describe("withTlsConnect", () => {
     expect(tls.connect).toBe(original);
   });
 
-  it("is gone when the making throws", () => {
+  it("restores tls.connect when the callback throws", () => {
     const fail = () => {
       throw new Error("no");
     };
@@ -37,7 +37,7 @@ describe("withTlsConnect", () => {
     expect(tls.connect).toBe(original);
   });
 
-  it("says which version is expected when tls.connect is not called", () => {
+  it("throws with the expected package version if tls.connect is not called", () => {
     expect(() =>
       withTlsConnect(
         () => ({}) as Tls.TLSSocket,

@@ -112,7 +112,7 @@ function roomy(payload: Uint8Array): Uint8Array {
   return whole.subarray(maxDataHeaderBytes);
 }
 
-describe("sending", () => {
+describe("sending on a DirectSession", () => {
   let rig: Rig;
   let stream: DirectStream;
   beforeEach(() => {
@@ -120,12 +120,12 @@ describe("sending", () => {
     stream = rig.session.openStream();
   });
 
-  it("opens a stream as the package does", () => {
+  it("opens a stream with the same bytes as the WebTransport package", () => {
     expect(rig.sent()).toEqual(Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 1, 1]));
     expect(stream.id).toBe(1);
   });
 
-  it("writes header and payload at once, the header into the room before the payload", () => {
+  it("writes header and payload in one write, with the header in the payload's headroom", () => {
     rig.sent();
     const bytes = roomy(Buffer.from("abc"));
     stream.write(bytes);
@@ -135,7 +135,7 @@ describe("sending", () => {
     expect(room.subarray(0, maxDataHeaderBytes - 6).every((byte) => byte === 0xee)).toBe(true);
   });
 
-  it("sends what the stream's window takes, and the rest when the peer allows more", () => {
+  it("sends what fits the stream's window, and the rest when the peer raises the limit", () => {
     rig.sent();
     stream.write(roomy(Buffer.alloc(100, 1)));
     stream.write(roomy(Buffer.alloc(10, 2)));
@@ -150,7 +150,7 @@ describe("sending", () => {
     expect(stream.bufferedBytes).toBe(0);
   });
 
-  it("leaves what was sent of a cut view as it was: the rest brings its own header", () => {
+  it("does not overwrite the sent part of a split write with the header of the rest", () => {
     rig.sent();
     const bytes = roomy(Buffer.alloc(100, 1));
     stream.write(bytes);
@@ -158,7 +158,7 @@ describe("sending", () => {
     expect(bytes.every((byte) => byte === 1)).toBe(true);
   });
 
-  it("keeps to the session's window over all streams", () => {
+  it("respects the session's window across all streams", () => {
     const others = Array.from({ length: 4 }, () => rig.session.openStream());
     rig.sent();
     for (const other of others) other.write(roomy(Buffer.alloc(64, 3)));
@@ -170,7 +170,7 @@ describe("sending", () => {
     expect(rig.sent()).toEqual(data(1, Buffer.alloc(5, 4)));
   });
 
-  it("queues while the HTTP/2 stream is full, and goes on at drain", () => {
+  it("queues while the HTTP/2 stream is full, and resumes on drain", () => {
     rig.sent();
     rig.pendingBytes = 2 * 1024 * 1024;
     stream.write(roomy(Buffer.from("later")));
@@ -183,7 +183,7 @@ describe("sending", () => {
   it.each([
     ["the lane", 64],
     ["HTTP/2", 1_000_000],
-  ])("keeps few slabs for a peer that leaves the window of %s shut", (_what, windowBytes) => {
+  ])("retains few slabs while a peer keeps the window of %s closed", (_what, windowBytes) => {
     const [near, far] = [new Rig(true, windowBytes), new Rig(false, 1_000_000)];
     const shut = near.session.openStream();
     const pongs = Array.from({ length: 8_000 }, (_, index) => Buffer.alloc(10, index));
@@ -205,7 +205,7 @@ describe("sending", () => {
     expect(Buffer.concat(received).equals(Buffer.concat(pongs))).toBe(true);
   });
 
-  it("drops what is written after the end", () => {
+  it("drops writes after the session has closed", () => {
     rig.sent();
     rig.session.end();
     stream.write(roomy(Buffer.from("abc")));
@@ -222,8 +222,8 @@ describe("sending", () => {
   });
 });
 
-describe("receiving", () => {
-  it("hands views of the chunk to the sink, in the call that brought them", () => {
+describe("receiving on a DirectSession", () => {
+  it("passes views of the chunk to the sink synchronously", () => {
     const rig = new Rig(false);
     const chunk = data(1, Buffer.from("abc"));
     rig.stream.emit("data", data(1, Buffer.alloc(0)));
@@ -234,7 +234,7 @@ describe("receiving", () => {
     expect(views[0]?.buffer).toBe(chunk.buffer);
   });
 
-  it("keeps copies for a sink that comes late, and grants nothing for them before", () => {
+  it("buffers copies until a sink is attached, and grants no credit for them before", () => {
     const rig = new Rig(false);
     const chunk = data(1, Buffer.alloc(64, 7));
     rig.receive(chunk);
@@ -246,7 +246,7 @@ describe("receiving", () => {
     expect(rig.sent()).toEqual(Buffer.from(encodeCapsule(capsuleType.maxStreamData, [1, 128])));
   });
 
-  it("grants for the session once half of its window is consumed, whatever the stream", () => {
+  it("grants session credit once half of the window is consumed, across all streams", () => {
     const rig = new Rig(false);
     for (const id of [1, 5, 9]) {
       rig.receive(data(id, Buffer.alloc(44)));
@@ -256,7 +256,7 @@ describe("receiving", () => {
     expect(rig.sent().includes(limit)).toBe(true);
   });
 
-  it("says so when a stream's or the session's window is exceeded", () => {
+  it("reports a fault when a stream's or the session's window is exceeded", () => {
     const stream = new Rig(false);
     stream.receive(data(1, Buffer.alloc(65)));
     expect(stream.faults).toEqual([expect.stringContaining("window")]);
@@ -265,7 +265,7 @@ describe("receiving", () => {
     expect(session.faults).toEqual([expect.stringContaining("window")]);
   });
 
-  it("knows bytes of a stream that has ended, and counts them for the session", () => {
+  it("tolerates bytes for a closed stream, and counts them against the session's window", () => {
     const rig = new Rig(false);
     rig.receive(encodeCapsule(capsuleType.streamDataEnd, [1]));
     for (let count = 0; count < 5; count += 1) rig.receive(data(1, Buffer.alloc(60)));
@@ -286,12 +286,12 @@ describe("receiving", () => {
   });
 });
 
-describe("an ended stream", () => {
+describe("a WebTransport stream", () => {
   it.each([
     ["its last capsule", capsuleType.streamDataEnd],
     ["a reset", capsuleType.resetStream],
     ["a peer that wants no more", capsuleType.stopSending],
-  ])("ends by %s and is forgotten in both maps of the package", (_case, type) => {
+  ])("is closed by %s, and removed from both maps of the package", (_case, type) => {
     const rig = new Rig(false);
     rig.receive(data(1, Buffer.from("x")));
     let ends = 0;
@@ -305,7 +305,7 @@ describe("an ended stream", () => {
     expect(Object.keys(rig.native.capsParser.scheduler.streamToGroupMap_)).toEqual([]);
   });
 
-  it("tells a listener that comes late", () => {
+  it("calls an onEnd listener that is added after it has closed", () => {
     const rig = new Rig(true);
     const stream = rig.session.openStream();
     rig.session.end();
@@ -329,7 +329,7 @@ describe("a client that numbers its streams as the draft does", () => {
   it.each([
     [14, 0x3b, 0x3c],
     [15, 0x3c, 0x3b],
-  ])("is understood and answered with the FIN bit of draft %i", (_draft, more, fin) => {
+  ])("is served with the FIN bit of draft %i in both directions", (_draft, more, fin) => {
     const capsule = (type: number, text: string) =>
       Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, type, 1 + text.length, 0]), Buffer.from(text)]);
     const [rig, events] = [new Rig(false), [] as string[]];
@@ -343,7 +343,7 @@ describe("a client that numbers its streams as the draft does", () => {
     expect(rig.sent()).toEqual(capsule(more, "response"));
   });
 
-  it("cannot open an ended stream again, and the package forgets it", () => {
+  it("cannot reopen a closed stream, which the package no longer tracks", () => {
     const rig = new Rig(false);
     const chunk = data(0, Buffer.from("a"));
     rig.receive(chunk, encodeCapsule(capsuleType.streamDataEnd, [0]), chunk);

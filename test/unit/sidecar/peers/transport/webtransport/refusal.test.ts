@@ -8,7 +8,7 @@ import {
 const refusal: Refusal = { code: "TLS_FAILED", reason: "no handshake", address: "10.0.0.1:7" };
 
 describe("Refusals", () => {
-  it("counts each code and tells each refusal", () => {
+  it("counts refusals by code, and reports each to the listener", () => {
     const told: Refusal[] = [];
     const refusals = new Refusals(silentLogger, (one) => told.push(one));
     refusals.add(refusal);
@@ -18,7 +18,7 @@ describe("Refusals", () => {
     expect(told).toHaveLength(3);
   });
 
-  it("logs code, sentence and address, and no more than 60 lines a minute", () => {
+  it("logs code, reason and address, at most 60 lines a minute", () => {
     const lines: unknown[] = [];
     const refusals = new Refusals({ ...silentLogger, warn: (fields) => lines.push(fields) });
     for (let index = 0; index < 200; index += 1) refusals.add(refusal);
