@@ -5,7 +5,7 @@ export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
     globalSetup: ["test/support/build-once.ts"],
-    setupFiles: ["test/support/property-size.ts"],
+    setupFiles: ["test/support/property-setup.ts"],
     // The tests are written for two cores. More workers make them time out.
     maxWorkers: 2,
     // These limits only stop tests that hang. Promises of time are measured by their own tests.

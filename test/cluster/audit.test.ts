@@ -7,7 +7,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
 import type { AccessOptions } from "../../operator/manifests/index.ts";
-import { dueAuthority } from "../support/due-authority.ts";
+import { expiringCaSecret } from "../support/expiring-ca.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../support/manifests.ts";
@@ -206,7 +206,7 @@ async function cancelItems(tickets: readonly string[]): Promise<void> {
 async function replaceOperator(mode: Mode): Promise<void> {
   await operator.stop();
   const secrets = `/api/v1/namespaces/${operatorIdentity.namespace}/secrets`;
-  const data = await dueAuthority("cluster");
+  const data = await expiringCaSecret("cluster");
   await cluster.admin.api.merge(`${secrets}/spillway-authority`, { data });
   operator = await startReplica("spillway-operator-1", mode);
   await leaderOf([operator]);

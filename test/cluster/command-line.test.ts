@@ -248,9 +248,9 @@ test("requests and port forwards go through the proxy that the kubeconfig names"
   await proxy.close();
   expect(sent).toMatchObject({ code: 0, stderr: "" });
   // Lists share a connection, each forward has its own.
-  expect(proxy.made.length).toBeGreaterThanOrEqual(2);
+  expect(proxy.tunnels.length).toBeGreaterThanOrEqual(2);
   const { host } = new URL(kubeconfig.clusters[0].cluster.server);
-  expect(new Set(proxy.made)).toEqual(new Set([host]));
+  expect(new Set(proxy.tunnels)).toEqual(new Set([host]));
 });
 
 test("without pods/portforward, status shows only the operator's numbers and send fails", async () => {

@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { writeVerbs } from "./audit-log.ts";
 import { boundsMs, campaign, reportFault } from "./fault-report.ts";
 import { type Cluster, installOperator, operatorUser, startCluster } from "./index.ts";
-import { giveBack, oneSeatFlags, takeSeats } from "./one-seat.ts";
+import { giveBack, oneSeatFlags, takeSeats } from "./api-throttling.ts";
 import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { collection, conditionOf, converged, createWorkload, unseen } from "./workload.ts";
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ApiRefusal, type Cluster, startCluster } from "./index.ts";
-import { giveBack, oneSeatFlags, takeSeats } from "./one-seat.ts";
+import { giveBack, oneSeatFlags, takeSeats } from "./api-throttling.ts";
 import { clusterWideSecrets, grantedTo, unused, wildcards } from "./permissions.ts";
 
 let cluster: Cluster;

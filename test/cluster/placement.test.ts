@@ -158,7 +158,7 @@ test("status and check report relief pods that share a node while another is fre
   const lines = (await spillway(admin, "check", "-n", "crowded")).split("\n");
   expect(lines.find((line) => said.test(line))).toMatch(/^bad /);
   const status = await spillway(admin, "status", "-n", "crowded", "--json");
-  for (const { says } of situations.filter(({ made }) => made === "three nodes")) {
+  for (const { says } of situations.filter(({ reproducedBy }) => reproducedBy === "three nodes")) {
     for (const words of says.status ?? []) expect(status).toContain(words);
     expect(lines.join()).toContain(says.check);
   }

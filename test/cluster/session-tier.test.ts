@@ -15,7 +15,7 @@ import {
   refusingPolicies,
   relayRefusals,
 } from "../support/policy-refusals.ts";
-import { type SocketAnswer, type SocketCall, socketCall } from "../support/socket-client.ts";
+import { type SocketResponse, type SocketCall, socketCall } from "../support/socket-client.ts";
 import {
   type Cluster,
   createOperatorPod,
@@ -73,7 +73,7 @@ async function reason(name: string, type: string, wanted: string): Promise<strin
   );
 }
 
-function call(rest: Omit<SocketCall, "path"> = {}, tier = "carts"): Promise<SocketAnswer> {
+function call(rest: Omit<SocketCall, "path"> = {}, tier = "carts"): Promise<SocketResponse> {
   return socketCall(sidecar.appSocket, { ...rest, path: `/v1/tiers/${tier}/sessions/ann` });
 }
 

@@ -26,7 +26,7 @@ const backends: Readonly<Record<string, (node: MemoryNode) => Promise<Rig>>> = {
     await sidecar.start(node);
     return { host: sidecarHost(sidecar.socketPath), end: () => sidecar.stop() };
   },
-  "on a node of its own process": async (node) => ({
+  "on an embedded node": async (node) => ({
     host: embeddedHost(node),
     end: async () => undefined,
   }),

@@ -83,7 +83,7 @@ async function securities(): Promise<(nodeId: string) => AgentSecurity> {
     ["agent", ...pods].map(async (nodeId) => {
       const leaf = await cluster.leaf(nodeId, {}, nodeId === "agent" ? ["discovery-agent"] : []);
       const { certificatePem: cert, privateKeyPem: key } = leaf;
-      const secureContext = { ca: [cluster.authority.certificatePem], cert, key };
+      const secureContext = { ca: [cluster.ca.certificatePem], cert, key };
       return [nodeId, { clusterId: cluster.clusterId, secureContext }] as const;
     }),
   );
@@ -115,7 +115,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       const startAgents = () =>
         ["a", "b"].map((machine) => {
           const place = { host: hostIps[machine] ?? "", port };
-          return run(ns(machine), { type: "agent", place, security: securityOf("agent") });
+          return run(ns(machine), { type: "agent", address: place, security: securityOf("agent") });
         });
       const allKnow = async (farToo: boolean, found: Omit<DiscoveryLine, "type">) => {
         for (const [pod, { last }] of sidecars) {

@@ -36,7 +36,7 @@ async function starter(durability: "memory" | "disk", nodes: readonly string[]) 
     const credentials = {
       certificate: { pem: leaf.certificatePem },
       privateKey: { pem: leaf.privateKeyPem },
-      authorities: [{ pem: cluster.authority.certificatePem }],
+      authorities: [{ pem: cluster.ca.certificatePem }],
     };
     const node = await startNode(
       config,

@@ -1,6 +1,6 @@
 /** It runs only with CI_FULL=1, because it waits for every timeout of the protocol. */
 import { expect, test } from "vitest";
-import { measureWaits } from "../torture/session-waits.ts";
+import { measureWaits } from "../torture/session-recovery-times.ts";
 
 // The sessions benchmark compares the waits with their bounds.
 test("no call fails in a planned stop or a fault of another front", {

@@ -5,7 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import { skipUnless } from "../support/skip-unless.ts";
 import { type TierPlan, TierProcesses } from "../support/tier-processes.ts";
 import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
-import { clockAhead, hasWrongClocks } from "../support/wrong-clock.ts";
+import { clockSkewEnv, hasFaketime } from "../support/clock-skew.ts";
 
 /** The default run ends the faults as soon as the sign-out has been checked. */
 const faultMs = process.env["CI_FULL"] === "1" ? 30_000 : 0;
@@ -87,10 +87,10 @@ test("a relay that is stopped fails no call, and one that is killed loses no ses
   expect(await users.check("web-1", ids)).toEqual([]);
 });
 
-skipUnless(hasWrongClocks, "needs faketime")("sessions with a clock skew of one hour", () => {
+skipUnless(hasFaketime, "needs faketime")("sessions with a clock skew of one hour", () => {
   test("no user is signed out, and a sign-out still applies an hour later", async () => {
     const aheadS: Record<string, number> = { "relief-1": 3_600, "web-1": 3_600 };
-    const envOf = (name: string) => clockAhead(aheadS[name] ?? 0);
+    const envOf = (name: string) => clockSkewEnv(aheadS[name] ?? 0);
     const { tier, users } = await startTier({ fronts: 2, reliefs: 3, envOf });
     // By default, sessions live for 30 minutes.
     const usual = idsOf("usual", 50);

@@ -8,7 +8,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { boundMemory, canBoundMemory } from "../support/memory-group.ts";
+import { limitMemory, canLimitMemory } from "../support/memory-cgroup.ts";
 import { echoDescriptorSet } from "../support/node-cluster.ts";
 import { repository } from "../support/running-folder.ts";
 import { skipUnless } from "../support/skip-unless.ts";
@@ -71,7 +71,7 @@ const demands = ["first", "second", "third"];
 
 /** A producer with 256 MiB, and a worker that has no limit. */
 async function rig() {
-  const before = boundMemory(256 * mib);
+  const before = limitMemory(256 * mib);
   const { call, peer } = await startSidecar({ kind: "Demand", names: demands, before });
   const worker = await startSidecar({ kind: "Capability", names: ["work"], staticPeers: [peer] });
   return {
@@ -99,7 +99,7 @@ async function rig() {
   };
 }
 
-skipUnless(canBoundMemory(), "needs root and control groups")(
+skipUnless(canLimitMemory(), "needs root and control groups")(
   "a sidecar stays within its memory limit",
   () => {
     test("when its program fills all queues, and frees the memory afterwards", async () => {

@@ -180,7 +180,7 @@ withRedis("a connection to Valkey", () => {
     const proxy = await TcpProxy.open({ host: "127.0.0.1", port });
     onTestFinished(() => proxy.close());
     const { store, usable, unusable } = await openStore({ port: proxy.port });
-    proxy.strand();
+    proxy.freezeExisting();
     await unusable("cannot be used");
     await usable();
     expect(await store.load("ann")).toBeUndefined();

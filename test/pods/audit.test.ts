@@ -8,9 +8,9 @@ import { expect, test } from "vitest";
 import type { ApiObject } from "../cluster/api-client.ts";
 import { type AuditEvent, AuditLog } from "../cluster/audit-log.ts";
 import { clusterWideSecrets, grantedTo, unused, wildcards } from "../cluster/permissions.ts";
-import { dueAuthority } from "../support/due-authority.ts";
+import { expiringCaSecret } from "../support/expiring-ca.ts";
 import { eventually } from "../support/eventually.ts";
-import { isExcused, timesWithoutRights } from "../support/times-without-rights.ts";
+import { isExcused, permissionGaps } from "../support/permission-gaps.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
 import { kubectl, openedRig, read, systemNamespace } from "./pod-cluster.ts";
 import { apply, applyPrograms, podTemplate } from "./program-pods.ts";
@@ -77,7 +77,7 @@ async function replaceDueAuthority(): Promise<void> {
   const pods = [...own, "wait", "pod", "-l", "app.kubernetes.io/component=operator"];
   kubectl([...operator, "--replicas=0"]);
   kubectl([...pods, "--for=delete", "--timeout=60s"]);
-  const data = await dueAuthority("cluster");
+  const data = await expiringCaSecret("cluster");
   kubectl([...own, "patch", "secret", "spillway-authority", "-p", JSON.stringify({ data })]);
   kubectl([...operator, "--replicas=2"]);
   await eventually(
@@ -99,7 +99,7 @@ test("the roles grant what the operator used, and nothing else; nothing was refu
   const all = readLog();
   const events = all.filter((it) => it.user.username === user);
   const granted = await grantedTo(api, account);
-  const without = timesWithoutRights(all, operatorName);
+  const without = permissionGaps(all, operatorName);
   const forbidden = events.filter(
     ({ annotations }) => annotations?.["authorization.k8s.io/decision"] === "forbid",
   );

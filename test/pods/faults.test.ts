@@ -12,7 +12,7 @@ import { allWell, deletePod, type ExamplePod, examplePods, type PodRole } from "
 import { campaign, type FaultRow, FaultTable } from "./fault-table.ts";
 import { version } from "./images.ts";
 import { chartArguments, installChart, installExample } from "./installed.ts";
-import { MadeThumbnails } from "./made-thumbnails.ts";
+import { MadeThumbnails } from "./thumbnail-counts.ts";
 import {
   helmAside,
   kubectl,

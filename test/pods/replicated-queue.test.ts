@@ -14,7 +14,7 @@ import {
   itemsOutOfOrder,
   keysWithTwoTickets,
   lostItems,
-  mostAtOnce,
+  maxConcurrentLeases,
   overlappingLeases,
   scheduleViolations,
 } from "../support/queue-history.ts";
@@ -223,7 +223,7 @@ function expectPromises(history: History): void {
   expect(keysWithTwoTickets(history)).toEqual([]);
   expect(itemsOutOfOrder(history)).toEqual([]);
   expect(overlappingLeases(history, maxRunning)).toEqual([]);
-  expect(mostAtOnce(history.leases), "the most leases at once").toBe(maxRunning);
+  expect(maxConcurrentLeases(history.leases), "the most leases at once").toBe(maxRunning);
   const limit = { ...rate, slots: workers.length * slotsPerWorker };
   expect(excessGrants(history, limit)).toEqual([]);
   const lower = { ...limit, perSecond: 0.75 * rate.perSecond };
@@ -268,7 +268,7 @@ test("a replicated queue keeps its promises through rollouts, forced deletions a
   printAdds(history, periods);
   const tickets = [...new Set(adds.flatMap(({ ticket }) => ticket ?? []))];
   const { added, skipped } = history.schedule.at(-1) ?? {};
-  const work = `${history.leases.length} leases, at most ${mostAtOnce(history.leases)} at once`;
+  const work = `${history.leases.length} leases, at most ${maxConcurrentLeases(history.leases)} at once`;
   process.stdout.write(
     `${tickets.length} items, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
   );

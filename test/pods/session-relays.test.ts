@@ -7,7 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { peersOf } from "./inside-pod.ts";
 import { kubectl, kubectlAside, readAside } from "./pod-cluster.ts";
 import { killPod } from "./pod-faults.ts";
-import { namespace, tier, webs, withoutErrors } from "./shared-sessions-story.ts";
+import { namespace, tier, webs, withoutErrors } from "./shared-sessions-lifecycle.ts";
 
 tier.relay = { replicas: 2 };
 

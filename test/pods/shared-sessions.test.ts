@@ -1,7 +1,7 @@
 /** The story of shared sessions, with fronts that connect to the relief pods. */
 import { expect, test } from "vitest";
 import { kubectl, openedRig } from "./pod-cluster.ts";
-import { namespace, tier } from "./shared-sessions-story.ts";
+import { namespace, tier } from "./shared-sessions-lifecycle.ts";
 import { SharedTier } from "./shared-tier.ts";
 
 test("sessions on disk survive the deletion of all relief pods at once", async () => {

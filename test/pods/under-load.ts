@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../support/eventually.ts";
 import { allWell, endedBetween } from "./example-pods.ts";
 import type { FaultRow } from "./fault-table.ts";
-import type { MadeThumbnails } from "./made-thumbnails.ts";
+import type { MadeThumbnails } from "./thumbnail-counts.ts";
 import { Uploads } from "./uploads.ts";
 
 /** Uploads at once: what 2 cores carry beside a cluster. */

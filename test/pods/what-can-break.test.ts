@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { tierManifest } from "../support/manifests.ts";
-import { type Maker, type Situation, situations } from "../support/situations/index.ts";
+import { type Reproducer, type Situation, situations } from "../support/situations/index.ts";
 import {
   addedItems,
   brokenNamespace as namespace,
@@ -25,7 +25,7 @@ import { installChart, optedInNamespace, removeResources, rolledOut } from "./in
 import { kubectl, spillway, systemNamespace } from "./pod-cluster.ts";
 import { inPhase } from "./pod-object.ts";
 import { apply, applyPrograms } from "./program-pods.ts";
-import { differences, look, type Places, scrape, type Seen } from "./what-is-seen.ts";
+import { differences, look, type Places, scrape, type Seen } from "./observed-symptoms.ts";
 
 const waiting = { timeoutMs: 100_000, intervalMs: 1_000 } as const;
 const asks = { namespace, name: "asks" };
@@ -44,8 +44,8 @@ let places: Places = {
 /** The last look, which is good for many rows. */
 let seen: Seen | undefined;
 
-function rows(made: Maker): readonly Situation[] {
-  return situations.filter((it) => it.made === made);
+function rows(made: Reproducer): readonly Situation[] {
+  return situations.filter((it) => it.reproducedBy === made);
 }
 
 /** Looks until a row is true. */

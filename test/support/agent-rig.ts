@@ -1,4 +1,4 @@
-/** A discovery agent's server and sidecars' connections to it, in this process, over loopback. */
+/** Runs a discovery agent's server and sidecar connections to it in this process, over loopback. */
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { create } from "@bufbuild/protobuf";
 import { onTestFinished } from "vitest";
@@ -35,13 +35,13 @@ export interface AgentRigOptions {
   readonly roles?: readonly string[];
 }
 
-/** A sidecar's connection, and what came by it. */
+/** A sidecar's connection, with the packets that it has received. */
 export interface RigSidecar {
   readonly connection: AgentConnection;
-  /** Packets that the agent gave, as text; of announcements, the node's name. */
+  /** The packets from the agent, as strings. An announcement is recorded as its node id. */
   readonly packets: string[];
-  /** How often it was connected. */
-  readonly ups: number;
+  /** How many times it has connected. */
+  readonly connectCount: number;
   readonly metrics: Metrics;
 }
 
@@ -80,7 +80,7 @@ export class AgentRig {
     return this.#server;
   }
 
-  /** Listens, on the port of before if there was one. */
+  /** Starts listening. After a restart it uses the same port as before. */
   async open({ roles = ["discovery-agent"] }: AgentRigOptions = {}) {
     if (this.port === 0) this.port = await reservePort();
     else this.metrics = createMetrics();
@@ -100,13 +100,16 @@ export class AgentRig {
     await server?.close();
   }
 
-  /** An announcement of this node comes from the network. */
-  heard(nodeId: string, { namespace = "test", clusterId = this.cluster.clusterId } = {}): void {
+  /** Simulates an announcement of this node that arrives from the network. */
+  receiveAnnouncement(
+    nodeId: string,
+    { namespace = "test", clusterId = this.cluster.clusterId } = {},
+  ): void {
     const announcement = create(AnnouncementSchema, { clusterId, namespace, nodeId });
     this.server.receiveFromNetwork(signAnnouncement(announcement, keyOf(namespace)));
   }
 
-  /** Certificate, key and authority of a node. */
+  /** Returns the certificate, the key and the CA of a node. */
   async security(
     nodeId: string,
     { namespace = "test", roles = [] as readonly string[], cluster = this.cluster } = {},
@@ -115,7 +118,7 @@ export class AgentRig {
     return {
       clusterId: cluster.clusterId,
       secureContext: {
-        ca: [cluster.authority.certificatePem],
+        ca: [cluster.ca.certificatePem],
         cert: leaf.certificatePem,
         key: leaf.privateKeyPem,
       },
@@ -131,7 +134,7 @@ export class AgentRig {
   sidecarWith(security: AgentSecurity): RigSidecar {
     const packets: string[] = [];
     const metrics = createMetrics();
-    let ups = 0;
+    let connectCount = 0;
     const connection = new AgentConnection(
       { address: { host: "127.0.0.1", port: this.port }, security },
       {
@@ -147,7 +150,7 @@ export class AgentRig {
           packets.push(opened.ok ? opened.announcement.nodeId : Buffer.from(bytes).toString());
         },
         up: () => {
-          ups += 1;
+          connectCount += 1;
         },
       },
     );
@@ -159,13 +162,13 @@ export class AgentRig {
       connection,
       packets,
       metrics,
-      get ups() {
-        return ups;
+      get connectCount() {
+        return connectCount;
       },
     };
   }
 
-  /** A socket that does as it likes. */
+  /** Opens a TLS socket without the sidecar's protocol, so that a test can send any bytes. */
   async rawSocket(options: ConnectionOptions): Promise<TLSSocket> {
     const socket = connect({
       host: "127.0.0.1",
@@ -178,8 +181,10 @@ export class AgentRig {
     return socket;
   }
 
-  /** Resolves when the agent has so many sidecars: its end of a handshake comes after theirs. */
-  async connected(count: number): Promise<void> {
+  /**
+   * Waits until the agent has `count` sidecars. It finishes each handshake later than the sidecar.
+   */
+  async waitForSidecars(count: number): Promise<void> {
     await eventually(async () => (await this.series(sidecarsSeries)) === count);
   }
 

@@ -1,4 +1,4 @@
-/** The chart's alerts, their runbooks and the cases that try them, as tests read them. */
+/** Reads the chart's alerts, their runbooks and their test cases. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -15,7 +15,7 @@ export interface AlertRule {
 
 /** One `promql_expr_test` of a file for `promtool test rules`. */
 export interface AlertCase {
-  /** What it promises; begins with the name of its alert. */
+  /** The name of the case. It begins with the name of its alert. */
   readonly name: string;
   /** Labels of the alerts that must fire, as PromQL writes them; empty: none. */
   readonly firing: readonly string[];
@@ -54,9 +54,9 @@ export const caseFiles = paths.filter((path) => /^test\/chart\/alerts\/.+\.yaml$
 export function alertCases(): AlertCase[] {
   return caseFiles
     .flatMap((path) => (yamlOf(path) as CaseFile).tests)
-    .map(({ name, promql_expr_test: tried }) => ({
+    .map(({ name, promql_expr_test: exprTests }) => ({
       name,
-      firing: tried.flatMap(({ exp_samples = [] }) => exp_samples.map(({ labels }) => labels)),
+      firing: exprTests.flatMap(({ exp_samples = [] }) => exp_samples.map(({ labels }) => labels)),
     }));
 }
 

@@ -1,4 +1,4 @@
-/** Builders of demands and announcements. */
+/** Builds demand summaries and announcements for tests. */
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
@@ -9,7 +9,7 @@ import {
 } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import type { AnnouncedNode } from "../../sidecar/peers/discovery/announcement-packets.ts";
 
-/** A demand with sound counts. */
+/** A demand with valid counts. */
 export function demand(
   name: string,
   fields: Partial<Omit<DemandSummary, "$typeName">> = {},
@@ -24,7 +24,7 @@ export function demand(
   });
 }
 
-/** An announcement of node `b` with sound fields, sent at 1,000,000 ms. */
+/** A valid announcement of node `b`, sent at 1,000,000 ms. */
 export function announcement(
   fields: MessageInitShape<typeof AnnouncementSchema> = {},
 ): Announcement {
@@ -43,7 +43,7 @@ export function announcement(
   });
 }
 
-/** What a node says of itself, without demands. */
+/** The fields that a node announces about itself, without demands. */
 export function announcedNode(fields: Partial<AnnouncedNode> = {}): AnnouncedNode {
   return {
     clusterId: "c",

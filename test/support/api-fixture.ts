@@ -3,7 +3,7 @@ import { onTestFinished } from "vitest";
 import { apiMetrics } from "../../sidecar/http/metrics.ts";
 import type { AppServer, AppServerOptions } from "../../sidecar/http/app-server.ts";
 import { createMetrics } from "../../runtime/index.ts";
-import { appServerOf, type ServerSurroundings } from "./app-server.ts";
+import { appServerOf, type ServerDependencies } from "./app-server.ts";
 import { descriptorSetOf } from "./descriptor-set.ts";
 import { MemoryNode } from "./memory-node.ts";
 
@@ -23,7 +23,7 @@ export function memoryNode(): MemoryNode {
   });
 }
 
-/** A server and what stands behind it. */
+/** A server with its node and its metrics. */
 export interface ApiFixture {
   readonly node: MemoryNode;
   readonly server: AppServer;
@@ -31,16 +31,16 @@ export interface ApiFixture {
   readonly metrics: ReturnType<typeof createMetrics>;
 }
 
-/** Makes one for a test; closed when the test ends. */
+/** Creates a fixture that is closed when the test ends. */
 export async function apiFixture(
-  over: ServerSurroundings = {},
+  overrides: ServerDependencies = {},
   options: AppServerOptions = {},
 ): Promise<ApiFixture> {
   const node = memoryNode();
   const metrics = createMetrics();
   const server = await appServerOf(
     node,
-    { metrics: metrics.register(apiMetrics), ...over },
+    { metrics: metrics.register(apiMetrics), ...overrides },
     options,
   );
   onTestFinished(() => server.close(0));

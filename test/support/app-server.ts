@@ -11,15 +11,15 @@ import { OpsTokens } from "../../sidecar/process/ops-tokens.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../runtime/index.ts";
 
-/** What a test replaces of the server's surroundings. */
-export type ServerSurroundings = Partial<
+/** The dependencies of the server that a test can replace. */
+export type ServerDependencies = Partial<
   Omit<AppServerComponents, "node" | "routes" | "streamRoutes"> & { opsTokens: OpsTokens }
 >;
 
-/** The application interface in front of a node; nothing listens yet. */
+/** Creates the application API of a node. The server does not listen yet. */
 export function appServerOf(
   node: NodeService,
-  over: ServerSurroundings = {},
+  overrides: ServerDependencies = {},
   options: AppServerOptions = {},
 ): Promise<AppServer> {
   const components = {
@@ -30,7 +30,7 @@ export function appServerOf(
     timers: realTimers,
     budget: createProgramBudget(),
     opsTokens: new OpsTokens(realClock),
-    ...over,
+    ...overrides,
   };
   return AppServer.create(
     { ...components, routes: appRoutes(components), streamRoutes: appStreams(components) },

@@ -1,20 +1,20 @@
 /**
- * Manifests that are refused, each with the words of `spillway up` and of `kubectl apply` side by
- * side. test/unit holds the first against the schema, test/cluster the second against a real API
- * server; `npm run docs` makes a page of them.
+ * Invalid manifests, each with the error messages of `spillway up` and of `kubectl apply`.
+ * test/unit checks the first against the schema, and test/cluster checks the second against a real
+ * API server. `npm run docs` generates a page from them.
  */
 import type { DefinedKind } from "../../resources/index.ts";
 import { type Json, manifestOf } from "./manifests.ts";
 
-/** A manifest that is refused for one thing. */
+/** A manifest with exactly one mistake. */
 export interface BadManifest {
   /** What is wrong, a noun. */
   readonly name: string;
   /** Makes it wrong. */
   readonly change: (manifest: Json) => unknown;
-  /** What `spillway up` says, after file, line and column. */
+  /** The message of `spillway up`, after the file, line and column. */
   readonly up: string;
-  /** What the API server says, after `The Demand "NAME" is invalid:`, the first cause. */
+  /** The first cause that the API server reports after `The Demand "NAME" is invalid:`. */
   readonly server: string;
 }
 

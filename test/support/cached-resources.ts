@@ -1,4 +1,4 @@
-/** Resources as the operator's caches keep them. */
+/** Builds resources in the form that the operator's caches store. */
 import {
   type CachedCapability,
   type CachedDemand,
@@ -21,32 +21,35 @@ function metadata(name: string): Json {
   };
 }
 
-/** The Demand `thumbnails`, changed in one place before the cache takes it in. */
+/** The Demand `thumbnails`. `change` edits the manifest before it is cached. */
 export function cachedDemand(
   change: (it: Json) => void = () => {},
-  known?: CachedDemand,
+  previous?: CachedDemand,
 ): CachedDemand {
   const manifest = demandManifest();
   manifest.metadata = metadata("thumbnails");
   change(manifest);
-  return transformDemand(manifest, known);
+  return transformDemand(manifest, previous);
 }
 
 /** The Capability `thumbnailer`; as `cachedDemand`. */
 export function cachedCapability(
   change: (it: Json) => void = () => {},
-  known?: CachedCapability,
+  previous?: CachedCapability,
 ): CachedCapability {
   const manifest = capabilityManifest();
   manifest.metadata = metadata("thumbnailer");
   change(manifest);
-  return transformCapability(manifest, known);
+  return transformCapability(manifest, previous);
 }
 
 /** The SessionTier `carts`; as `cachedDemand`. */
-export function cachedTier(change: (it: Json) => void = () => {}, known?: CachedTier): CachedTier {
+export function cachedTier(
+  change: (it: Json) => void = () => {},
+  previous?: CachedTier,
+): CachedTier {
   const manifest = tierManifest();
   manifest.metadata = metadata("carts");
   change(manifest);
-  return transformTier(manifest, known);
+  return transformTier(manifest, previous);
 }

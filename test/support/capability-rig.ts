@@ -1,4 +1,4 @@
-/** A CapabilityPool under a hand-moved clock, and demands that are played by hand. */
+/** Runs a CapabilityPool on a fake clock. The test acts as its demands. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Lease,
@@ -23,12 +23,12 @@ import { poolOptions } from "./engine-options.ts";
 
 type Kind = NonNullable<Parameters<typeof create<typeof ToProviderSchema>>[1]>["kind"];
 
-/** What a provider says, by the name of the message. */
-type SaidValues = {
-  [Said in Exclude<ToDemand["kind"], { case: undefined }> as Said["case"]]: Said["value"];
+/** The messages that a provider sends, by kind. */
+type SentValues = {
+  [Sent in Exclude<ToDemand["kind"], { case: undefined }> as Sent["case"]]: Sent["value"];
 };
 
-/** A pool. Time stands still unless `pass` is called. */
+/** A pool whose clock advances only in `elapse`. */
 export class CapabilityRig {
   readonly pool: CapabilityPool;
   nowMs = 1_000;
@@ -49,7 +49,7 @@ export class CapabilityRig {
     );
   }
 
-  /** A tick of one input; inside of `tick`, one more input of it, whose effects come at its end. */
+  /** Handles one input as a tick. Inside `tick`, it adds the input to that batch instead. */
   handle(input: CapabilityInput): CapabilityEffect[] {
     if (this.#tick !== undefined) {
       this.#tick.push(input);
@@ -60,11 +60,11 @@ export class CapabilityRig {
     return effects;
   }
 
-  /** One tick of everything that is said meanwhile. */
-  tick(say: () => void): CapabilityEffect[] {
+  /** Handles all inputs that the callback sends as one tick. */
+  tick(sendInputs: () => void): CapabilityEffect[] {
     const inputs: CapabilityInput[] = [];
     this.#tick = inputs;
-    say();
+    sendInputs();
     this.#tick = undefined;
     this.pool.begin(this.nowMs);
     for (const input of inputs) this.pool.take(input, this.nowMs);
@@ -74,7 +74,7 @@ export class CapabilityRig {
   }
 
   /** Lets time pass, stopping at each deadline of the pool. */
-  pass(ms: number): CapabilityEffect[] {
+  elapse(ms: number): CapabilityEffect[] {
     const untilMs = this.nowMs + ms;
     const effects: CapabilityEffect[] = [];
     for (;;) {
@@ -104,23 +104,23 @@ export class CapabilityRig {
   }
 
   /** Forgets the announcements of a node. */
-  silence(nodeId: string): void {
+  withdraw(nodeId: string): void {
     for (const [key, candidate] of this.#candidates) {
       if (candidate.nodeId === nodeId) this.#candidates.delete(key);
     }
     this.handle({ type: "candidates", candidates: [...this.#candidates.values()] });
   }
 
-  /** A known demand with a session, and the Hello that came. */
-  meet(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
+  /** Announces a demand and connects to its node. The provider then sends Hello. */
+  connect(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
     this.announce(nodeId, fields);
     this.handle({ type: "connectionUp", nodeId, incarnation: fields.incarnation ?? 1 });
     return this.lastChannel(nodeId);
   }
 
-  /** A demand that let the provider in. */
+  /** Connects to a demand, which admits the provider. */
   join(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
-    const demand = this.meet(nodeId, fields);
+    const demand = this.connect(nodeId, fields);
     demand.admit();
     return demand;
   }
@@ -136,7 +136,7 @@ export class CapabilityRig {
     throw new Error(`no channel to ${nodeId} was opened`);
   }
 
-  /** Links opened since the start. */
+  /** The number of channels opened since the start. */
   openedChannels(): number {
     return this.effects.filter(({ type }) => type === "openChannel").length;
   }
@@ -148,7 +148,7 @@ export class CapabilityRig {
     return call;
   }
 
-  verb(lease: string, action: LeaseAction): number {
+  leaseAction(lease: string, action: LeaseAction): number {
     this.#call += 1;
     this.handle({ type: "leaseAction", call: this.#call, lease, action });
     return this.#call;
@@ -161,7 +161,7 @@ export class CapabilityRig {
     return undefined;
   }
 
-  /** The items that a pull was answered with. */
+  /** The items that a pull returned. */
   pulled(call: number): readonly PulledWork[] {
     const reply = this.reply(call);
     if (reply?.kind !== "pulled") throw new Error(`not pulled: ${JSON.stringify(reply)}`);
@@ -187,7 +187,7 @@ export class RigDemand {
     this.#tickets = rigTickets(nodeId, 1);
   }
 
-  say(kind: Kind): CapabilityEffect[] {
+  send(kind: Kind): CapabilityEffect[] {
     const message = create(ToProviderSchema, { kind });
     return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
@@ -200,22 +200,22 @@ export class RigDemand {
       kept: [...kept],
       providers: { desired: 1, max: 10, connected: 1 },
     };
-    return this.say({ case: "admit", value });
+    return this.send({ case: "admit", value });
   }
 
   full(retryAfterMs = 1_000): CapabilityEffect[] {
     const providers = { desired: 1, max: 1, connected: 1 };
-    return this.say({ case: "full", value: { retryAfterMs, providers } });
+    return this.send({ case: "full", value: { retryAfterMs, providers } });
   }
 
   deliver(...sequences: number[]): CapabilityEffect[] {
     const items = sequences.map((sequence) => this.#delivery(sequence));
-    return this.say({ case: "deliver", value: { items } });
+    return this.send({ case: "deliver", value: { items } });
   }
 
   /** Delivers item 1 with other fields than usual. */
   deliverWith(fields: { readonly traceparent: string }): CapabilityEffect[] {
-    return this.say({ case: "deliver", value: { items: [{ ...this.#delivery(1), ...fields }] } });
+    return this.send({ case: "deliver", value: { items: [{ ...this.#delivery(1), ...fields }] } });
   }
 
   settled(
@@ -223,7 +223,7 @@ export class RigDemand {
     state = "done",
     status: SettledStatus = SettledStatus.ACCEPTED,
   ): CapabilityEffect[] {
-    return this.say({
+    return this.send({
       case: "settled",
       value: { leases: [{ sequence: BigInt(sequence), delivery: 1 }], status, state },
     });
@@ -231,34 +231,34 @@ export class RigDemand {
 
   cancel(sequence: number): CapabilityEffect[] {
     const value = { lease: { sequence: BigInt(sequence), delivery: 1 }, reason: "cancelled" };
-    return this.say({ case: "cancel", value });
+    return this.send({ case: "cancel", value });
   }
 
   backlog(ready: number): CapabilityEffect[] {
-    return this.say({ case: "backlog", value: { ready } });
+    return this.send({ case: "backlog", value: { ready } });
   }
 
   /** Confirms the last limit. */
   creditTaken(): CapabilityEffect[] {
-    const credits = this.said("credit");
+    const credits = this.received("credit");
     const revision = credits.at(-1)?.revision ?? 0;
-    return this.say({ case: "creditTaken", value: { revision, delivered: 0n } });
+    return this.send({ case: "creditTaken", value: { revision, delivered: 0n } });
   }
 
   /** Messages of one kind that it got. */
-  said<K extends keyof SaidValues>(name: K): SaidValues[K][] {
+  received<K extends keyof SentValues>(name: K): SentValues[K][] {
     return this.#rig.effects.flatMap((effect) =>
       effect.type === "send" &&
       effect.channelId === this.channel &&
       effect.message.kind.case === name
-        ? [effect.message.kind.value as SaidValues[K]]
+        ? [effect.message.kind.value as SentValues[K]]
         : [],
     );
   }
 
-  /** The limit that it was told last. */
+  /** The last credit limit that it received. */
   limit(): number {
-    return Number(this.said("credit").at(-1)?.limit ?? 0n);
+    return Number(this.received("credit").at(-1)?.limit ?? 0n);
   }
 
   #delivery(sequence: number) {

@@ -1,4 +1,4 @@
-/** Certificates for tests: one authority and leaves under it, made in this process. */
+/** Creates certificates for tests in this process: one CA and its leaf certificates. */
 import type { CertificateName } from "../../runtime/certificate-name.ts";
 import {
   createCa,
@@ -9,31 +9,31 @@ import {
 
 const hourMs = 3_600_000;
 
-/** A test cluster that issues what a test asks for. */
+/** A CA that issues any certificate that a test requests. */
 export interface TestCluster {
   readonly clusterId: string;
-  readonly authority: IssuedCertificate;
-  /** A leaf of this cluster; `namespace` is `test` unless told. */
+  readonly ca: IssuedCertificate;
+  /** Issues a leaf certificate of this cluster. The default namespace is `test`. */
   leaf(
     nodeId: string,
-    over?: Partial<CertificateName>,
+    overrides?: Partial<CertificateName>,
     roles?: readonly string[],
   ): Promise<IssuedCertificate>;
 }
 
-/** Makes an authority for a cluster named `test` unless told. */
+/** Creates the CA of a cluster. The default cluster id is `test`. */
 export async function createTestCluster(
   clusterId = "test",
   validForMs = hourMs,
 ): Promise<TestCluster> {
   const validity = { nowMs: Date.now(), validForMs };
-  const authority = await createCa({ clusterId, ...validity });
+  const ca = await createCa({ clusterId, ...validity });
   return {
     clusterId,
-    authority,
-    leaf: (nodeId, over, roles = []) =>
-      issueLeaf(authority, {
-        name: { clusterId, namespace: "test", nodeId, ...over },
+    ca,
+    leaf: (nodeId, overrides, roles = []) =>
+      issueLeaf(ca, {
+        name: { clusterId, namespace: "test", nodeId, ...overrides },
         roles,
         ...validity,
       }),
@@ -43,10 +43,10 @@ export async function createTestCluster(
 /** A self-signed leaf, as `noCa` uses. */
 export async function selfSignedLeaf(
   nodeId: string,
-  over?: Partial<CertificateName>,
+  overrides?: Partial<CertificateName>,
 ): Promise<IssuedCertificate> {
   return selfSigned({
-    name: { clusterId: "test", namespace: "test", nodeId, ...over },
+    name: { clusterId: "test", namespace: "test", nodeId, ...overrides },
     nowMs: Date.now(),
     validForMs: hourMs,
   });

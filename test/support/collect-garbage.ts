@@ -1,8 +1,8 @@
-/** For tests of what is held in memory. */
+/** Helps tests that check which objects stay in memory. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** Frees what nobody holds. */
+/** Runs a full garbage collection. */
 export function collectGarbage(): void {
   setFlagsFromString("--expose-gc");
   (runInNewContext("gc") as () => void)();

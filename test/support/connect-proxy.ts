@@ -1,22 +1,22 @@
-/** An HTTP proxy on loopback that knows CONNECT alone. */
+/** An HTTP proxy on loopback that supports only CONNECT. */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import type { Duplex } from "node:stream";
 
-/** How it listens and whom it lets through. */
+/** The TLS, authentication and name resolution of the proxy. */
 export interface ConnectProxyOptions {
   /** PEMs; plain HTTP when absent. */
   readonly tls?: { readonly certPem: string; readonly keyPem: string };
-  /** `USER:PASSWORD` that it wants. @default everybody */
-  readonly wanted?: string;
-  /** Names that it finds at 127.0.0.1. @default none */
+  /** The `USER:PASSWORD` that it requires. @default no authentication */
+  readonly credentials?: string;
+  /** Host names that it resolves to 127.0.0.1. @default none */
   readonly names?: readonly string[];
 }
 
 export class ConnectProxy {
   /** `HOST:PORT` of every connection that it made. */
-  readonly made: string[] = [];
+  readonly tunnels: string[] = [];
   readonly #server: Server;
   readonly #options: ConnectProxyOptions;
   readonly #sockets = new Set<Duplex>();
@@ -29,7 +29,7 @@ export class ConnectProxy {
     });
   }
 
-  /** Starts one; whoever does closes it. */
+  /** Starts a proxy. The caller must close it. */
   static async start(options: ConnectProxyOptions = {}): Promise<ConnectProxy> {
     const { tls } = options;
     const server =
@@ -49,27 +49,30 @@ export class ConnectProxy {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  #connect({ url = "", headers }: IncomingMessage, near: Duplex): void {
-    this.#keep(near);
-    const { wanted, names = [] } = this.#options;
+  #connect({ url = "", headers }: IncomingMessage, clientSocket: Duplex): void {
+    this.#track(clientSocket);
+    const { credentials, names = [] } = this.#options;
     const given = headers["proxy-authorization"] ?? "";
-    if (wanted !== undefined && given !== `Basic ${Buffer.from(wanted).toString("base64")}`) {
-      near.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
+    if (
+      credentials !== undefined &&
+      given !== `Basic ${Buffer.from(credentials).toString("base64")}`
+    ) {
+      clientSocket.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
       return;
     }
     const { hostname, port } = new URL(`http://${url}`);
     const host = names.includes(hostname) ? "127.0.0.1" : hostname.replace(/^\[|\]$/g, "");
-    const far = connect({ host, port: Number(port) });
-    this.#keep(far);
-    far.once("connect", () => {
-      this.made.push(url);
-      near.write("HTTP/1.1 200 Connection Established\r\n\r\n");
-      near.pipe(far).pipe(near);
+    const targetSocket = connect({ host, port: Number(port) });
+    this.#track(targetSocket);
+    targetSocket.once("connect", () => {
+      this.tunnels.push(url);
+      clientSocket.write("HTTP/1.1 200 Connection Established\r\n\r\n");
+      clientSocket.pipe(targetSocket).pipe(clientSocket);
     });
-    far.once("error", () => near.end("HTTP/1.1 502 Bad Gateway\r\n\r\n"));
+    targetSocket.once("error", () => clientSocket.end("HTTP/1.1 502 Bad Gateway\r\n\r\n"));
   }
 
-  #keep(socket: Duplex): void {
+  #track(socket: Duplex): void {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     socket.on("error", () => undefined);

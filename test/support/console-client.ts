@@ -7,7 +7,7 @@ import { text as readText } from "node:stream/consumers";
 import type { ChangeResult, Changes, Reads } from "../../cli/console/api.ts";
 import { eventually } from "./eventually.ts";
 import { repository } from "./running-folder.ts";
-import type { SocketAnswer } from "./socket-client.ts";
+import type { SocketResponse } from "./socket-client.ts";
 
 export interface ConsoleCall {
   /** Sent as it is, also with `..` in it. */
@@ -30,7 +30,7 @@ export class ConsoleClient {
     this.token = token;
   }
 
-  async call({ path, method = "GET", headers, body }: ConsoleCall): Promise<SocketAnswer> {
+  async call({ path, method = "GET", headers, body }: ConsoleCall): Promise<SocketResponse> {
     const all = Object.entries({
       authorization: `Bearer ${this.token}`,
       ...(method === "POST" && { origin: this.url.origin, "content-type": "application/json" }),

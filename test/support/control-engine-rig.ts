@@ -1,4 +1,4 @@
-/** A ControlEngine under a hand-moved clock, and an operator that is played by hand. */
+/** Runs a ControlEngine on a fake clock. The test acts as the operator. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   AcknowledgedResourceSchema,
@@ -21,19 +21,19 @@ import type { NodeStatus } from "../../sidecar/node/ports.ts";
 import { nodeStatus } from "./node-status.ts";
 
 type EffectOf<T extends ControlEffect["type"]> = Extract<ControlEffect, { readonly type: T }>;
-type Answer = NonNullable<MessageInitShape<typeof AttachResponseSchema>["kind"]>;
+type OperatorMessage = NonNullable<MessageInitShape<typeof AttachResponseSchema>["kind"]>;
 
-/** Time stands still unless `pass` is called. */
+/** An engine whose clock advances only in `elapse`. */
 export class ControlEngineRig {
-  readonly session: ControlEngine;
+  readonly engine: ControlEngine;
   nowMs = 1_000;
-  /** What each look finds. */
+  /** The status that each sample returns. */
   status: NodeStatus = nodeStatus({ demands: [], capabilities: [] });
   /** Every effect since the start. */
   readonly effects: ControlEffect[] = [];
 
   constructor(options: Partial<ControlEngineOptions> = {}, random = 0.5) {
-    this.session = new ControlEngine(
+    this.engine = new ControlEngine(
       {
         sidecarVersion: "1.0.0",
         incarnation: 3,
@@ -45,37 +45,37 @@ export class ControlEngineRig {
     );
   }
 
-  /** Gives an input; looks at the node are answered at once, as the client does. */
+  /** Handles an input. Like the real client, it responds to each `sample` effect at once. */
   handle(input: ControlInput): void {
-    this.#take(this.session.handle(input, this.nowMs));
+    this.#record(this.engine.handle(input, this.nowMs));
   }
 
   /** Lets time pass, stopping at each deadline. */
-  pass(ms: number): void {
+  elapse(ms: number): void {
     const untilMs = this.nowMs + ms;
     for (;;) {
-      const deadlineMs = this.session.nextDeadlineMs();
+      const deadlineMs = this.engine.nextDeadlineMs();
       if (deadlineMs > untilMs) break;
       this.nowMs = Math.max(this.nowMs, deadlineMs);
-      this.#take(this.session.advance(this.nowMs));
+      this.#record(this.engine.advance(this.nowMs));
     }
     this.nowMs = untilMs;
   }
 
-  /** The operator says something. */
-  say(kind: Answer): void {
+  /** Delivers a message from the operator. */
+  receive(kind: OperatorMessage): void {
     this.handle({ type: "received", message: create(AttachResponseSchema, { kind }) });
   }
 
   welcome(
-    over: {
+    overrides: {
       readonly nodeId?: string;
       readonly tokenSeconds?: number;
       readonly kubeNode?: string;
     } = {},
   ): void {
-    const { nodeId = "uid-1", tokenSeconds = 3_600, kubeNode = "" } = over;
-    this.say({
+    const { nodeId = "uid-1", tokenSeconds = 3_600, kubeNode = "" } = overrides;
+    this.receive({
       case: "welcome",
       value: {
         clusterId: "test",
@@ -89,27 +89,27 @@ export class ControlEngineRig {
     });
   }
 
-  /** A whole configuration of this number. */
-  config(number: number, over: MessageInitShape<typeof ConfigDeltaSchema> = {}): void {
-    const init = { version: version(number), trustBundle: { pem: "CA" }, ...over };
+  /** Delivers a complete configuration with this version number. */
+  config(number: number, overrides: MessageInitShape<typeof ConfigDeltaSchema> = {}): void {
+    const init = { version: version(number), trustBundle: { pem: "CA" }, ...overrides };
     const value = create(ConfigDeltaSchema, init as MessageInitShape<typeof ConfigDeltaSchema>);
-    this.say({ case: "configDelta", value });
+    this.receive({ case: "configDelta", value });
   }
 
-  /** A certificate comes and can be used. */
-  certified(renewSeconds = 28_800): void {
+  /** Delivers a certificate, and reports that it is in use. */
+  issueCertificate(renewSeconds = 28_800): void {
     const renewAfter = { seconds: BigInt(renewSeconds) };
-    this.say({ case: "certificate", value: { certificatePem: "LEAF", renewAfter } });
-    this.used();
+    this.receive({ case: "certificate", value: { certificatePem: "LEAF", renewAfter } });
+    this.certificateUsed();
   }
 
   /** The last `useCertificate` was carried out. */
-  used(refused?: string): void {
+  certificateUsed(refused?: string): void {
     const { renewAfterMs } = this.last("useCertificate");
     this.handle({ type: "certificateUsed", refused, renewAfterMs });
   }
 
-  /** The last `configure` was carried out: everything in it is in force, tables apart. */
+  /** Reports that the last `configure` has applied all resources, except for their tables. */
   configured(tiers: readonly TierState[] = []): void {
     const { config } = this.last("configure");
     const appliedResources = config.resources.map(({ kind, name, uid, generation }) => ({
@@ -124,17 +124,17 @@ export class ControlEngineRig {
     this.handle({ type: "configured", outcome });
   }
 
-  /** Attached, proven and configured. */
-  running(over: MessageInitShape<typeof ConfigDeltaSchema> = {}): this {
+  /** Attaches the engine, and gives it a certificate and a configuration. */
+  running(overrides: MessageInitShape<typeof ConfigDeltaSchema> = {}): this {
     this.handle({ type: "start" });
     this.welcome();
-    this.config(1, over);
-    this.certified();
+    this.config(1, overrides);
+    this.issueCertificate();
     this.configured();
     return this;
   }
 
-  ended(refusal?: MessageInitShape<typeof RefusalSchema>): void {
+  closeStream(refusal?: MessageInitShape<typeof RefusalSchema>): void {
     this.handle({
       type: "ended",
       reason: "it broke",
@@ -161,7 +161,7 @@ export class ControlEngineRig {
     );
   }
 
-  #take(effects: readonly ControlEffect[]): void {
+  #record(effects: readonly ControlEffect[]): void {
     this.effects.push(...effects);
     for (const effect of effects) {
       if (effect.type === "sample") this.handle({ type: "sampled", status: this.status });

@@ -1,4 +1,4 @@
-/** What tests of the control stream need: an API server's answers, a Secret, pods, resources. */
+/** Fakes for tests of the control stream: token reviews, a Secret, pods and resources. */
 import { randomUUID } from "node:crypto";
 import { createClient, type Client } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
@@ -35,7 +35,7 @@ import { capabilityManifest, demandManifest, type Json, tierManifest } from "./m
 export class MemorySecret implements SecretStore {
   stored: StoredSecret | undefined;
   #version = 0;
-  /** Runs before a write looks at the version: what another writer does meanwhile. */
+  /** Runs before a write checks the version. Tests use it to simulate a concurrent writer. */
   beforeWrite: () => Promise<void> = async () => {};
 
   async read(): Promise<StoredSecret | undefined> {
@@ -66,8 +66,8 @@ export function testPod(name = "web-0", namespace = "shop"): TestPod {
   return { uid: randomUUID(), name, namespace };
 }
 
-/** A token that ends at a moment, as the API server would sign it; the signature is nobody's. */
-export function tokenOf(pod: TestPod, endsAtMs: number): string {
+/** A service account token that expires at the given time. Its signature is not valid. */
+export function tokenOf(pod: TestPod, expiresAtMs: number): string {
   const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
   const claims = {
     aud: [tokenAudience],
@@ -75,11 +75,14 @@ export function tokenOf(pod: TestPod, endsAtMs: number): string {
     "kubernetes.io": { namespace: pod.namespace, pod: { name: pod.name, uid: pod.uid } },
     pod,
   };
-  return `${part({ alg: "none" })}.${part({ ...claims, exp: Math.floor(endsAtMs / 1_000) })}.x`;
+  return `${part({ alg: "none" })}.${part({ ...claims, exp: Math.floor(expiresAtMs / 1_000) })}.x`;
 }
 
-/** What the API server answers for a pod's token. */
-export function reviewedAs(pod: TestPod, over: Partial<TokenReviewStatus> = {}): TokenReviewStatus {
+/** The API server's review of a pod's token. */
+export function reviewedAs(
+  pod: TestPod,
+  overrides: Partial<TokenReviewStatus> = {},
+): TokenReviewStatus {
   return {
     authenticated: true,
     audiences: [tokenAudience],
@@ -89,16 +92,16 @@ export function reviewedAs(pod: TestPod, over: Partial<TokenReviewStatus> = {}):
       "authentication.kubernetes.io/pod-uid": [pod.uid],
       "authentication.kubernetes.io/node-name": ["kube-1"],
     },
-    ...over,
+    ...overrides,
   };
 }
 
-/** Believes what stands in tokens made by `tokenOf`, and counts. */
-export class TrustingReviews implements TokenReviews {
-  asked = 0;
+/** Accepts every token from `tokenOf` without checking its signature, and counts the reviews. */
+export class FakeTokenReviews implements TokenReviews {
+  reviewCount = 0;
 
   async review(token: string): Promise<TokenReviewStatus> {
-    this.asked += 1;
+    this.reviewCount += 1;
     const body = token.split(".")[1] ?? "";
     try {
       const claims = JSON.parse(Buffer.from(body, "base64url").toString()) as { pod: TestPod };
@@ -109,8 +112,8 @@ export class TrustingReviews implements TokenReviews {
   }
 }
 
-/** A resource's uid, generation, name and whatever of its spec a test cares for. */
-export interface ResourceOver {
+/** The fields of a resource that a test can override. */
+export interface ResourceOverrides {
   readonly uid?: string;
   readonly generation?: number;
   readonly namespace?: string;
@@ -125,68 +128,68 @@ const descriptorSet = {
 };
 
 /** A Demand as pods get it. */
-export function testDemand(over: ResourceOver = {}): DesiredDemand {
-  const manifest = demandManifest((it) => Object.assign(it.spec, over.spec));
+export function testDemand(overrides: ResourceOverrides = {}): DesiredDemand {
+  const manifest = demandManifest((it) => Object.assign(it.spec, overrides.spec));
   const checked = check(schemas.Demand, manifest);
   if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
-  return desiredDemand({ ...resourceOf(over, "thumbnails"), spec: checked.value.spec });
+  return desiredDemand({ ...resourceOf(overrides, "thumbnails"), spec: checked.value.spec });
 }
 
 /** A Capability as pods get it. */
-export function testCapability(over: ResourceOver = {}): DesiredCapability {
-  const manifest = capabilityManifest((it) => Object.assign(it.spec, over.spec));
+export function testCapability(overrides: ResourceOverrides = {}): DesiredCapability {
+  const manifest = capabilityManifest((it) => Object.assign(it.spec, overrides.spec));
   const checked = check(schemas.Capability, manifest);
   if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
-  return desiredCapability({ ...resourceOf(over, "thumbnailer"), spec: checked.value.spec });
+  return desiredCapability({ ...resourceOf(overrides, "thumbnailer"), spec: checked.value.spec });
 }
 
 /** A SessionTier as pods get it. */
-export function testTier(over: ResourceOver = {}): DesiredTier {
-  const manifest = tierManifest((it) => Object.assign(it.spec, over.spec));
+export function testTier(overrides: ResourceOverrides = {}): DesiredTier {
+  const manifest = tierManifest((it) => Object.assign(it.spec, overrides.spec));
   const checked = check(schemas.SessionTier, manifest);
   if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
-  const resource = { ...resourceOf(over, "carts"), descriptorSet: noDescriptors };
+  const resource = { ...resourceOf(overrides, "carts"), descriptorSet: noDescriptors };
   return desiredTier({ ...resource, spec: checked.value.spec });
 }
 
-function resourceOf(over: ResourceOver, name: string) {
+function resourceOf(overrides: ResourceOverrides, name: string) {
   return {
-    uid: over.uid ?? randomUUID(),
-    generation: over.generation ?? 1,
-    namespace: over.namespace ?? "shop",
-    name: over.name ?? name,
-    descriptorSet: over.descriptorSet ?? descriptorSet,
+    uid: overrides.uid ?? randomUUID(),
+    generation: overrides.generation ?? 1,
+    namespace: overrides.namespace ?? "shop",
+    name: overrides.name ?? name,
+    descriptorSet: overrides.descriptorSet ?? descriptorSet,
   };
 }
 
 type ReceivedKind = NonNullable<AttachResponse["kind"]["case"]>;
 type Received<K extends ReceivedKind> = Extract<AttachResponse["kind"], { case: K }>["value"];
 
-/** A sidecar's end of one stream, as small as it can be. */
+/** A minimal sidecar's end of one control stream. */
 export class TestSidecar {
   readonly #client: Client<typeof ControlService>;
   readonly #outgoing: AttachRequest["kind"][] = [];
   readonly #abort = new AbortController();
   readonly #counts = new Map<AttachResponse["kind"]["case"], number>();
-  readonly #isKeeping: boolean;
+  readonly #recordsMessages: boolean;
   #resume = (): void => {};
   #closed = false;
-  /** All that came, in order. */
+  /** All received messages, in order. */
   readonly received: AttachResponse["kind"][] = [];
-  /** Node ids of the peers that it was told of. */
+  /** The node ids of the peers that the operator has sent. */
   readonly peers = new Set<string>();
-  /** What ended the stream; undefined while it is open or when it ended in peace. */
+  /** The refusal that closed the stream. Undefined while it is open, and after a normal close. */
   refusal: Refusal | undefined;
   error: unknown;
   ended = false;
 
-  /** @param options.isKeeping whether `received` is filled. Default true. */
+  /** @param options.recordsMessages whether `received` is filled. Default true. */
   constructor(options: {
     readonly port: number;
     readonly caPem: string;
-    readonly isKeeping?: boolean;
+    readonly recordsMessages?: boolean;
   }) {
-    this.#isKeeping = options.isKeeping ?? true;
+    this.#recordsMessages = options.recordsMessages ?? true;
     this.#client = createClient(
       ControlService,
       createConnectTransport({
@@ -197,7 +200,7 @@ export class TestSidecar {
     );
   }
 
-  /** Opens the stream; what comes is kept in `received`. */
+  /** Opens the stream. Incoming messages are recorded in `received`. */
   attach(token: string | undefined, hello: MessageInitShape<typeof HelloSchema> = {}): this {
     this.sendKind({ case: "hello", value: hello });
     const headers: Record<string, string> =
@@ -223,14 +226,14 @@ export class TestSidecar {
     return found as Received<K>[];
   }
 
-  /** Says no more; the stream ends. */
-  finish(): void {
+  /** Stops sending, which closes the stream normally. */
+  halfClose(): void {
     this.#closed = true;
     this.#resume();
   }
 
   /** Breaks the stream. */
-  cut(): void {
+  abort(): void {
     this.#abort.abort();
   }
 
@@ -238,7 +241,7 @@ export class TestSidecar {
     try {
       const options = { headers, signal: this.#abort.signal };
       for await (const { kind } of this.#client.attach(this.#requests(), options)) {
-        if (this.#isKeeping) this.received.push(kind);
+        if (this.#recordsMessages) this.received.push(kind);
         this.#counts.set(kind.case, this.count(kind.case) + 1);
         if (kind.case === "peersDelta") this.#peersChanged(kind.value);
       }

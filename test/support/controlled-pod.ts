@@ -1,4 +1,4 @@
-/** A sidecar that an operator tells what to be, in this process, with the files of its pod. */
+/** Runs a sidecar in this process, with the files of its pod. An operator configures it. */
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,17 +9,17 @@ import {
 } from "../../sidecar/process/operator-source.ts";
 import type { Sidecar } from "../../sidecar/process/sidecar.ts";
 import { createLogger } from "../../runtime/index.ts";
-import type { FakeOperator, ToldConfig } from "./fake-operator.ts";
+import type { FakeOperator, SidecarConfig } from "./fake-operator.ts";
 import { echoDescriptorSet } from "./node-cluster.ts";
-import { type SocketAnswer, type SocketCall, socketCall } from "./socket-client.ts";
+import { type SocketResponse, type SocketCall, socketCall } from "./socket-client.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
-import { toldResource } from "./told-resource.ts";
+import { controlResource } from "./control-resource.ts";
 
-/** A pod's place: what outlives its sidecar. */
+/** A pod. Its files outlive its sidecar. */
 export class ControlledPod {
   readonly nodeId: string;
   readonly folder = temporaryFolder();
-  /** As old as the pod. */
+  /** The trust bundle from the time when the pod was created. */
   readonly #trustBundlePem: string;
   readonly #operator: { readonly address: string };
   #sidecar: Sidecar | undefined;
@@ -48,7 +48,7 @@ export class ControlledPod {
   }
 
   /** Starts the sidecar; the rest of its start is `sidecar.ready()`. */
-  async start(over: Partial<OperatorSourceOptions> = {}): Promise<Sidecar> {
+  async start(overrides: Partial<OperatorSourceOptions> = {}): Promise<Sidecar> {
     const free = { host: "127.0.0.1", port: 0 };
     this.#sidecar = await startFromOperator(
       {
@@ -69,7 +69,7 @@ export class ControlledPod {
         failed: (error) => {
           throw error;
         },
-        ...over,
+        ...overrides,
       },
       createLogger({ level: process.env.SIDECAR_LOG === undefined ? "fatal" : "debug" }),
     );
@@ -84,20 +84,20 @@ export class ControlledPod {
   }
 
   /** Calls the application's interface. */
-  call(call: SocketCall): Promise<SocketAnswer> {
+  call(call: SocketCall): Promise<SocketResponse> {
     return socketCall(this.#file("app.sock"), call);
   }
 
   /** Adds an item to the demand `echo`. @returns its ticket. */
   async add(size: number): Promise<string> {
-    const answer = await this.call({
+    const response = await this.call({
       method: "POST",
       path: "/v1/demands/echo/items",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ size }),
     });
-    if (answer.status >= 300) throw new Error(answer.text);
-    return (JSON.parse(answer.text) as { ticket: string }).ticket;
+    if (response.status >= 300) throw new Error(response.text);
+    return (JSON.parse(response.text) as { ticket: string }).ticket;
   }
 
   /** Takes one item of the capability `echo` and completes it with its size doubled. */
@@ -124,8 +124,8 @@ export class ControlledPod {
 
   /** Waits for the result of an item. */
   async result(ticket: string): Promise<unknown> {
-    const answer = await this.call({ path: `/v1/items/${ticket}?wait=10s` });
-    return (JSON.parse(answer.text) as { outcome?: { result?: unknown } }).outcome?.result;
+    const response = await this.call({ path: `/v1/items/${ticket}?wait=10s` });
+    return (JSON.parse(response.text) as { outcome?: { result?: unknown } }).outcome?.result;
   }
 
   #file(name: string): string {
@@ -141,14 +141,14 @@ export interface EchoRoles {
   readonly maxProviders?: number;
 }
 
-/** Demand and Capability `echo`, as the operator tells them. */
-export function echoConfig(roles: EchoRoles, generation = 1): ToldConfig {
+/** The configuration that the operator sends for the Demand and the Capability `echo`. */
+export function echoConfig(roles: EchoRoles, generation = 1): SidecarConfig {
   const content = echoDescriptorSet();
   const hash = createHash("sha256").update(content).digest("hex");
   const { maxProviders = 10 } = roles;
   const echo = { name: "echo", generation, descriptorSet: hash };
-  const demand = toldResource({ ...echo, uid: "demand-uid", spec: { maxProviders } });
-  const capability = toldResource({ ...echo, uid: "capability-uid", kind: "Capability" });
+  const demand = controlResource({ ...echo, uid: "demand-uid", spec: { maxProviders } });
+  const capability = controlResource({ ...echo, uid: "capability-uid", kind: "Capability" });
   return {
     descriptorSets: [{ $typeName: "spillway.control.v1.DescriptorSet", hash, content }],
     resources: [

@@ -1,4 +1,4 @@
-/** The operator's loops before a small API server, with fake time and a noting control stream. */
+/** Runs the operator's loops against a fake API server, with fake time and fake sidecars. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { InjectionSettingsCache, OperatorLoops } from "../../operator/controller/index.ts";
@@ -28,14 +28,14 @@ export const shopPaths = {
   configMaps: `/api/v1/${shop}/configmaps`,
 } as const;
 
-/** A control stream that keeps what it was told. */
-export class NotedSidecars implements Sidecars {
+/** A fake control stream that records what the loops send to sidecars. */
+export class RecordingSidecars implements Sidecars {
   /** The latest of each pod, by its name. */
   readonly assigned = new Map<string, PodAssignment>();
-  /** Pods by uid, and what is to be quiet in each. */
-  readonly quiet = new Map<string, readonly string[]>();
-  /** Nodes that a pod's sidecar was told to have ended. */
-  readonly ended = new Map<string, readonly string[]>();
+  /** The uids of the quiesced Capabilities, by pod uid. */
+  readonly quiesced = new Map<string, readonly string[]>();
+  /** The node ids that were reported as terminated, by the uid of the notified pod. */
+  readonly terminatedNodes = new Map<string, readonly string[]>();
   /** Every notice of a replicated queue, until its Demand is deleted. */
   readonly notices: TermNotice[] = [];
   readonly states = new Map<string, SidecarState>();
@@ -48,11 +48,11 @@ export class NotedSidecars implements Sidecars {
   release(): void {}
 
   quiesce(podUid: string, capabilityUids: readonly string[]): void {
-    this.quiet.set(podUid, capabilityUids);
+    this.quiesced.set(podUid, capabilityUids);
   }
 
   notifyTerminated(podUid: string, nodeIds: readonly string[]): void {
-    this.ended.set(podUid, nodeIds);
+    this.terminatedNodes.set(podUid, nodeIds);
   }
 
   setTerm(_demandUid: string, notice: TermNotice | undefined): void {
@@ -68,7 +68,7 @@ export class NotedSidecars implements Sidecars {
     this.#handlers.push(handler);
   }
 
-  /** A pod's sidecar is connected, works by generation 1 of a resource, and says this. */
+  /** Simulates a report from a connected sidecar that has applied generation 1 of a resource. */
   reports(podUid: string, uid: string, report: Report, more: Partial<SidecarState> = {}): void {
     const resource = { uid, generation: 1n };
     const it = create(AcknowledgedResourceSchema, { resource, applied: Applied.IN_FORCE });
@@ -78,8 +78,8 @@ export class NotedSidecars implements Sidecars {
     for (const handler of this.#handlers) handler(podUid);
   }
 
-  /** What a pod was told last: `name` as told, `name (kept)` as it is, or a uid. */
-  told(pod: string): string[] | undefined {
+  /** The resources last assigned to a pod: `name`, `name (kept)` if left as it is, or a uid. */
+  assignedResources(pod: string): string[] | undefined {
     const found = this.assigned.get(pod);
     if (found === undefined) return undefined;
     const { demands, capabilities, tiers, unreadUids = [] } = found;
@@ -103,7 +103,7 @@ export async function controllerRig(
   const { dependencies, metrics, time } = rig;
   const client = rig.client(server);
   const acting = { client, dependencies, metrics };
-  const sidecars = new NotedSidecars();
+  const sidecars = new RecordingSidecars();
   const reporter = { reportingController: "spillway.dev/operator", reportingInstance: "test" };
   const recorder = new EventRecorder(reporter, acting);
   const trust = { bundlePem: "" };
@@ -125,7 +125,7 @@ export async function controllerRig(
     server,
     client,
     sidecars,
-    /** The operator's authorities. */
+    /** The operator's trust bundle. */
     trust,
     loops,
     /** Lets time pass until something holds. */
@@ -162,7 +162,7 @@ export async function controllerRig(
   };
 }
 
-/** Loops before a server, and what tests ask of them. */
+/** The loops, their fake API server and the helpers for tests. */
 export type ControllerRig = Awaited<ReturnType<typeof controllerRig>>;
 
 const descriptors = toBinary(
@@ -187,7 +187,7 @@ const contract = {
 
 const stored = { generation: 1, creationTimestamp: "2025-12-31T00:00:00Z" };
 
-/** A Demand whose contract stands in it, changed in one place. */
+/** A Demand with an inline contract. `change` edits the manifest. */
 export function shopDemand(name: string, change: (it: Json) => void = () => {}) {
   return demandManifest((it) => {
     it.metadata = { ...stored, name, namespace: "shop" };
@@ -196,7 +196,7 @@ export function shopDemand(name: string, change: (it: Json) => void = () => {}) 
   }) as { readonly metadata: { readonly name: string } };
 }
 
-/** A Capability whose contract stands in it, changed in one place. */
+/** A Capability with an inline contract. `change` edits the manifest. */
 export function shopCapability(name: string, change: (it: Json) => void = () => {}) {
   return capabilityManifest((it) => {
     it.metadata = { ...stored, name, namespace: "shop" };

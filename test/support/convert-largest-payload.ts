@@ -1,6 +1,7 @@
 /**
- * A program that takes the largest payload of one shape through all that a sidecar does with it,
- * and prints what that took. Arguments: the file of a descriptor set of `shapesProto`, and a shape.
+ * This program runs the largest payload of one shape through every conversion of a sidecar, and
+ * prints the CPU time and memory used. Its arguments are the file with the descriptor set of
+ * `shapesProto`, and the name of a shape.
  */
 import { readFileSync } from "node:fs";
 import { resolveContract } from "../../sidecar/contract/contract.ts";

@@ -1,4 +1,4 @@
-/** A DemandQueue under a hand-moved clock, and providers that are played by hand. */
+/** Runs a DemandQueue on a fake clock. The test acts as its providers. */
 import { create } from "@bufbuild/protobuf";
 import {
   ApplicationErrorSchema,
@@ -35,17 +35,17 @@ export const rigContract: WorkContract = {
   descriptorSet: new Uint8Array([9]),
 };
 
-/** Tickets of a node, as everybody could make them. */
+/** The ticket issuer of a node, with a key of zeros. */
 export function rigTickets(nodeId: string, incarnation: number): Tickets {
   return new Tickets({ nodeId, incarnation }, new Uint8Array(16));
 }
 
-/** What a pod knows that is alone. */
+/** The known pods of a pod that has no peers. */
 export const noPods = (): KnownPods => ({ present: [], isComplete: true });
 
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
 
-/** A queue. Time stands still unless `pass` is called. */
+/** A queue whose clock advances only in `elapse`. */
 export class DemandRig {
   readonly queue: DemandQueue;
   nowMs = 1_000;
@@ -83,7 +83,7 @@ export class DemandRig {
     );
   }
 
-  /** A tick of one input; inside of `tick`, one more input of it, whose effects come at its end. */
+  /** Handles one input as a tick. Inside `tick`, it adds the input to that batch instead. */
   handle(input: DemandInput): DemandEffect[] {
     if (this.#tick !== undefined) {
       this.#tick.push(input);
@@ -94,11 +94,11 @@ export class DemandRig {
     return effects;
   }
 
-  /** One tick of everything that is said meanwhile. */
-  tick(say: () => void): DemandEffect[] {
+  /** Handles all inputs that the callback sends as one tick. */
+  tick(sendInputs: () => void): DemandEffect[] {
     const inputs: DemandInput[] = [];
     this.#tick = inputs;
-    say();
+    sendInputs();
     this.#tick = undefined;
     this.queue.begin(this.nowMs);
     for (const input of inputs) this.queue.take(input, this.nowMs);
@@ -108,7 +108,7 @@ export class DemandRig {
   }
 
   /** Lets time pass, stopping at each deadline of the queue. */
-  pass(ms: number): DemandEffect[] {
+  elapse(ms: number): DemandEffect[] {
     const untilMs = this.nowMs + ms;
     const effects: DemandEffect[] = [];
     for (;;) {
@@ -122,7 +122,7 @@ export class DemandRig {
     return effects;
   }
 
-  /** Adds an item. @returns the reply, or undefined while it waits for room. */
+  /** Adds an item. @returns the reply, or undefined while the add waits for capacity. */
   tryAdd(
     options: AddItemOptions = {},
     request: Uint8Array = new Uint8Array([1]),
@@ -159,14 +159,14 @@ export class DemandRig {
     return item;
   }
 
-  /** Opens a channel without a word. */
+  /** Opens a channel without sending Hello. */
   open(nodeId: string, incarnation = 1): RigProvider {
     this.#channel += 1;
     this.handle({ type: "channelOpened", channelId: this.#channel, peer: { nodeId, incarnation } });
     return new RigProvider(this, this.#channel);
   }
 
-  /** A provider that said Hello and has so much credit. */
+  /** A provider that has sent Hello and granted this much credit. */
   provider(nodeId: string, credit = 0, incarnation = 1): RigProvider {
     const provider = this.open(nodeId, incarnation);
     provider.hello();
@@ -187,7 +187,7 @@ export class RigProvider {
     this.channel = channel;
   }
 
-  say(kind: Kind): DemandEffect[] {
+  send(kind: Kind): DemandEffect[] {
     const message: ToDemand = create(ToDemandSchema, { kind });
     return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
@@ -203,7 +203,7 @@ export class RigProvider {
     } = {},
   ): ToProvider["kind"] | undefined {
     const held = [...(fields.held ?? [])];
-    const effects = this.say({
+    const effects = this.send({
       case: "hello",
       value: {
         demand: fields.demand ?? "thumbs",
@@ -224,7 +224,7 @@ export class RigProvider {
     this.#limit += by;
     this.#revision += 1;
     const value = { limit: BigInt(this.#limit), revision: this.#revision };
-    return this.say({ case: "credit", value });
+    return this.send({ case: "credit", value });
   }
 
   /** Everything that was sent to it since the start. */
@@ -245,11 +245,11 @@ export class RigProvider {
   }
 
   started(lease = this.lease()): void {
-    this.say({ case: "started", value: { leases: [lease] } });
+    this.send({ case: "started", value: { leases: [lease] } });
   }
 
   complete(lease = this.lease(), result: Uint8Array = new Uint8Array([9])): RigSettled {
-    return settledIn(this.say({ case: "complete", value: { lease, result } }), this.channel);
+    return settledIn(this.send({ case: "complete", value: { lease, result } }), this.channel);
   }
 
   fail(
@@ -267,22 +267,22 @@ export class RigProvider {
       ...(fields.delayMs !== undefined && { delayMs: fields.delayMs }),
       ...(fields.holdKeyMs !== undefined && { holdKeyMs: fields.holdKeyMs }),
     };
-    return settledIn(this.say({ case: "fail", value }), this.channel);
+    return settledIn(this.send({ case: "fail", value }), this.channel);
   }
 
   reject(lease = this.lease()): RigSettled {
     return settledIn(
-      this.say({ case: "reject", value: { lease, error: rigError(false) } }),
+      this.send({ case: "reject", value: { lease, error: rigError(false) } }),
       this.channel,
     );
   }
 
   release(lease = this.lease()): RigSettled {
-    return settledIn(this.say({ case: "release", value: { lease, reason: "" } }), this.channel);
+    return settledIn(this.send({ case: "release", value: { lease, reason: "" } }), this.channel);
   }
 
   renew(leases = [this.lease()], progress = false, progressText = ""): DemandEffect[] {
-    return this.say({ case: "renew", value: { leases, progress, progressText } });
+    return this.send({ case: "renew", value: { leases, progress, progressText } });
   }
 
   lost(clean = false): DemandEffect[] {
@@ -290,7 +290,7 @@ export class RigProvider {
   }
 }
 
-/** Answer to a verb. */
+/** The response to a settlement. */
 export interface RigSettled {
   readonly status: SettledStatus | undefined;
   readonly state: string | undefined;

@@ -1,7 +1,7 @@
 /**
- * A discovery agent, or a sidecar as far as it discovers, as a process of its own: options as JSON
- * in the one argument. An agent prints that it listens; a sidecar prints whom it knows and what it
- * found of multicast, a JSON line each time that changes.
+ * This program runs a discovery agent, or the discovery part of a sidecar. Its only argument is the
+ * options as JSON. An agent prints a line when it listens. A sidecar prints a JSON line whenever
+ * its neighbours or its multicast reachability change.
  */
 import { networkInterfaces } from "node:os";
 import {
@@ -35,13 +35,13 @@ import { announcementKey } from "../../sidecar/peers/signed-announcement.ts";
 export type DiscoveryProgramOptions =
   | {
       readonly type: "agent";
-      readonly place: AgentAddress;
+      readonly address: AgentAddress;
       readonly security: AgentSecurity;
     }
   | {
       readonly type: "sidecar";
       readonly nodeId: string;
-      /** Machine of this node and of the others. */
+      /** The Kubernetes node of this sidecar. `kubeNodes` has those of the others. */
       readonly kubeNode: string;
       readonly kubeNodes: Readonly<Record<string, string>>;
       readonly agent: AgentAddress | undefined;
@@ -73,7 +73,7 @@ function print(line: DiscoveryLine): void {
 }
 
 async function runAgent({
-  place,
+  address,
   security,
 }: Extract<DiscoveryProgramOptions, { type: "agent" }>): Promise<void> {
   const metrics = createMetrics();
@@ -88,14 +88,14 @@ async function runAgent({
     multicast: (bytes) => void member.send(bytes),
   });
   await member.start();
-  await server.listen(place);
+  await server.listen(address);
   print({ type: "listening" });
 }
 
 async function runSidecar(
   options: Extract<DiscoveryProgramOptions, { type: "sidecar" }>,
 ): Promise<void> {
-  const { nodeId, agent: place, security, address, periodMs } = options;
+  const { nodeId, agent: agentAddress, security, address, periodMs } = options;
   const metrics = createMetrics();
   const list = new NeighbourList(nodeId);
   const pump = new EnginePump<NeighbourInput, NeighbourEffect>(list, {
@@ -140,7 +140,8 @@ async function runSidecar(
     },
   });
   await member.start();
-  if (place !== undefined) addAgent(announcements, { address: place, security }, metrics);
+  if (agentAddress !== undefined)
+    addAgent(announcements, { address: agentAddress, security }, metrics);
   announcements.start();
   watch(list, member, options);
 }
@@ -182,7 +183,7 @@ function watch(
 ): void {
   const measure = new MulticastMeter(3 * periodMs);
   let last = "";
-  const look = (): void => {
+  const poll = (): void => {
     const neighbours = list.neighbours();
     const reach = measure.measure(
       {
@@ -198,9 +199,9 @@ function watch(
     const text = JSON.stringify(line);
     if (text !== last) print(line);
     last = text;
-    realTimers.after(20, look);
+    realTimers.after(20, poll);
   };
-  look();
+  poll();
 }
 
 if (process.argv[2] !== undefined) {

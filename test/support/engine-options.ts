@@ -1,4 +1,4 @@
-/** Settings and options of the engines, for tests: what a test does not say has its default. */
+/** Builds settings and options of the engines. Fields that a test omits have their defaults. */
 import {
   type CapabilitySettings,
   capabilitySettings,
@@ -14,18 +14,18 @@ import {
   type DemandOptions,
 } from "../../sidecar/work/engine/index.ts";
 
-type Partly<T> = { readonly [K in keyof T]?: T[K] extends object ? Partly<T[K]> : T[K] };
+type DeepPartial<T> = { readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K] };
 
-/** Settings that a resource or a program may say; those that it does not are as usual. */
+/** Parses settings as a resource or a program writes them, and fills in the defaults. */
 export function settingsOf<T>(settings: Settings<T>, written: object = {}): T {
   const read = readSettings(settings, written, "options");
   if (!read.ok) throw new Error(read.problem);
   return read.value;
 }
 
-function merged<T>(usually: T, over: Partly<T>): T {
-  const entries = Object.entries({ ...usually, ...over } as object).map(([name, value]) => {
-    const before: unknown = (usually as Record<string, unknown>)[name];
+function merged<T>(defaults: T, overrides: DeepPartial<T>): T {
+  const entries = Object.entries({ ...defaults, ...overrides } as object).map(([name, value]) => {
+    const before: unknown = (defaults as Record<string, unknown>)[name];
     const isGroup = typeof value === "object" && value !== null && typeof before === "object";
     return [
       name,
@@ -35,15 +35,15 @@ function merged<T>(usually: T, over: Partly<T>): T {
   return Object.fromEntries(entries) as T;
 }
 
-/** What a test may say of a queue; out of the bounds of a manifest too, so that it is quick. */
-export type PartialDemandOptions = Partly<DemandOptions>;
+/** Queue options for a test. They may exceed the limits of a manifest, to keep tests fast. */
+export type PartialDemandOptions = DeepPartial<DemandOptions>;
 
 /** Options of a queue. */
-export function queueOptions(over: PartialDemandOptions = {}): DemandOptions {
-  return merged(demandOptions(settingsOf<DemandSettings>(demandSettings)), over);
+export function queueOptions(overrides: PartialDemandOptions = {}): DemandOptions {
+  return merged(demandOptions(settingsOf<DemandSettings>(demandSettings)), overrides);
 }
 
 /** Options of a pool. */
-export function poolOptions(over: Partial<CapabilityOptions> = {}): CapabilityOptions {
-  return merged(capabilityOptions(settingsOf<CapabilitySettings>(capabilitySettings)), over);
+export function poolOptions(overrides: Partial<CapabilityOptions> = {}): CapabilityOptions {
+  return merged(capabilityOptions(settingsOf<CapabilitySettings>(capabilitySettings)), overrides);
 }

@@ -1,4 +1,4 @@
-/** A folder for `spillway up` in tests: one Demand, one Capability, their protos and apps.yaml. */
+/** Writes a folder for `spillway up`: one Demand, one Capability, their protos and apps.yaml. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
@@ -29,7 +29,7 @@ message Unused {
 }
 `;
 
-/** Two programs: `web` asks, `worker` does. */
+/** Two programs: the producer `web` and the provider `worker`. */
 export const twoApps = [
   { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"] },
   { name: "worker", labels: { app: "worker" }, command: ["node", "program.mjs"], replicas: 2 },

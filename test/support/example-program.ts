@@ -1,6 +1,7 @@
 /**
- * Text of a program for `spillway up` in tests: says what it was given in NAME.json, listens on
- * PORT if it has one, has a child that would outlive it, and ends 50 ms after SIGTERM.
+ * The source of a program for tests of `spillway up`. It writes its environment and arguments to
+ * NAME.json, and listens on PORT if that is set. It starts a child process that would outlive it,
+ * and exits 50 ms after SIGTERM.
  */
 export const exampleProgram = `
 import { spawn } from "node:child_process";

@@ -1,7 +1,7 @@
 /**
- * A small API server in this process: stores objects of any resource, lists them in pages, watches
- * them with bookmarks and streamed lists, and fails when a test says so. It checks nothing: what
- * only a real one does is tested in test/cluster.
+ * A small API server in this process. It stores objects of any resource, lists them in pages, and
+ * serves watches with bookmarks and streamed lists. Tests can inject faults. It validates nothing:
+ * test/cluster covers the behaviour that needs a real API server.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -18,13 +18,13 @@ export interface StoredObject {
   readonly spec?: object | undefined;
 }
 
-/** What a request was answered with instead of the truth. */
+/** An injected failure that replaces the normal response. */
 export interface Fault {
-  /** HTTP status; `reset` breaks the connection, `silence` never answers. */
-  readonly answer: number | "reset" | "silence";
+  /** An HTTP status. `reset` breaks the connection, and `silence` never responds. */
+  readonly response: number | "reset" | "silence";
   /** Reason of the Status. */
   readonly reason?: string;
-  /** The response has the status 200, and an ERROR event with `answer`, as a failing watch has. */
+  /** Responds with 200 and an ERROR event whose code is `response`, as a failing watch does. */
   readonly asEvent?: boolean;
   /** Header, seconds. */
   readonly retryAfter?: number;
@@ -35,7 +35,7 @@ export interface Fault {
 }
 
 /** A request that came. */
-export interface SeenRequest {
+export interface RecordedRequest {
   readonly method: string;
   /** Path with query. */
   readonly url: string;
@@ -50,8 +50,8 @@ interface Watcher {
 }
 
 export class FakeApiServer {
-  /** What came, in order. */
-  readonly requests: SeenRequest[] = [];
+  /** All received requests, in order. */
+  readonly requests: RecordedRequest[] = [];
   /** Connections that were opened. */
   connectionCount = 0;
   readonly #server: Server;
@@ -65,7 +65,7 @@ export class FakeApiServer {
 
   private constructor() {
     this.#server = createServer((request, response) => {
-      void this.#answer(request, response);
+      void this.#handle(request, response);
     });
     this.#server.on("connection", () => {
       this.connectionCount += 1;
@@ -101,7 +101,7 @@ export class FakeApiServer {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** The next requests that match are answered so. @returns a function that ends the fault. */
+  /** Injects a fault into the next matching requests. @returns a function that removes it. */
   fail(fault: Fault): () => void {
     const active = { times: 1, ...fault };
     this.#faults.push(active);
@@ -121,11 +121,11 @@ export class FakeApiServer {
     const version = ++this.#version;
     const namespace = /\/namespaces\/([^/]+)\//.exec(`${collection}/`)?.[1];
     const uid = old?.metadata.uid ?? `uid-${++this.#uids}`;
-    const place = namespace === undefined ? {} : { namespace };
-    const metadata = { ...object.metadata, ...place, uid, resourceVersion: `${version}` };
+    const scope = namespace === undefined ? {} : { namespace };
+    const metadata = { ...object.metadata, ...scope, uid, resourceVersion: `${version}` };
     const stored = { ...object, metadata };
     this.#objects.set(path, stored);
-    this.#tell(path, old === undefined ? "ADDED" : "MODIFIED", stored);
+    this.#notifyWatchers(path, old === undefined ? "ADDED" : "MODIFIED", stored);
     return stored;
   }
 
@@ -135,14 +135,14 @@ export class FakeApiServer {
     if (old === undefined) return;
     this.#objects.delete(path);
     const metadata = { ...old.metadata, resourceVersion: `${++this.#version}` };
-    this.#tell(path, "DELETED", { ...old, metadata });
+    this.#notifyWatchers(path, "DELETED", { ...old, metadata });
   }
 
   get(path: string): StoredObject | undefined {
     return this.#objects.get(path);
   }
 
-  /** Forgets what was before now: older watches are answered 410. */
+  /** Discards the history. Watches from an older version get 410. */
   compact(): void {
     this.#compactedVersion = this.#version;
   }
@@ -161,7 +161,7 @@ export class FakeApiServer {
     this.#watchers.clear();
   }
 
-  #tell(path: string, type: string, object: StoredObject): void {
+  #notifyWatchers(path: string, type: string, object: StoredObject): void {
     const line = `${JSON.stringify({ type, object })}\n`;
     this.#log.push({ version: this.#version, path, line });
     for (const { prefix, response } of this.#watchers) {
@@ -169,7 +169,7 @@ export class FakeApiServer {
     }
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     let text = "";
     for await (const chunk of request) text += String(chunk);
     const { method = "GET", url = "/" } = request;
@@ -177,13 +177,13 @@ export class FakeApiServer {
     this.requests.push({ method, url, headers: request.headers, body });
     const fault = this.#faultOf(`${method} ${url}`);
     if (fault === undefined) this.#serve(new URL(url, this.url), { method, body }, response);
-    else if (fault.answer === "reset") response.destroy();
+    else if (fault.response === "reset") response.destroy();
     else if (fault.asEvent === true) {
-      const object = { kind: "Status", code: fault.answer, reason: fault.reason ?? "Faulty" };
+      const object = { kind: "Status", code: fault.response, reason: fault.reason ?? "Faulty" };
       response.end(`${JSON.stringify({ type: "ERROR", object })}\n`);
-    } else if (typeof fault.answer === "number") {
+    } else if (typeof fault.response === "number") {
       if (fault.retryAfter !== undefined) response.setHeader("retry-after", fault.retryAfter);
-      refuse(response, fault.answer, fault.reason ?? "Faulty");
+      refuse(response, fault.response, fault.reason ?? "Faulty");
     }
   }
 
@@ -209,8 +209,8 @@ export class FakeApiServer {
       const target = path.replace(/\/(status|scale)$/, "");
       const old = this.#objects.get(target);
       const name = target.slice(target.lastIndexOf("/") + 1);
-      const based = (body as StoredObject).metadata?.resourceVersion;
-      if (based !== undefined && based !== (object ?? old)?.metadata.resourceVersion) {
+      const baseVersion = (body as StoredObject).metadata?.resourceVersion;
+      if (baseVersion !== undefined && baseVersion !== (object ?? old)?.metadata.resourceVersion) {
         refuse(response, 409, "Conflict");
         return;
       }
@@ -312,7 +312,7 @@ function refuse(response: ServerResponse, code: number, reason: string): void {
   reply(response, code, { kind: "Status", code, reason, message: `refused: ${reason}` });
 }
 
-/** `status.term` has its own field manager, so its writes and the others keep each other. */
+/** `status.term` has its own field manager, so it and the other fields are patched separately. */
 function patchedStatus(old: unknown, body: unknown, query: URLSearchParams): object {
   type WithStatus = { readonly status?: { readonly term?: object } } | undefined;
   const [before, patch] = [(old as WithStatus)?.status, (body as WithStatus)?.status];

@@ -1,7 +1,7 @@
 /**
- * The part of a kubelet that port forwards reach: a web socket per connection, v4.channel.k8s.io,
- * to ports of this machine in the place of pods' network namespaces. Understands the path of a
- * kubelet (behind a real API server) and that of an API server (in its place).
+ * Fakes the port forwarding of a kubelet, with one v4.channel.k8s.io web socket per connection. It
+ * forwards to ports of this machine instead of to pods. It serves both the kubelet's path, for use
+ * behind a real API server, and the API server's path, for use without one.
  * Source: k8s.io/kubelet, `portforward/websocket.go`.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -10,7 +10,7 @@ import { type AddressInfo, connect } from "node:net";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 
-/** Answer of an API server that opens no web socket. */
+/** The response of an API server that refuses to open a web socket. */
 export interface RefusedForward {
   readonly status: number;
   readonly body: string;
@@ -32,10 +32,10 @@ const paths = [
 export class FakeKubelet {
   /** `NAMESPACE/POD` → the port of 127.0.0.1 where its operations listener is. */
   readonly opsPorts = new Map<string, number>();
-  /** `NAMESPACE/POD` → what is answered in the place of a web socket. */
+  /** `NAMESPACE/POD` → the response that is sent instead of opening a web socket. */
   readonly refused = new Map<string, RefusedForward>();
-  /** `NAMESPACE/POD:PORT` of every forward that was asked for. */
-  readonly asked: string[] = [];
+  /** `NAMESPACE/POD:PORT` of every requested forward. */
+  readonly requestedForwards: string[] = [];
   /** Headers of the last one. */
   headers: IncomingMessage["headers"] = {};
   readonly #server: Server;
@@ -51,7 +51,7 @@ export class FakeKubelet {
     });
   }
 
-  /** Starts one; whoever does closes it. */
+  /** Starts a kubelet. The caller must close it. */
   static async start(options: FakeKubeletOptions = {}): Promise<FakeKubelet> {
     const { tls, port = 0 } = options;
     const server =
@@ -76,7 +76,7 @@ export class FakeKubelet {
     const [, namespace = "", pod = "", port = ""] =
       paths.map((it) => it.exec(request.url ?? "")).find((it) => it !== null) ?? [];
     const name = `${namespace}/${pod}`;
-    this.asked.push(`${name}:${port}`);
+    this.requestedForwards.push(`${name}:${port}`);
     this.headers = request.headers;
     const refusal = this.refused.get(name);
     if (refusal !== undefined) {
@@ -111,8 +111,8 @@ function forward(
   const target = connect({ host: "127.0.0.1", port: to ?? 1 });
   target.on("error", (error) => {
     const why = `dial tcp4 127.0.0.1:${port}: connect: ${errorText(error)}`;
-    const said = `an error occurred forwarding ${port} -> ${port}: error forwarding port ${port} to pod ${pod}: ${why}`;
-    if (socket.readyState === socket.OPEN) socket.send(frame(1, Buffer.from(said)));
+    const errorMessage = `an error occurred forwarding ${port} -> ${port}: error forwarding port ${port} to pod ${pod}: ${why}`;
+    if (socket.readyState === socket.OPEN) socket.send(frame(1, Buffer.from(errorMessage)));
   });
   target.on("data", (data) => {
     socket.send(frame(0, data));

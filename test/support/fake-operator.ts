@@ -1,6 +1,7 @@
 /**
- * A small operator for tests of the sidecar's end of the control stream: it believes any token
- * "NAMESPACE/NODEID[/…]", issues certificates, and tells what a test sets. What it got is recorded.
+ * A small operator for tests of the sidecar's end of the control stream. It accepts any token of
+ * the form "NAMESPACE/NODEID[/…]", issues certificates, and sends the configuration that a test
+ * sets. It records the messages that it receives.
  */
 import { createSecureServer, type Http2SecureServer } from "node:http2";
 import type { AddressInfo, Socket } from "node:net";
@@ -31,8 +32,8 @@ import { Outbox } from "../../sidecar/control/outbox.ts";
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-/** What all sidecars of a namespace are told. */
-export interface ToldConfig {
+/** The configuration that is sent to a sidecar. */
+export interface SidecarConfig {
   readonly resources?: readonly Resource[];
   readonly descriptorSets?: readonly DescriptorSet[];
 }
@@ -45,10 +46,10 @@ export interface FakeOperatorOptions {
   readonly renewAfterMs?: number;
   /** @default 1,000 */
   readonly reportIntervalMs?: number;
-  /** Life of the token that sidecars are told. @default 1 h */
+  /** The token lifetime that is reported to sidecars. @default 1 h */
   readonly tokenExpiresInMs?: number;
-  /** An authority that another fake operator began with. */
-  readonly authority?: IssuedCertificate;
+  /** The initial CA, for example that of another fake operator. */
+  readonly ca?: IssuedCertificate;
   /** @default 0: a free one */
   readonly port?: number;
 }
@@ -93,32 +94,32 @@ export class AttachedStream {
 /** The operator. */
 export class FakeOperator {
   readonly clusterId = "test";
-  /** As it is bound, also when it has stopped. */
+  /** The bound port. It keeps its value after `stop`. */
   port = 0;
   readonly streams: AttachedStream[] = [];
   /** Certificates issued so far. */
   issued = 0;
-  /** Number of the configuration that each node was told last. */
-  readonly toldVersions = new Map<string, bigint>();
-  /** Every opening is refused with this. */
+  /** The version of the configuration that was last sent to each node. */
+  readonly sentVersions = new Map<string, bigint>();
+  /** If set, every new stream is refused with this. */
   refusal: MessageInitShape<typeof RefusalSchema> | undefined;
   /** Roles in the certificate of a node. */
   rolesOf: (nodeId: string) => readonly string[] = () => [];
-  /** Bundle that sidecars are told. */
+  /** The trust bundle that is sent to sidecars. */
   trustBundlePem: string;
-  #authority: IssuedCertificate;
-  readonly #options: Required<Omit<FakeOperatorOptions, "authority" | "port">>;
+  #ca: IssuedCertificate;
+  readonly #options: Required<Omit<FakeOperatorOptions, "ca" | "port">>;
   readonly #server: Http2SecureServer;
-  /** Below TLS, so that one which is still in its handshake is ended too. */
+  /** The TCP sockets, so that `stop` also closes connections that are still in their handshake. */
   readonly #sockets = new Set<Socket>();
-  readonly #config = new Map<string, ToldConfig>();
+  readonly #config = new Map<string, SidecarConfig>();
   readonly #peers = new Map<string, readonly Peer[]>();
-  /** Above all that earlier fakes gave, as the real one's. */
+  /** Higher than every version of earlier fakes, as with the real operator. */
   #version = BigInt(Date.now()) * 1_000n;
 
   private constructor(
     options: FakeOperatorOptions,
-    authority: IssuedCertificate,
+    ca: IssuedCertificate,
     server: IssuedCertificate,
   ) {
     this.#options = {
@@ -128,8 +129,8 @@ export class FakeOperator {
       tokenExpiresInMs: hourMs,
       ...options,
     };
-    this.#authority = authority;
-    this.trustBundlePem = authority.certificatePem;
+    this.#ca = ca;
+    this.trustBundlePem = ca.certificatePem;
     this.#server = createSecureServer(
       { cert: server.certificatePem, key: server.privateKeyPem, minVersion: "TLSv1.3" },
       connectNodeAdapter({
@@ -151,12 +152,12 @@ export class FakeOperator {
 
   static async start(options: FakeOperatorOptions = {}): Promise<FakeOperator> {
     const validity = { nowMs: Date.now(), validForMs: dayMs };
-    const authority = options.authority ?? (await createCa({ clusterId: "test", ...validity }));
-    const server = await issueServer(authority, {
+    const ca = options.ca ?? (await createCa({ clusterId: "test", ...validity }));
+    const server = await issueServer(ca, {
       dnsNames: ["control.spillway.dev"],
       ...validity,
     });
-    const operator = new FakeOperator(options, authority, server);
+    const operator = new FakeOperator(options, ca, server);
     await new Promise<void>((resolve) => {
       operator.#server.listen(options.port ?? 0, "127.0.0.1", resolve);
     });
@@ -164,8 +165,8 @@ export class FakeOperator {
     return operator;
   }
 
-  get authority(): IssuedCertificate {
-    return this.#authority;
+  get ca(): IssuedCertificate {
+    return this.#ca;
   }
 
   get address(): string {
@@ -177,40 +178,40 @@ export class FakeOperator {
     return this.streams.findLast((each) => each.nodeId === nodeId && !each.ended);
   }
 
-  /** Tells a node (or all, with "*") what it is. */
-  tell(nodeId: string, config: ToldConfig): void {
+  /** Sets and sends the configuration of one node, or of all nodes with "*". */
+  setConfig(nodeId: string, config: SidecarConfig): void {
     this.#config.set(nodeId, config);
     for (const stream of this.streams) {
-      if (!stream.ended && (nodeId === "*" || stream.nodeId === nodeId)) this.#tellConfig(stream);
+      if (!stream.ended && (nodeId === "*" || stream.nodeId === nodeId)) this.#sendConfig(stream);
     }
   }
 
-  /** Tells a node its peers. */
-  tellPeers(nodeId: string, peers: readonly Peer[]): void {
+  /** Sets and sends the peers of a node. */
+  setPeers(nodeId: string, peers: readonly Peer[]): void {
     this.#peers.set(nodeId, peers);
     const stream = this.stream(nodeId);
-    if (stream !== undefined) this.#tellPeers(stream);
+    if (stream !== undefined) this.#sendPeers(stream);
   }
 
-  /** Signs by another authority from now on; both are believed until `dropOldAuthority`. */
-  async replaceAuthority(): Promise<void> {
+  /** Signs with a new CA from now on. Both CAs are trusted until `dropOldCa`. */
+  async rotateCa(): Promise<void> {
     const validity = { nowMs: Date.now(), validForMs: dayMs };
-    this.#authority = await createCa({ clusterId: "test", ...validity });
-    this.trustBundlePem += this.#authority.certificatePem;
+    this.#ca = await createCa({ clusterId: "test", ...validity });
+    this.trustBundlePem += this.#ca.certificatePem;
     for (const stream of this.streams) {
       if (stream.ended) continue;
-      this.#tellConfig(stream);
+      this.#sendConfig(stream);
       stream.send({ case: "certificateWanted", value: {} });
     }
   }
 
-  /** Only the present authority is believed from now on. */
-  dropOldAuthority(): void {
-    this.trustBundlePem = this.#authority.certificatePem;
-    for (const stream of this.streams) if (!stream.ended) this.#tellConfig(stream);
+  /** Removes all but the current CA from the trust bundle. */
+  dropOldCa(): void {
+    this.trustBundlePem = this.#ca.certificatePem;
+    for (const stream of this.streams) if (!stream.ended) this.#sendConfig(stream);
   }
 
-  /** Goes away without a word. */
+  /** Closes all connections without notifying the sidecars. */
   async stop(): Promise<void> {
     for (const stream of this.streams) stream.out.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -247,10 +248,11 @@ export class FakeOperator {
       for await (const { kind } of requests) {
         stream.received.push(kind);
         if (kind.case === "hello") this.#welcome(stream);
-        if (kind.case === "certificateRequest") await this.#certify(stream, kind.value.request);
+        if (kind.case === "certificateRequest")
+          await this.#issueCertificate(stream, kind.value.request);
       }
     } catch {
-      // The sidecar went; its stream ends by itself.
+      // The sidecar has disconnected.
     }
     stream.ended = true;
     stream.out.close();
@@ -271,15 +273,15 @@ export class FakeOperator {
         tokenExpiresIn: durationOf(this.#options.tokenExpiresInMs),
       },
     });
-    if (this.#configOf(nodeId) !== undefined) this.#tellConfig(stream);
-    if (this.#peers.has(nodeId)) this.#tellPeers(stream);
+    if (this.#configOf(nodeId) !== undefined) this.#sendConfig(stream);
+    if (this.#peers.has(nodeId)) this.#sendPeers(stream);
   }
 
-  #configOf(nodeId: string): ToldConfig | undefined {
+  #configOf(nodeId: string): SidecarConfig | undefined {
     return this.#config.get(nodeId) ?? this.#config.get("*");
   }
 
-  #tellConfig(stream: AttachedStream): void {
+  #sendConfig(stream: AttachedStream): void {
     const config = this.#configOf(stream.nodeId);
     if (config === undefined) return;
     for (const value of config.descriptorSets ?? []) stream.send({ case: "descriptorSet", value });
@@ -289,11 +291,11 @@ export class FakeOperator {
       trustBundle: { pem: this.trustBundlePem },
       announcementKey: new Uint8Array(32).fill(7),
     });
-    this.toldVersions.set(stream.nodeId, this.#version);
+    this.sentVersions.set(stream.nodeId, this.#version);
     stream.send({ case: "configDelta", value });
   }
 
-  #tellPeers(stream: AttachedStream): void {
+  #sendPeers(stream: AttachedStream): void {
     const peers = (this.#peers.get(stream.nodeId) ?? []).slice();
     const value = create(PeersDeltaSchema, { version: this.#nextVersion(), peers });
     stream.send({ case: "peersDelta", value });
@@ -304,10 +306,10 @@ export class FakeOperator {
     return { number: this.#version, digest: new TextEncoder().encode(String(this.#version)) };
   }
 
-  async #certify(stream: AttachedStream, request: Uint8Array): Promise<void> {
+  async #issueCertificate(stream: AttachedStream, request: Uint8Array): Promise<void> {
     const { validForMs, renewAfterMs } = this.#options;
     const { namespace, nodeId } = stream;
-    const certificatePem = await issueForRequest(this.#authority, request, {
+    const certificatePem = await issueForRequest(this.#ca, request, {
       name: { clusterId: this.clusterId, namespace, nodeId },
       roles: this.rolesOf(nodeId),
       nowMs: Date.now(),

@@ -1,6 +1,6 @@
 /**
- * Stands in for the sidecar where a test is about `up` alone: keeps the contract between the two
- * (configuration file, ready file, parent pipe, HTTP of status and drain) and does no work.
+ * Replaces the sidecar in tests that cover only `up`. It implements the interface between the two
+ * (configuration file, ready file, parent pipe, status and drain over HTTP) and does no work.
  *
  *     node fake-sidecar.ts [--end-at-once] --config FILE --parent-pipe 0
  */
@@ -28,8 +28,8 @@ if (values["end-at-once"]) {
 
 const readConfig = (): Json => parse(readFileSync(values.config, "utf8"));
 const config = readConfig();
-/** What happened, for tests that ask in which order. */
-const note = (text: string): void =>
+/** Records an event, for tests that check the order of events. */
+const recordEvent = (text: string): void =>
   appendFileSync(join(dirname(values.config), "..", "events"), `${text}\n`);
 
 /** Resources of a kind, each with its name and its spec. */
@@ -40,8 +40,8 @@ function resourcesOf(kind: string): Json[] {
     .map(({ name, spec }: Json) => ({ name, ...JSON.parse(spec) }));
 }
 
-/** Answers by path, from the configuration as it is now. */
-function answer(method: string, url: string): [number, Json] {
+/** Builds the response to a request from the current configuration. */
+function responseTo(method: string, url: string): [number, Json] {
   switch (`${method} ${url}`) {
     case "GET /v1/demands": {
       const counts = { ready: 1, leased: 2, delayed: 0, done: 3, dead: 0 };
@@ -75,7 +75,7 @@ function answer(method: string, url: string): [number, Json] {
     case "GET /v1/peers":
       return [200, { peers: [] }];
     case "POST /v1/drain":
-      note(`drain ${config.nodeId}`);
+      recordEvent(`drain ${config.nodeId}`);
       return [200, { drained: true }];
     case "GET /v1/items/t-1/explain": {
       const reason = { code: "NO_PROVIDER", message: "no provider is connected", facts: {} };
@@ -93,7 +93,7 @@ function answer(method: string, url: string): [number, Json] {
 async function listen(where: string | { host: string; port: number }): Promise<Server> {
   const server = createServer((request, response) => {
     request.resume().on("end", () => {
-      const [status, body] = answer(request.method ?? "", request.url ?? "");
+      const [status, body] = responseTo(request.method ?? "", request.url ?? "");
       const waited = request.headers.prefer === undefined ? body : { ...body, waited: true };
       response.writeHead(status, { "content-type": "application/json" });
       response.end(JSON.stringify(waited));
@@ -113,7 +113,7 @@ const [peer, admin] = bound.map((server) => {
 });
 
 process.on("SIGTERM", () => {
-  note(`SIGTERM ${config.nodeId}`);
+  recordEvent(`SIGTERM ${config.nodeId}`);
   process.exit(0);
 });
 

@@ -8,10 +8,10 @@ interface FakeTimer {
   readonly callback: () => void;
 }
 
-/** Clock, timers and turns of a test: nothing happens unless time is let pass. */
+/** A fake clock with timers and a tick scheduler. Timers fire only when a test advances it. */
 export class FakeTime extends FakeClock implements Timers, TickScheduler {
   #timers: FakeTimer[] = [];
-  #turns: (() => void)[] = [];
+  #tickEndCallbacks: (() => void)[] = [];
   #order = 0;
 
   /** Timers that wait. */
@@ -33,10 +33,10 @@ export class FakeTime extends FakeClock implements Timers, TickScheduler {
   }
 
   atTickEnd(callback: () => void): void {
-    this.#turns.push(callback);
+    this.#tickEndCallbacks.push(callback);
   }
 
-  /** Lets time pass: turns, promises and timers run in order, each timer at its own moment. */
+  /** Advances the clock. Ticks, promises and timers run in order, each timer at its due time. */
   async elapse(ms: number): Promise<void> {
     const endMs = this.nowMs() + ms;
     await this.#settle();
@@ -69,18 +69,22 @@ export class FakeTime extends FakeClock implements Timers, TickScheduler {
   }
 
   async #settle(): Promise<void> {
-    this.#endTurn();
+    this.#endTick();
     // Promises that wait for promises: a few rounds are enough for everything in this repository.
     for (let round = 0; round < 10; round++) {
       await Promise.resolve();
-      this.#endTurn();
+      this.#endTick();
     }
   }
 
-  #endTurn(): void {
-    for (let turns = this.#turns; turns.length > 0; turns = this.#turns) {
-      this.#turns = [];
-      for (const turn of turns) turn();
+  #endTick(): void {
+    for (
+      let callbacks = this.#tickEndCallbacks;
+      callbacks.length > 0;
+      callbacks = this.#tickEndCallbacks
+    ) {
+      this.#tickEndCallbacks = [];
+      for (const callback of callbacks) callback();
     }
   }
 }

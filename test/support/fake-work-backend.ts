@@ -1,4 +1,4 @@
-/** A WorkBackend whose streams a test plays by hand. */
+/** A fake WorkBackend whose streams a test controls. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,
@@ -26,7 +26,8 @@ abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> 
     this.listener = listener;
     this.streams += 1;
     return {
-      send: (command) => queueMicrotask(() => this.listener === listener && this.take(command)),
+      send: (command) =>
+        queueMicrotask(() => this.listener === listener && this.handleCommand(command)),
       flushed: () => Promise.resolve(),
       halfClose: () => queueMicrotask(() => this.disconnect("ok")),
       cancel: () => this.disconnect(),
@@ -44,17 +45,17 @@ abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> 
     listener?.onEnd({ kind, code: "SIDECAR_UNREACHABLE", message: "the test ended it" });
   }
 
-  protected abstract take(command: Command): void;
+  protected abstract handleCommand(command: Command): void;
 }
 
 /** The sidecar's end of a Demand. */
-export class FakeDemandLink extends FakeEndpoint<ProduceCommand, ProduceEvent> {
+export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEvent> {
   readonly adds: Add[] = [];
   readonly watched: string[] = [];
   readonly cancelled: string[] = [];
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
-  /** Answers each add at once with `ticket-NUMBER`. */
-  autoAnswer = true;
+  /** Accepts each add at once, with the ticket `ticket-NUMBER`. */
+  autoAccept = true;
   readonly #numbers = new Map<string, Set<bigint>>();
 
   send(kind: MessageInitShape<typeof ProduceEventSchema>["kind"]): void {
@@ -67,13 +68,17 @@ export class FakeDemandLink extends FakeEndpoint<ProduceCommand, ProduceEvent> {
   }
 
   /** Sends the outcome for each add that got this ticket. */
-  tell(ticket: string, kind: MessageInitShape<typeof OutcomeSchema>["kind"], provider = ""): void {
+  sendOutcome(
+    ticket: string,
+    kind: MessageInitShape<typeof OutcomeSchema>["kind"],
+    provider = "",
+  ): void {
     for (const number of this.#numbers.get(ticket) ?? []) {
       this.send({ case: "outcome", value: { number, ticket, run: 1, provider, kind } });
     }
   }
 
-  protected take({ kind }: ProduceCommand): void {
+  protected handleCommand({ kind }: ProduceCommand): void {
     if (kind.case === "open") this.send({ case: "opened", value: this.window });
     if (kind.case === "cancel") this.cancelled.push(kind.value);
     if (kind.case === "watch") {
@@ -82,12 +87,12 @@ export class FakeDemandLink extends FakeEndpoint<ProduceCommand, ProduceEvent> {
     }
     if (kind.case !== "add") return;
     this.adds.push(kind.value);
-    if (this.autoAnswer) this.accept(kind.value.number);
+    if (this.autoAccept) this.accept(kind.value.number);
   }
 }
 
 /** The sidecar's end of a Capability. */
-export class FakeCapabilityLink extends FakeEndpoint<WorkCommand, WorkEvent> {
+export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent> {
   readonly settled: Settle["kind"][] = [];
   /** Of the current stream. */
   credit = 0;
@@ -108,7 +113,7 @@ export class FakeCapabilityLink extends FakeEndpoint<WorkCommand, WorkEvent> {
     return delivery;
   }
 
-  protected take({ kind }: WorkCommand): void {
+  protected handleCommand({ kind }: WorkCommand): void {
     if (kind.case === "credit") this.credit += kind.value;
     if (kind.case === "settle") this.settled.push(kind.value.kind);
     if (kind.case === "open") {
@@ -122,11 +127,11 @@ export class FakeCapabilityLink extends FakeEndpoint<WorkCommand, WorkEvent> {
   }
 }
 
-/** A program whose backend is played by the test. */
+/** A host whose backend the test controls. */
 export class FakeHost implements Host, WorkBackend {
   readonly warnings: SdkWarning[] = [];
-  readonly demandLinks: FakeDemandLink[] = [];
-  readonly capabilityLinks: FakeCapabilityLink[] = [];
+  readonly demandEndpoints: FakeDemandEndpoint[] = [];
+  readonly capabilityEndpoints: FakeCapabilityEndpoint[] = [];
   holdCount = 0;
 
   readonly warn = (warning: SdkWarning): void => {
@@ -143,16 +148,16 @@ export class FakeHost implements Host, WorkBackend {
     };
   }
 
-  openDemand(): FakeDemandLink {
-    const link = new FakeDemandLink();
-    this.demandLinks.push(link);
-    return link;
+  openDemand(): FakeDemandEndpoint {
+    const endpoint = new FakeDemandEndpoint();
+    this.demandEndpoints.push(endpoint);
+    return endpoint;
   }
 
-  openCapability(): FakeCapabilityLink {
-    const link = new FakeCapabilityLink();
-    this.capabilityLinks.push(link);
-    return link;
+  openCapability(): FakeCapabilityEndpoint {
+    const endpoint = new FakeCapabilityEndpoint();
+    this.capabilityEndpoints.push(endpoint);
+    return endpoint;
   }
 
   async close(): Promise<void> {}

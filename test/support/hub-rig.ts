@@ -1,4 +1,4 @@
-/** The hub without sockets: streams, sidecars and time of a test. */
+/** Runs the ControlHub without sockets. The test acts as its sidecars. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ControlHub } from "../../operator/control/control-hub.ts";
 import type { HubEffect, HubInput, StreamId } from "../../operator/control/hub-messages.ts";
@@ -14,12 +14,12 @@ import { testPod, type TestPod } from "./control-rig.ts";
 
 const hourMs = 3_600_000;
 
-/** A hub whose time a test moves, with what it asked for. */
+/** A hub on a fake clock. The rig records its effects. */
 export class HubRig {
   readonly hub: ControlHub;
   nowMs = 1_000;
   bundlePem = "bundle 1";
-  readonly ended = new Map<StreamId, Refusal>();
+  readonly refusals = new Map<StreamId, Refusal>();
   readonly effects: HubEffect[] = [];
   #lastStream = 0;
 
@@ -38,12 +38,12 @@ export class HubRig {
   /** A hub that leads. */
   static leading(options: Partial<HubOptions> = {}): HubRig {
     const rig = new HubRig(options);
-    rig.tell({ type: "leading" });
+    rig.handle({ type: "leading" });
     return rig;
   }
 
-  tell(input: HubInput): HubEffect[] {
-    return this.#keep(this.hub.handle(input, this.nowMs));
+  handle(input: HubInput): HubEffect[] {
+    return this.#record(this.hub.handle(input, this.nowMs));
   }
 
   /** Lets time pass, deadline by deadline. */
@@ -51,19 +51,19 @@ export class HubRig {
     const endMs = this.nowMs + ms;
     for (let at = this.hub.nextDeadlineMs(); at <= endMs; at = this.hub.nextDeadlineMs()) {
       this.nowMs = Math.max(at, this.nowMs);
-      this.#keep(this.hub.advance(this.nowMs));
+      this.#record(this.hub.advance(this.nowMs));
     }
     this.nowMs = endMs;
   }
 
-  /** @returns the stream; it may have been refused: see `ended`. */
+  /** @returns the stream. If it was refused, `refusals` has the reason. */
   attach(
     pod: TestPod,
     hello: MessageInitShape<typeof HelloSchema> = {},
     expiresInMs = hourMs,
   ): StreamId {
     this.#lastStream += 1;
-    this.tell({
+    this.handle({
       type: "attached",
       stream: this.#lastStream,
       identity: {
@@ -80,10 +80,10 @@ export class HubRig {
 
   send(stream: StreamId, kind: MessageInitShape<typeof AttachRequestSchema>["kind"]): HubEffect[] {
     const request = create(AttachRequestSchema, kind === undefined ? {} : { kind });
-    return this.tell({ type: "message", stream, request });
+    return this.handle({ type: "message", stream, request });
   }
 
-  /** Everything that a stream is to be told now. */
+  /** Takes all messages that are waiting to be sent on a stream. */
   takeAll(stream: StreamId): ResponseKind[] {
     const all: ResponseKind[] = [];
     for (let next = this.#take(stream); next !== undefined; next = this.#take(stream)) {
@@ -92,17 +92,20 @@ export class HubRig {
     return all;
   }
 
-  assign(pod: TestPod, over: Partial<PodAssignment> & { ips?: string[]; roles?: string[] } = {}) {
-    const { ips = [], roles = [], ...selecting } = over;
+  assign(
+    pod: TestPod,
+    overrides: Partial<PodAssignment> & { ips?: string[]; roles?: string[] } = {},
+  ) {
+    const { ips = [], roles = [], ...selecting } = overrides;
     const nothing = { demands: [], capabilities: [], tiers: [], unreadUids: [] };
     const assignment = { pod: { ...pod, ips, roles }, ...nothing, ...selecting };
-    this.tell({ type: "assigned", assignment });
+    this.handle({ type: "assigned", assignment });
     return pod;
   }
 
-  /** A pod that is known and attached, and has been told everything. */
-  attached(over: Partial<PodAssignment> = {}, pod = testPod()) {
-    this.assign(pod, over);
+  /** Assigns and attaches a pod, and takes all of its initial messages. */
+  attached(overrides: Partial<PodAssignment> = {}, pod = testPod()) {
+    this.assign(pod, overrides);
     const stream = this.attach(pod);
     this.takeAll(stream);
     return { pod, stream };
@@ -112,24 +115,27 @@ export class HubRig {
     return this.hub.take(stream, this.nowMs);
   }
 
-  #keep(effects: HubEffect[]): HubEffect[] {
+  #record(effects: HubEffect[]): HubEffect[] {
     this.effects.push(...effects);
     for (const effect of effects) {
-      if (effect.type === "end") this.ended.set(effect.stream, effect.refusal);
+      if (effect.type === "end") this.refusals.set(effect.stream, effect.refusal);
     }
     return effects;
   }
 }
 
 type Kind = NonNullable<ResponseKind["case"]>;
-type Told<K extends Kind> = Extract<ResponseKind, { case: K }>["value"];
+type ResponseValue<K extends Kind> = Extract<ResponseKind, { case: K }>["value"];
 
-/** @returns what was told of one kind. @throws when it was told twice or not at all. */
-export function only<K extends Kind>(answers: readonly ResponseKind[], kind: K): Told<K> {
-  const found: unknown[] = answers.filter((it) => it.case === kind).map((it) => it.value);
+/** @returns the only response of one kind. @throws unless there is exactly one. */
+export function only<K extends Kind>(
+  responses: readonly ResponseKind[],
+  kind: K,
+): ResponseValue<K> {
+  const found: unknown[] = responses.filter((it) => it.case === kind).map((it) => it.value);
   if (found.length !== 1) throw new Error(`${found.length} of ${kind}`);
-  return found[0] as Told<K>;
+  return found[0] as ResponseValue<K>;
 }
 
-/** What was told, by kind, in order. */
-export const kinds = (answers: readonly ResponseKind[]) => answers.map((it) => it.case);
+/** The kinds of the responses, in order. */
+export const kinds = (responses: readonly ResponseKind[]) => responses.map((it) => it.case);

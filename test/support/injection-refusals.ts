@@ -1,6 +1,7 @@
 /**
- * Pods that injection refuses, in which words. test/cluster asks a real API server for each,
- * test/unit the webhook's and the command's side, `npm run docs` makes a page of them.
+ * Pods that injection refuses, with the error messages. test/cluster sends each pod to a real API
+ * server, and test/unit checks the webhook and the command. `npm run docs` generates a page from
+ * them.
  */
 import type { Json } from "../../operator/injection/index.ts";
 import { injectionSettings, plainPod } from "./injection-settings.ts";
@@ -10,10 +11,10 @@ export interface InjectionRefusal {
   /** What the pod has. */
   readonly name: string;
   readonly pod: Json;
-  /** What the API server says. */
+  /** The message of the API server. */
   readonly says: string;
-  /** What `spillway inject` and the webhook say, where they know the name that was meant. */
-  readonly meant?: string;
+  /** The message of `spillway inject` and the webhook, if they can suggest the intended name. */
+  readonly withSuggestion?: string;
 }
 
 const annotated = (name: string, value: string): Json =>
@@ -44,7 +45,7 @@ export const markRefusals: readonly InjectionRefusal[] = [
     name: "an unknown annotation of Spillway",
     pod: annotated("shm-sizes", "64Mi"),
     says: `annotation spillway.dev/shm-sizes is not known (allowed: ${knownAnnotations}). Remove it, or write one of the known annotations.`,
-    meant: `annotation spillway.dev/shm-sizes is not known (allowed: ${knownAnnotations}). Write spillway.dev/shm-size.`,
+    withSuggestion: `annotation spillway.dev/shm-sizes is not known (allowed: ${knownAnnotations}). Write spillway.dev/shm-size.`,
   },
   {
     name: "an unknown label of Spillway",
@@ -123,7 +124,7 @@ export const markRefusals: readonly InjectionRefusal[] = [
   },
 ];
 
-const machineRefusals: readonly InjectionRefusal[] = [
+const podSpecRefusals: readonly InjectionRefusal[] = [
   {
     name: "nine containers",
     pod: plainPod(containers(9)),
@@ -158,8 +159,8 @@ const withPort = (containerPort: number, more: object = {}): object => ({
   containers: [{ name: "app", image, ports: [{ containerPort, ...more }] }],
 });
 
-/** Refused where pods opt in, for what stands in the sidecar's way. */
-const ownPartRefusals: readonly InjectionRefusal[] = [
+/** Pods that opt in, but conflict with a name or port of the sidecar. */
+const conflictRefusals: readonly InjectionRefusal[] = [
   {
     name: "a port that the application uses itself",
     pod: plainPod(withPort(8_080), { annotations: { "spillway.dev/http-port": "8080" } }),
@@ -190,9 +191,9 @@ const ownPartRefusals: readonly InjectionRefusal[] = [
 ];
 
 /** Refused where pods opt in. */
-export const shapeRefusals: readonly InjectionRefusal[] = [...machineRefusals, ...ownPartRefusals];
+export const shapeRefusals: readonly InjectionRefusal[] = [...podSpecRefusals, ...conflictRefusals];
 
-/** Refused in the light of the settings. */
+/** Pods that conflict with the injection settings. */
 export const settingRefusals: readonly InjectionRefusal[] = [
   {
     name: "a memory limit that is too low for the shared memory and the sidecar",

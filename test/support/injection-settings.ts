@@ -1,4 +1,4 @@
-/** Settings of injection as an installation has them, and pods to be injected. */
+/** The injection settings of a typical installation, and a pod to inject. */
 import type { Json } from "../../operator/injection/index.ts";
 
 /** Data of the ConfigMap. */
@@ -20,7 +20,7 @@ export const injectionSettings = {
   operatorVersion: "0.1.0",
 } as const;
 
-/** A pod as somebody writes it. */
+/** A pod without a sidecar, as a user writes it. */
 export function plainPod(spec: object = {}, metadata: object = {}): Json {
   return JSON.parse(
     JSON.stringify({

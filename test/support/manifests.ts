@@ -1,4 +1,4 @@
-/** Manifests for tests: a valid one that a test changes in one place. */
+/** Builds valid manifests, which a test can then edit. */
 
 /** A plain value of JSON that a test may change anywhere. */
 export type Json = any; // oxlint-disable-line typescript/no-explicit-any

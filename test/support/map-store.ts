@@ -1,4 +1,4 @@
-/** The smallest store that a user could write. */
+/** A minimal ReliefStore, as a user could write it. */
 import type { ReliefStore, StoreWrite } from "../../cli/relief.ts";
 
 /** A database in memory. */

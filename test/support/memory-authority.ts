@@ -20,12 +20,12 @@ interface Queue {
 
 /** A node counts as a pod of each Demand that it watches, and has ended when it stops watching. */
 export class MemoryAuthority {
-  /** While it is set, nothing is decided and no notice is sent. */
-  isAway = false;
+  /** While this is set, the authority makes no decisions and sends no notices. */
+  isUnavailable = false;
   readonly #time: typeof realTime;
   readonly #queues = new Map<string, Queue>();
   readonly #pods = new Map<string, DemandPod>();
-  #isDue = false;
+  #isScheduled = false;
 
   constructor(time = realTime) {
     this.#time = time;
@@ -54,8 +54,8 @@ export class MemoryAuthority {
     };
   }
 
-  /** Reports a node that was killed as ended, as the API server would. */
-  end(nodeId: string): void {
+  /** Reports a killed node as terminated, as the API server would. */
+  reportTerminated(nodeId: string): void {
     this.#pods.delete(nodeId);
     this.#decideAfter(0);
   }
@@ -74,18 +74,18 @@ export class MemoryAuthority {
   }
 
   #decideAfter(delayMs: number): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#time.after(delayMs, () => {
-      this.#isDue = false;
+      this.#isScheduled = false;
       for (const queue of this.#queues.values()) this.#decide(queue);
     });
   }
 
   #decide({ authority, listeners }: Queue): void {
     const pods = [...listeners.keys()].flatMap((nodeId) => this.#pods.get(nodeId) ?? []);
-    if (pods.length > 0 && (this.isAway || authority.isReviewing)) this.#decideAfter(50);
-    if (this.isAway) return;
+    if (pods.length > 0 && (this.isUnavailable || authority.isReviewing)) this.#decideAfter(50);
+    if (this.isUnavailable) return;
     authority.setPods(pods);
     const decision = authority.decide(this.#time.nowMs(), this.#time.nowEpochMs());
     if (decision !== undefined) authority.stored(decision.term);

@@ -12,7 +12,7 @@ async function connected(delayMs?: (from: string, to: string) => number, headroo
   const accepted: RawConnection[] = [];
   const listener = await network
     .factoryOf({ ...name, nodeId: "b" })
-    .listen({ host: "m", port: 0 }, (carrier) => accepted.push(carrier));
+    .listen({ host: "m", port: 0 }, (connection) => accepted.push(connection));
   const dial = network
     .factoryOf({ ...name, nodeId: "a" })
     .dial({ nodeId: "b", ...listener.address }, new AbortController().signal);
@@ -21,7 +21,7 @@ async function connected(delayMs?: (from: string, to: string) => number, headroo
   const [acceptor] = accepted;
   if (acceptor === undefined) throw new Error("nobody accepted");
   const got: number[] = [];
-  acceptor.onStream((lane) => lane.onBytes((chunk) => got.push(...chunk)));
+  acceptor.onStream((stream) => stream.onBytes((chunk) => got.push(...chunk)));
   return { time, network, dialled, acceptor, got, lane: dialled.openStream() };
 }
 
@@ -58,14 +58,14 @@ describe("MemoryNetwork", () => {
 
   test("a cut closes both sides and notifies each once", async () => {
     const { time, network, dialled, acceptor, lane } = await connected();
-    const told: string[] = [];
-    dialled.onClose(() => told.push("a"));
-    acceptor.onClose(() => told.push("b"));
-    lane.onEnd(() => told.push("lane"));
+    const notified: string[] = [];
+    dialled.onClose(() => notified.push("a"));
+    acceptor.onClose(() => notified.push("b"));
+    lane.onEnd(() => notified.push("lane"));
     network.cut("a", "b");
     network.cut("a", "b");
     await time.elapse(10);
-    expect(told.sort()).toEqual(["a", "b", "lane"]);
+    expect(notified.sort()).toEqual(["a", "b", "lane"]);
     expect(network.connectionCount).toBe(0);
     lane.write(Uint8Array.of(1));
     await time.elapse(10);

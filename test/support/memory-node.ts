@@ -1,6 +1,6 @@
 /**
- * A NodeService in memory: one demand and one capability over the same queue, without leases that
- * expire, peers or retries. For tests of what stands in front of a node.
+ * An in-memory NodeService with one demand and one capability that share a queue. It has no lease
+ * expiry, peers or retries. Tests of the APIs in front of a node use it.
  */
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts";
@@ -52,17 +52,17 @@ export interface MemoryNodeOptions {
   readonly descriptorSet: Uint8Array;
 }
 
-/** The fake; public fields are switches and records of tests. */
+/** Tests set the public fields to control this fake, and read them to check its calls. */
 export class MemoryNode implements NodeService, WorkService {
   configured = true;
   readonly work: WorkService = this;
   readonly sessions = new MemorySessions();
   ready = true;
   maxItems = 10_000;
-  /** Items at the application at once; a lease that ended fills its slot until its next verb. */
+  /** The concurrency limit. A lease that has ended holds its slot until it is settled. */
   slots = Infinity;
   /** Overflow `wait` instead of `refuse`. */
-  waitForRoom = false;
+  waitsWhenFull = false;
   peerViews: PeerView[] = [];
   drains = 0;
   /** Every call of `settle`, in order. */
@@ -71,8 +71,8 @@ export class MemoryNode implements NodeService, WorkService {
   readonly deadQueries: object[] = [];
   /** Presences that are open. */
   readonly presences = new Set<string>();
-  /** What was told of each application, in order. */
-  readonly obstacles: (NotReadyReason | undefined)[] = [];
+  /** Every reason passed to `reportNotReady`, in order. */
+  readonly notReadyReasons: (NotReadyReason | undefined)[] = [];
   readonly refusedResults: string[] = [];
   /** Pulls that wait now. */
   waitingPulls = 0;
@@ -146,10 +146,10 @@ export class MemoryNode implements NodeService, WorkService {
         : refuse("IDEMPOTENCY_CONFLICT");
     }
     while (this.#pending() >= this.maxItems) {
-      if (!this.waitForRoom || signal?.aborted === true) {
+      if (!this.waitsWhenFull || signal?.aborted === true) {
         return refuse("QUEUE_FULL", { retryAfterMs: 2_500, bound: this.maxItems });
       }
-      await this.#change(signal);
+      await this.#waitForChange(signal);
     }
     this.#sequence += 1;
     const ticket = `t${String(this.#sequence)}`;
@@ -168,7 +168,7 @@ export class MemoryNode implements NodeService, WorkService {
     this.#items.set(ticket, item);
     const key = options.idempotencyKey ?? origin;
     if (key !== undefined) this.#byKey.set(key, item);
-    this.#tellChange();
+    this.#notifyChange();
     return { ok: true, value: { ticket, state: item.state } };
   }
 
@@ -186,7 +186,7 @@ export class MemoryNode implements NodeService, WorkService {
   }
 
   addsMayWait(): boolean {
-    return this.waitForRoom;
+    return this.waitsWhenFull;
   }
 
   async items(demand: string, { limit, state, after }: ItemsQuery): Promise<Result<ItemsPage>> {
@@ -216,7 +216,7 @@ export class MemoryNode implements NodeService, WorkService {
     const limit = AbortSignal.any([AbortSignal.timeout(waitMs), ...(signal ? [signal] : [])]);
     while (this.#items.has(ticket) && !limit.aborted) {
       if (this.#items.get(ticket)?.outcome !== undefined) break;
-      await this.#change(limit);
+      await this.#waitForChange(limit);
     }
     return this.item(ticket);
   }
@@ -310,7 +310,7 @@ export class MemoryNode implements NodeService, WorkService {
     const timeout = AbortSignal.timeout(options.waitMs);
     const limit = AbortSignal.any([timeout, ...(signal ? [signal] : [])]);
     this.waitingPulls += 1;
-    while (this.#grantable().length === 0 && !limit.aborted) await this.#change(limit);
+    while (this.#grantable().length === 0 && !limit.aborted) await this.#waitForChange(limit);
     this.waitingPulls -= 1;
     if (signal?.aborted === true) return { ok: true, value: [] };
     return {
@@ -325,35 +325,35 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#ofLease(lease) === undefined ? undefined : this.#options.capability;
   }
 
-  async settle(lease: string, verb: Settlement): Promise<Result<SettlementResult>> {
-    this.settled.push({ lease, verb });
+  async settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
+    this.settled.push({ lease, verb: settlement });
     const item = this.#ofLease(lease);
     if (item === undefined) return refuse("UNKNOWN_LEASE");
-    if (verb.kind === "heartbeat" && item.lease === lease && item.state === "cancelled") {
+    if (settlement.kind === "heartbeat" && item.lease === lease && item.state === "cancelled") {
       return { ok: true, value: { state: "cancelled", cancelled: true } };
     }
-    if (verb.kind !== "heartbeat" && this.#occupied.delete(lease)) this.#tellChange();
+    if (settlement.kind !== "heartbeat" && this.#occupied.delete(lease)) this.#notifyChange();
     if (item.lease !== lease || item.state !== "leased") return refuse("STALE_LEASE");
-    switch (verb.kind) {
+    switch (settlement.kind) {
       case "complete":
-        this.#end(item, "done", { run: 1, kind: "result", result: verb.result });
+        this.#end(item, "done", { run: 1, kind: "result", result: settlement.result });
         break;
       case "fail":
         item.failed += 1;
-        if (verb.error.retryable) this.#requeue(item);
-        else this.#end(item, "dead", { run: 1, kind: "error", error: verb.error });
+        if (settlement.error.retryable) this.#requeue(item);
+        else this.#end(item, "dead", { run: 1, kind: "error", error: settlement.error });
         break;
       case "reject":
         item.failed += 1;
-        this.#end(item, "dead", { run: 1, kind: "error", error: verb.error });
+        this.#end(item, "dead", { run: 1, kind: "error", error: settlement.error });
         break;
       case "release":
-        item.notBeforeMs = performance.now() + (verb.delayMs ?? 0);
-        setTimeout(() => this.#tellChange(), verb.delayMs ?? 0).unref();
+        item.notBeforeMs = performance.now() + (settlement.delayMs ?? 0);
+        setTimeout(() => this.#notifyChange(), settlement.delayMs ?? 0).unref();
         this.#requeue(item);
         break;
       case "heartbeat":
-        item.progress = verb.progress ?? item.progress;
+        item.progress = settlement.progress ?? item.progress;
         break;
     }
     return { ok: true, value: { state: item.state, cancelled: false } };
@@ -367,8 +367,8 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { id, close: () => void this.presences.delete(id) } };
   }
 
-  reportNotReady(_capability: string, obstacle: NotReadyReason | undefined): void {
-    this.obstacles.push(obstacle);
+  reportNotReady(_capability: string, reason: NotReadyReason | undefined): void {
+    this.notReadyReasons.push(reason);
   }
 
   reportRefusedResult(_lease: string, reason: string): void {
@@ -384,7 +384,7 @@ export class MemoryNode implements NodeService, WorkService {
     };
   }
 
-  /** Leases that somebody listens for. */
+  /** The number of leases that have a listener. */
   get listenedLeases(): number {
     return this.#leaseListeners.size;
   }
@@ -457,7 +457,7 @@ export class MemoryNode implements NodeService, WorkService {
   #requeue(item: Item): void {
     item.state = "ready";
     item.lease = undefined;
-    this.#tellChange();
+    this.#notifyChange();
   }
 
   #end(item: Item, state: ItemState, outcome: OutcomeView): void {
@@ -470,7 +470,7 @@ export class MemoryNode implements NodeService, WorkService {
     };
     this.#events.push(event);
     for (const listener of this.#listeners) listener(event);
-    this.#tellChange();
+    this.#notifyChange();
   }
 
   #view(item: Item): ItemView {
@@ -489,7 +489,7 @@ export class MemoryNode implements NodeService, WorkService {
     };
   }
 
-  async #change(signal?: AbortSignal): Promise<void> {
+  async #waitForChange(signal?: AbortSignal): Promise<void> {
     const aborted = Promise.withResolvers<void>();
     const abort = (): void => aborted.resolve();
     if (signal?.aborted === true) return;
@@ -498,7 +498,7 @@ export class MemoryNode implements NodeService, WorkService {
     signal?.removeEventListener("abort", abort);
   }
 
-  #tellChange(): void {
+  #notifyChange(): void {
     const before = this.#changed;
     this.#changed = Promise.withResolvers();
     before.resolve();

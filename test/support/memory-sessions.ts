@@ -1,4 +1,4 @@
-/** A SessionService in memory: the one tier `web`, whose clock is moved by tests. */
+/** An in-memory SessionService with one tier, `web`. Tests advance its clock. */
 import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts";
 import type {
   RevokedSessions,
@@ -16,13 +16,13 @@ interface Session {
   readonly value: Uint8Array;
   readonly version: string;
   readonly tags: readonly string[];
-  endsAtMs: number;
+  expiresAtMs: number;
 }
 
 const idleMs = 1_800_000;
 const entrySizeBytes = 4_096;
 
-/** The fake; public fields are switches and records of tests. */
+/** Tests set the public fields to control this fake, and read them to check its calls. */
 export class MemorySessions implements SessionService {
   nowMs = Date.UTC(2026, 11, 1);
   /** What every call is refused with. */
@@ -78,8 +78,11 @@ export class MemorySessions implements SessionService {
   async read(tier: string, id: string): Promise<Result<SessionView>> {
     const session = this.#find(tier, id);
     if (!session.ok) return session;
-    const { value, version, endsAtMs } = session.value;
-    return { ok: true, value: { value, version, ttlMs: endsAtMs - this.nowMs, source: "front" } };
+    const { value, version, expiresAtMs } = session.value;
+    return {
+      ok: true,
+      value: { value, version, ttlMs: expiresAtMs - this.nowMs, source: "front" },
+    };
   }
 
   async write(
@@ -101,7 +104,7 @@ export class MemorySessions implements SessionService {
     }
     this.#versions += 1;
     const version = this.#versions.toString(16).padStart(16, "0");
-    this.#sessions.set(id, { value, version, tags, endsAtMs: this.nowMs + ttlMs });
+    this.#sessions.set(id, { value, version, tags, expiresAtMs: this.nowMs + ttlMs });
     this.written.push({ id, ...session });
     return { ok: true, value: { version, created: !found.ok } };
   }
@@ -109,7 +112,7 @@ export class MemorySessions implements SessionService {
   async touch(tier: string, id: string, ttlMs = idleMs): Promise<Result<void>> {
     const session = this.#find(tier, id);
     if (!session.ok) return session;
-    session.value.endsAtMs = this.nowMs + ttlMs;
+    session.value.expiresAtMs = this.nowMs + ttlMs;
     return { ok: true, value: undefined };
   }
 
@@ -129,11 +132,11 @@ export class MemorySessions implements SessionService {
     if (!known.ok) return known;
     const all = [...this.#sessions].filter(([, { tags }]) => tags.includes(tag));
     const end = Number(cursor) + limit;
-    const sessions = all.slice(Number(cursor), end).map(([id, { endsAtMs, value }]) => ({
+    const sessions = all.slice(Number(cursor), end).map(([id, { expiresAtMs, value }]) => ({
       handle: handleOf(id),
       createdAtMs: this.nowMs,
       lastUsedAtMs: this.nowMs,
-      expiresAtMs: endsAtMs,
+      expiresAtMs: expiresAtMs,
       value: withValues ? Buffer.from(value) : undefined,
     }));
     return {
@@ -168,7 +171,7 @@ export class MemorySessions implements SessionService {
     if (!known.ok) return known;
     if (this.#revoked.has(id)) return refuse("SESSION_REVOKED");
     const session = this.#sessions.get(id);
-    const isAlive = session !== undefined && session.endsAtMs > this.nowMs;
+    const isAlive = session !== undefined && session.expiresAtMs > this.nowMs;
     return isAlive ? { ok: true, value: session } : refuse("UNKNOWN_SESSION");
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A node of `multicast-rig.ts` as a process: options as JSON in the one argument, every change of
- * its neighbours as a JSON line, goodbye on SIGTERM.
+ * Runs a node of `multicast-rig.ts` as a process. Its only argument is the options as JSON. It
+ * prints each change of its neighbours as a JSON line, and announces its departure on SIGTERM.
  */
 import { createMulticastRig, type MulticastRigOptions } from "./multicast-rig.ts";
 

@@ -1,4 +1,4 @@
-/** Nodes that only discover each other: multicast and a list of neighbours, no sessions. */
+/** Nodes that only discover each other by multicast. They open no peer connections. */
 import {
   type Neighbour,
   type NeighbourEffect,
@@ -44,7 +44,7 @@ export interface MulticastRig {
   metric(series: string): Promise<number>;
 }
 
-/** Makes a node, not started. @param onEffect hears of neighbours that come, change and go. */
+/** Creates a node without starting it. @param onEffect is called when its neighbours change. */
 export function createMulticastRig(
   { multicast = {}, ...options }: MulticastRigOptions,
   onEffect: (effect: NeighbourEffect) => void = () => undefined,

@@ -1,4 +1,4 @@
-/** Whole nodes on the in-process network and on fake time: a sidecar but for its sockets. */
+/** Runs complete nodes on an in-memory network with fake time. Only the sockets are missing. */
 import { FakeMemoryAlarm } from "./fake-memory-alarm.ts";
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
@@ -23,9 +23,9 @@ import { SeededRandom } from "./seeded-random.ts";
 /** What an `Ask` and an `Answer` have beside their body, by version of the contract. */
 const echoFields = {
   1: { size: "uint32" },
-  /** Another type: version 1 does not understand it. */
+  /** A changed field type, which is incompatible with version 1. */
   2: { size: "uint64" },
-  /** One more field: version 1 does. */
+  /** An added field, which is compatible with version 1. */
   3: { size: "uint32", note: "string" },
 } as const;
 
@@ -55,8 +55,8 @@ export interface ClusterNodeSpec {
   readonly demands?: readonly (ClusterContract & {
     readonly maxProviders?: number;
     readonly paused?: boolean;
-    /** Outcomes kept. */
-    readonly kept?: number;
+    /** How many outcomes are retained. */
+    readonly retainedItems?: number;
     readonly durability?: "replicated" | "disk";
     /** Further settings. */
     readonly more?: object;
@@ -69,7 +69,7 @@ export interface ClusterNodeSpec {
   })[];
   /** Nodes that it knows by configuration. */
   readonly peers?: readonly string[];
-  /** Inputs of one turn of an engine; taken at the start. @default 32 */
+  /** The maximum number of inputs in one tick of an engine. Read at the start. @default 32 */
   readonly maxInputsPerTick?: number;
   /** As the embedded SDK has it; taken at the start. */
   readonly endsRemoved?: boolean;
@@ -81,7 +81,7 @@ export interface ClusterNodeSpec {
   readonly isPersistent?: boolean;
   /** It is the pod of a Job, and never primary or backup; taken at the start. */
   readonly isJob?: boolean;
-  /** Taken at the start. @default nobody reads its log */
+  /** Read at the start. @default a logger that discards everything */
   readonly logger?: Logger;
 }
 
@@ -95,7 +95,7 @@ export interface ClusterNode {
   readonly announced: () => readonly DemandSummary[];
   /** Takes over a changed list of demands and capabilities. */
   configure(spec: ClusterNodeSpec): void;
-  /** Ends it as SIGKILL would: nobody is told but by the network. */
+  /** Stops it as SIGKILL would. Its peers notice only that their connections close. */
   kill(): Promise<void>;
 }
 
@@ -115,11 +115,11 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
   });
   return {
     demands: demands.map((it) => {
-      const { name, maxProviders, paused, kept, durability } = it;
+      const { name, maxProviders, paused, retainedItems, durability } = it;
       const written = {
         maxProviders,
         paused,
-        retention: { maxItems: kept },
+        retention: { maxItems: retainedItems },
         ...(durability && { queue: { durability } }),
         ...it.more,
       };
@@ -135,8 +135,8 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
   };
 }
 
-/** As the operator tells them of each other: each hears of itself too. */
-export function knowEachOther(...nodes: readonly ClusterNode[]): void {
+/** Sends each node the list of peers, as the operator does. The list includes the node itself. */
+export function introducePeers(...nodes: readonly ClusterNode[]): void {
   const peers = nodes.map(({ nodeId, announced, incarnation }) => ({
     nodeId,
     incarnation,
@@ -146,12 +146,12 @@ export function knowEachOther(...nodes: readonly ClusterNode[]): void {
   for (const { node } of nodes) node.configureControlPeers(peers);
 }
 
-/** Several nodes, one network, one time. */
+/** Several nodes that share a network and a clock. */
 export class NodeCluster {
   readonly time = new FakeTime();
-  /** How long certificates are good from each connection on. */
+  /** How long certificates stay valid after a connection opens. */
   certificateTtlMs = Infinity;
-  /** From one node to another. Real times are no whole numbers either. */
+  /** The one-way delay between nodes. It is fractional because real times are too. */
   delayMs = 1.3;
   readonly network = new MemoryNetwork({
     timers: this.time,
@@ -159,13 +159,13 @@ export class NodeCluster {
     certificateTtlMs: () => this.certificateTtlMs,
   });
   readonly random = new SeededRandom(1);
-  /** It learns that a node was killed only from `authority.end`. */
+  /** It learns that a node was killed only from `authority.reportTerminated`. */
   readonly authority = new MemoryAuthority({
     nowMs: () => this.time.nowMs(),
     nowEpochMs: () => this.nowEpochMs(),
     after: (delayMs, callback) => this.time.after(delayMs, callback),
   });
-  /** What nodes were told of contracts that do not fit, in order. */
+  /** The incompatible contracts that nodes have reported, in order. */
   readonly incompatible: (Incompatible & { readonly nodeId: string })[] = [];
   nextIncarnation = 1;
 
@@ -217,7 +217,7 @@ export class NodeCluster {
     };
     configure(spec);
     const kill = async (): Promise<void> => {
-      // The links go first, so that no goodbye is heard.
+      // Cut the connections first, so that no peer receives a GOODBYE.
       for (const other of this.#names) network.cut(nodeId, other);
       node.neighbourhood.close();
       const closed = transport.close("killed");
@@ -260,10 +260,10 @@ export class NodeCluster {
   /** Lets time pass until the promise settles. */
   async after<T>(promise: Promise<T>, withinMs: number): Promise<T> {
     let settled = false;
-    const mark = (): void => {
+    const onSettled = (): void => {
       settled = true;
     };
-    promise.then(mark, mark);
+    promise.then(onSettled, onSettled);
     await this.time.until(() => settled, withinMs, "the answer");
     return promise;
   }

@@ -1,4 +1,4 @@
-/** Looks at a node for tests of what is made of them. */
+/** Builds status samples of a node, for tests of the reports that are made from them. */
 import {
   MulticastFinding,
   MulticastReachability,
@@ -33,8 +33,8 @@ export function demandStatus(
   return reported as DemandStatus;
 }
 
-/** A capability `work` that rests with credit out. */
-export function capabilityStatus(over: Partial<CapabilitySnapshot> = {}): CapabilitySnapshot {
+/** An idle capability `work` that has granted credit. */
+export function capabilityStatus(overrides: Partial<CapabilitySnapshot> = {}): CapabilitySnapshot {
   return {
     name: "work",
     running: 0,
@@ -43,24 +43,24 @@ export function capabilityStatus(over: Partial<CapabilitySnapshot> = {}): Capabi
     unsettled: 0,
     joinedNodes: [],
     isNotReady: false,
-    idleMs: (over.running ?? 0) > 0 ? 0 : 1_000,
+    idleMs: (overrides.running ?? 0) > 0 ? 0 : 1_000,
     demands: [],
     waitingPulls: 0,
     presences: 0,
     quiesced: false,
     draining: false,
-    ...over,
+    ...overrides,
   };
 }
 
 /** A tier `carts` whose table holds three sessions. */
-export function tierState(over: Partial<TierState> = {}): TierState {
+export function tierState(overrides: Partial<TierState> = {}): TierState {
   const figures = { entries: 3, capacity: 10, hits: 5, misses: 2, evictions: 0 };
-  return { name: "carts", ...figures, ...over };
+  return { name: "carts", ...figures, ...overrides };
 }
 
 /** A node with a demand and a capability. */
-export function nodeStatus(over: Partial<NodeStatus> = {}): NodeStatus {
+export function nodeStatus(overrides: Partial<NodeStatus> = {}): NodeStatus {
   return {
     demands: [demandStatus()],
     capabilities: [capabilityStatus()],
@@ -76,6 +76,6 @@ export function nodeStatus(over: Partial<NodeStatus> = {}): NodeStatus {
     roundTrip: { count: 0, p50Us: 0, p99Us: 0 },
     draining: false,
     certificateNotAfterMs: 1,
-    ...over,
+    ...overrides,
   };
 }

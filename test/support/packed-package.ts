@@ -1,4 +1,4 @@
-/** The package as a user has it: only the files that are packed, and the packages that it names. */
+/** Installs the package as a user gets it, with only the packed files and their dependencies. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,8 @@ import { afterAll, beforeAll } from "vitest";
 import { top } from "../tidy/tree.ts";
 
 /**
- * Unpacks it into `node_modules` of a folder. Other packages are links, so no registry is asked.
+ * Unpacks it into `node_modules` of a folder. Other packages are symlinks, so this needs no
+ * registry.
  * @param others packages that the user installs beside it.
  */
 export function installPacked(folder: string, others: readonly string[] = []): void {

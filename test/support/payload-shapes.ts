@@ -1,4 +1,4 @@
-/** Shapes of payloads: ordinary ones, and those that have ended a sidecar which decoded them. */
+/** Payload shapes: ordinary ones, and ones that once crashed the sidecar that decoded them. */
 
 const times = (count: number, make: (index: number) => string, joint = ",") =>
   Array.from({ length: count }, (_, index) => make(index)).join(joint);

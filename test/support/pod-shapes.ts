@@ -1,4 +1,4 @@
-/** Pods of many shapes that can have a sidecar. */
+/** Pods of many shapes into which a sidecar can be injected. */
 import type { Json } from "../../operator/injection/index.ts";
 import { plainPod } from "./injection-settings.ts";
 

@@ -1,15 +1,15 @@
 /**
- * What the admission policies of an installation refuse, in the API server's words. test/cluster
- * asks a real API server for each, test/unit holds them against the policies, `npm run docs` makes
- * a page of them.
+ * Requests that the admission policies refuse, with the API server's messages. test/cluster sends
+ * each to a real API server, and test/unit checks them against the policies. `npm run docs`
+ * generates a page from them.
  */
 import { capabilityManifest, type Json } from "./manifests.ts";
 
 /** A policy's refusal. */
 export interface PolicyRefusal {
-  /** What was asked for and by whom. */
+  /** The request, and the user who sent it. */
   readonly name: string;
-  /** What the API server says after `deniedBy`. */
+  /** The API server's message after `deniedBy`. */
   readonly says: string;
 }
 
@@ -35,7 +35,7 @@ export function ofAnyBinding(refusal: unknown): string {
   return String(refusal).replace(/(?<=with binding ')\w+\.(?=operator-)/, "");
 }
 
-/** How the API server begins what a policy says. */
+/** The prefix that the API server puts before a policy's message. */
 export function deniedBy(policy: string): string {
   return `ValidatingAdmissionPolicy '${policy}' with binding '${policy}' denied request: `;
 }
@@ -177,7 +177,7 @@ export const secretRefusals: readonly RefusedSecret[] = [
 /** Namespaces where the operator scales nothing. */
 export const unscaledNamespaces = ["kube-system", "spillway-system"] as const;
 
-/** What is said there. */
+/** The refusal in one of those namespaces. */
 export function scaleRefusal(namespace: (typeof unscaledNamespaces)[number]): PolicyRefusal {
   return {
     name: `the scale of a Deployment in ${namespace}`,

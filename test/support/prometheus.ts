@@ -1,4 +1,4 @@
-/** What tests of alerts and dashboards know of Prometheus: promtool, and which metrics exist. */
+/** Helps tests of alerts and dashboards: it runs promtool and lists the metrics that exist. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { Registry } from "prom-client";
@@ -10,7 +10,7 @@ import { paths, top } from "../tidy/tree.ts";
 
 /** What a module's metrics.ts exports. */
 export interface DeclaredSet {
-  /** Room, for example `sidecar/http`. */
+  /** The folder of the module, for example `sidecar/http`. */
   readonly module: string;
   readonly declarations: Readonly<Record<string, MetricDeclaration>>;
 }

@@ -96,7 +96,7 @@ export function itemsOutOfOrder({ adds, leases }: History): string[] {
 }
 
 /** The highest number of leases that were valid together. */
-export function mostAtOnce(leases: readonly LeaseLine[]): number {
+export function maxConcurrentLeases(leases: readonly LeaseLine[]): number {
   const steps = leases
     .flatMap(({ fromMs, validUntilMs }) => [
       { atMs: fromMs, change: 1 },
@@ -114,8 +114,8 @@ export function mostAtOnce(leases: readonly LeaseLine[]): number {
 
 export function overlappingLeases({ leases }: History, maxRunning: number): string[] {
   const groups = Map.groupBy(leases, ({ orderingKey, ticket }) => orderingKey || ticket);
-  const overlaps = [...groups].filter(([, group]) => mostAtOnce(group) > 1);
-  const most = mostAtOnce(leases);
+  const overlaps = [...groups].filter(([, group]) => maxConcurrentLeases(group) > 1);
+  const most = maxConcurrentLeases(leases);
   return [
     ...overlaps.map(([key]) => `${key} had two valid leases at once`),
     ...(most > maxRunning ? [`${most} leases were valid at once, allowed are ${maxRunning}`] : []),

@@ -5,21 +5,21 @@ import type { AddItemOptions, ItemState } from "../../sidecar/work/engine/index.
 import { DemandRig, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 
-const verbs = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
+const actions = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
 
 export type Step =
   | { readonly is: "add"; readonly options: AddItemOptions }
   | { readonly is: "pull" }
   | { readonly is: "move" }
   | { readonly is: "pass"; readonly ms: number }
-  | { readonly is: (typeof verbs)[number]; readonly pick: number };
+  | { readonly is: (typeof actions)[number]; readonly pick: number };
 
 /** Up to 120 steps, whose adds have these options. */
 export function stepsOf(options: fc.Arbitrary<AddItemOptions>): fc.Arbitrary<Step[]> {
   const step = fc.oneof(
     { weight: 10, arbitrary: fc.record({ is: fc.constant("add"), options }) },
     { weight: 10, arbitrary: fc.constant({ is: "pull" }) },
-    { weight: 8, arbitrary: fc.record({ is: fc.constantFrom(...verbs), pick: fc.nat(20) }) },
+    { weight: 8, arbitrary: fc.record({ is: fc.constantFrom(...actions), pick: fc.nat(20) }) },
     { weight: 4, arbitrary: fc.record({ is: fc.constant("pass"), ms: fc.nat(400) }) },
     { weight: 1, arbitrary: fc.constant({ is: "move" }) },
   );
@@ -86,7 +86,7 @@ export class QueuePlayer {
   play(step: Step): SeenItem | undefined {
     if (step.is === "pull") return this.#pull();
     if (step.is === "add") this.#add(step.options);
-    else if (step.is === "pass") this.rig.pass(step.ms);
+    else if (step.is === "pass") this.rig.elapse(step.ms);
     else if (step.is === "move") this.#move();
     else this.#act(step.is, step.pick);
     return undefined;
@@ -138,14 +138,15 @@ export class QueuePlayer {
     this.worker.hello({ held, heldOfIncarnation: queueId ?? this.#incarnation });
   }
 
-  #act(verb: (typeof verbs)[number], pick: number): void {
+  #act(action: (typeof actions)[number], pick: number): void {
     const open: ItemState[] = ["ready", "delayed", "leased"];
-    const states: ItemState[] = verb === "cancel" ? open : [verb === "redrive" ? "dead" : "leased"];
+    const states: ItemState[] =
+      action === "cancel" ? open : [action === "redrive" ? "dead" : "leased"];
     const candidates = this.inState(...states);
     const item = candidates[pick % candidates.length];
     if (item === undefined) return;
-    if (verb === "cancel") this.rig.cancel(this.sequenceOf(item));
-    else if (verb !== "redrive") this.worker[verb](this.leaseOf(item));
+    if (action === "cancel") this.rig.cancel(this.sequenceOf(item));
+    else if (action !== "redrive") this.worker[action](this.leaseOf(item));
     else if (this.rig.redrive(this.sequenceOf(item))?.kind === "redriven") {
       this.items.delete(item.ticket);
       this.items.set(item.ticket, item);

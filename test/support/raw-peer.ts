@@ -1,20 +1,18 @@
-/**
- * A peer that writes its own bytes: HTTP/2 with a certificate, and whatever a test sends above it.
- */
+/** A peer that opens HTTP/2 with a certificate, and then sends any bytes that a test gives it. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { IssuedCertificate } from "../../runtime/certificate.ts";
 import { sessionPath } from "../../sidecar/peers/transport/webtransport/limits.ts";
 
-/** What a raw peer proves itself with, and how it asks. */
+/** The credentials and request headers of a raw peer. */
 export interface RawPeerOptions {
   readonly port: number;
   readonly leaf?: IssuedCertificate;
-  readonly authorityPem?: string;
+  readonly caPem?: string;
   /** Headers of the CONNECT that differ from a right one. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** An answered CONNECT. */
+/** A CONNECT request that has received its response. */
 export interface RawPeer {
   readonly status: number;
   readonly stream: ClientHttp2Stream;
@@ -26,12 +24,12 @@ export interface RawPeer {
 
 const customSettings = { 0x2b61: 1 << 24, 0x2b62: 1 << 22, 0x2b63: 1 << 22, 0x2b64: 8, 0x2b65: 8 };
 
-/** Connects and asks for a session; rejects when the connection ends before there is an answer. */
+/** Connects and sends CONNECT. Rejects if the connection closes before the response. */
 export async function openRawPeer(options: RawPeerOptions): Promise<RawPeer> {
   const session = connect(`https://127.0.0.1:${options.port}`, {
     ...(options.leaf && { cert: options.leaf.certificatePem, key: options.leaf.privateKeyPem }),
-    ...(options.authorityPem !== undefined && { ca: [options.authorityPem] }),
-    rejectUnauthorized: options.authorityPem !== undefined,
+    ...(options.caPem !== undefined && { ca: [options.caPem] }),
+    rejectUnauthorized: options.caPem !== undefined,
     checkServerIdentity: () => undefined,
     settings: { enableConnectProtocol: true, customSettings },
     remoteCustomSettings: [0x2b60, 0x2b66, ...Object.keys(customSettings).map(Number)],

@@ -1,4 +1,4 @@
-/** Builders for what a reconcile is shown. Time is Unix ms; the leader started at `startMs`. */
+/** Builds the inputs of a reconcile. Times are Unix ms, and the leader started at `startMs`. */
 import type {
   ObservedPod,
   PoolReport,
@@ -77,7 +77,7 @@ export function pod(name: string, change: Partial<ObservedPod> = {}): ObservedPo
   };
 }
 
-/** A queue in which nothing is. */
+/** The report of an empty queue. */
 export function queue(change: Partial<QueueReport> = {}): QueueReport {
   return {
     items: items(),
@@ -99,7 +99,7 @@ export function pool(change: Partial<PoolReport> = {}): PoolReport {
   return { connections: 1, running: 0, ...change };
 }
 
-/** A report of a connected sidecar that works by generation 1. */
+/** The report of a connected sidecar that has applied generation 1. */
 export function report<Part>(
   part: Part,
   change: Partial<SidecarReport<Part>> = {},

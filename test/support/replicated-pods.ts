@@ -115,7 +115,7 @@ export class ReplicatedPods {
   async kill(...pods: readonly Pod[]): Promise<void> {
     for (const pod of pods) {
       this.#pods.delete(pod.nodeId);
-      this.cluster.authority.end(pod.nodeId);
+      this.cluster.authority.reportTerminated(pod.nodeId);
       pod.node.close("it is killed");
     }
     for (const pod of pods) await pod.kill();

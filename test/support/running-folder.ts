@@ -1,7 +1,7 @@
 /**
- * `spillway up` on a copy of an example, as a user runs it: the compiled CLI in a process of its
- * own. The copy lies inside the repository, so that its programs find the package by name, and has
- * ports of its own, so that several tests can run at once.
+ * Runs the compiled `spillway up` on a copy of an example, as a user would. The copy is inside the
+ * repository, so that its programs can import the package by name. It has its own ports, so that
+ * several tests can run at once.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import {
@@ -121,7 +121,7 @@ export async function startFolder(
     },
   };
   try {
-    await eventually(() => answers(up, port), { what: "the web program" });
+    await eventually(() => responds(up, port), { what: "the web program" });
   } catch (error) {
     await running.remove();
     throw new Error(`spillway up did not start:\n${running.output()}`, { cause: error });
@@ -129,7 +129,7 @@ export async function startFolder(
   return running;
 }
 
-async function answers(up: ChildProcess, port: number): Promise<boolean> {
+async function responds(up: ChildProcess, port: number): Promise<boolean> {
   if (up.exitCode !== null) throw new Error(`up ended with ${String(up.exitCode)}`);
   const response = await fetch(`http://127.0.0.1:${String(port)}/`);
   await response.arrayBuffer();

@@ -1,5 +1,5 @@
 /**
- * What tests of operator/kubernetes are built from: dependencies with fake time, a client,
+ * Shared setup for tests of operator/kubernetes: dependencies with fake time, a client and
  * resources.
  */
 import {
@@ -36,20 +36,20 @@ export function widget(name: string, size = 1): Widget {
   return { metadata: { namespace: "default", name }, spec: { size } };
 }
 
-/** Surroundings of a test. */
+/** The dependencies of a test. */
 export interface RuntimeRig {
   readonly time: FakeTime;
   /** The wall clock; a test may set it. */
   readonly wall: { epochMs: number };
   readonly dependencies: RuntimeDependencies;
   readonly metrics: RuntimeMetrics;
-  /** Sentences that were logged. */
+  /** The logged messages. */
   readonly lines: string[];
   /** A client of a fake server. */
   client(server: FakeApiServer): ApiClient;
 }
 
-/** Builds dependencies: time passes only when the test says so; chance comes from one seed. */
+/** Builds dependencies with a fake clock and seeded random numbers. */
 export function runtimeRig(seed = 1): RuntimeRig {
   const time = new FakeTime();
   const wall = { epochMs: Date.parse("2026-01-01T00:00:00Z") };

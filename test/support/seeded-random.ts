@@ -1,7 +1,7 @@
 import type { Random } from "../../runtime/pure/ports.ts";
 
 /**
- * Chance that replays: the same seed gives the same numbers on every machine.
+ * A deterministic random number generator. A seed gives the same numbers on every machine.
  * Source: sfc32 of PractRand (Chris Doty-Humphrey), 32-bit integer steps only.
  */
 export class SeededRandom implements Random {
@@ -53,7 +53,7 @@ export class SeededRandom implements Random {
     return item;
   }
 
-  /** @returns a generator of its own, so that one part's use does not shift another's numbers. */
+  /** @returns an independent generator, so that one user's draws do not shift another's. */
   fork(): SeededRandom {
     return new SeededRandom(this.integer(0, 2 ** 32 - 1));
   }

@@ -1,6 +1,6 @@
 /**
- * Web applications with sessions, the same one in express and in fastify: real frameworks, HTTP on
- * loopback, and a browser that keeps their cookie.
+ * The same web application with sessions in express and in fastify. It uses the real frameworks and
+ * HTTP on loopback. A fake browser stores the session cookie.
  */
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -16,7 +16,7 @@ import { SpillwayStore as ExpressStore } from "../../sidecar/sdk/session-stores/
 import { SpillwayStore as FastifyStore } from "../../sidecar/sdk/session-stores/fastify-session.ts";
 
 /** What a test's session has besides its cookie. */
-interface Members {
+interface SessionFields {
   user?: string;
   note?: string;
   color?: string;
@@ -24,18 +24,18 @@ interface Members {
 
 declare module "express-session" {
   // oxlint-disable-next-line typescript/no-empty-object-type
-  interface SessionData extends Members {}
+  interface SessionData extends SessionFields {}
 }
 declare module "fastify" {
   // oxlint-disable-next-line typescript/no-empty-object-type
-  interface Session extends Members {}
+  interface Session extends SessionFields {}
 }
 
-/** A request's session, in words that both frameworks have. */
+/** A request's session, with an interface that is common to both frameworks. */
 export interface TestSession {
   readonly id: string;
   /** The session as it is now: another object after `renew` and `reload`. */
-  readonly data: Members & {
+  readonly data: SessionFields & {
     readonly cookie: { maxAge?: number | undefined; expires?: Date | null | undefined };
   };
   /** A new one under a new id, as at a sign-in. */
@@ -45,10 +45,10 @@ export interface TestSession {
   destroy(): Promise<void>;
 }
 
-/** What an application does at each of its paths; what it returns is the answer, as JSON. */
+/** The handler of each path. Its return value is sent as the JSON response. */
 export type Routes = Readonly<Record<string, (session: TestSession) => unknown>>;
 
-/** How an application keeps its sessions. */
+/** The session options of an application. */
 export interface TestAppOptions {
   readonly sessions: SessionCacheManager;
   readonly compareAndSet?: boolean;
@@ -60,7 +60,7 @@ export interface TestAppOptions {
 export type StartApp = (options: TestAppOptions, routes: Routes) => Promise<string>;
 
 const secret = "a secret of tests, which has 32 letters";
-const tagsOf = ({ user }: Members): string[] => (user === undefined ? [] : [user]);
+const tagsOf = ({ user }: SessionFields): string[] => (user === undefined ? [] : [user]);
 
 /** With express and express-session. */
 export const startExpress: StartApp = async ({ maxAge, ...options }, routes) => {
@@ -99,7 +99,7 @@ function ofExpress(request: Request): TestSession {
   };
 }
 
-/** With fastify and @fastify/session, which saves a session with every answer. */
+/** Uses fastify and @fastify/session, which saves the session with every response. */
 export const startFastify: StartApp = async ({ maxAge, ...options }, routes) => {
   const app = fastify();
   onTestFinished(() => app.close());
@@ -113,8 +113,8 @@ export const startFastify: StartApp = async ({ maxAge, ...options }, routes) => 
   });
   for (const [path, route] of Object.entries(routes)) {
     app.get(path, async (request, reply) => {
-      const answer = (await route(ofFastify(request))) ?? null;
-      return reply.type("application/json").send(JSON.stringify(answer));
+      const body = (await route(ofFastify(request))) ?? null;
+      return reply.type("application/json").send(JSON.stringify(body));
     });
   }
   return app.listen({ port: 0, host: "127.0.0.1" });
@@ -135,16 +135,16 @@ function ofFastify(request: FastifyRequest): TestSession {
   };
 }
 
-/** Keeps the cookie of an application, also for others of its kind. */
+/** Stores the session cookie, and sends it to every replica of the application. */
 export class Browser {
   #cookie = "";
 
-  /** @returns the answer, from JSON. @throws as `text`. */
+  /** @returns the parsed JSON body. @throws as `text`. */
   async get(url: string): Promise<unknown> {
     return JSON.parse(await this.text(url));
   }
 
-  /** @returns the answer. @throws {Error} with its text, when its status is not 200. */
+  /** @returns the body. @throws {Error} with the body, if the status is not 200. */
   async text(url: string): Promise<string> {
     const response = await fetch(url, { headers: { cookie: this.#cookie } });
     const [set] = response.headers.getSetCookie();

@@ -1,6 +1,6 @@
 /**
- * Pods that share the sessions of the tier `web`, on the in-process network and fake time. The date
- * follows that time.
+ * Runs pods that share the sessions of the tier `web`, on an in-memory network with fake time.
+ * `Date.now` follows the fake time.
  */
 import { dirname, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
@@ -18,7 +18,7 @@ import { valueOf } from "./tier-rig.ts";
 
 /** What differs from most tests. */
 export interface RigOptions {
-  /** How far clocks of pods are off. @default none is */
+  /** The clock skew of each pod. @default none */
   readonly aheadMs?: Readonly<Record<string, number>>;
   /** Pods that use the tier. @default 2 */
   readonly fronts?: number;
@@ -72,8 +72,8 @@ export class SharedSessionsRig {
   }
 
   /**
-   * Starts pods that use the tier, and so many that keep its sessions.
-   * @param folder where they keep them.
+   * Starts the fronts, the relays and `reliefs` relief pods.
+   * @param folder where the relief pods store the sessions.
    */
   static async start(
     reliefs = 1,
@@ -124,13 +124,17 @@ export class SharedSessionsRig {
     this.#pods.set(nodeId, { node, tiers, health });
   }
 
-  /** Tells every pod where those run that keep the sessions, and who else knows some. */
-  async tellAll(sharing: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
-    for (const nodeId of this.#pods.keys()) await this.tell(nodeId, sharing, gatewayUrl);
+  /** Reconfigures every pod with the members of the tier and an optional gateway. */
+  async configureAll(sharing: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
+    for (const nodeId of this.#pods.keys()) await this.configurePod(nodeId, sharing, gatewayUrl);
   }
 
-  /** The same for one pod. Without `sharing`, the tier is taken from it. */
-  async tell(nodeId: string, sharing?: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
+  /** Reconfigures one pod. Without `sharing`, the tier is removed from the pod. */
+  async configurePod(
+    nodeId: string,
+    sharing?: Partial<Sharing>,
+    gatewayUrl?: string,
+  ): Promise<void> {
     const { node, tiers } = this.#podOf(nodeId);
     this.#introduce(node, [...this.#pods.keys()]);
     await tiers.configure(sharing === undefined ? [] : [this.#tier(sharing, gatewayUrl)]);
@@ -181,7 +185,7 @@ export class SharedSessionsRig {
     return pod;
   }
 
-  linksOf(nodeId: string): Channels {
+  channelsOf(nodeId: string): Channels {
     return this.#podOf(nodeId).node.node.neighbourhood.channels;
   }
 
@@ -190,7 +194,7 @@ export class SharedSessionsRig {
     return valueOf(this.tiersOf(nodeId).sessions("web"));
   }
 
-  /** Lets time pass until a call is answered. */
+  /** Advances the clock until the call has its response. */
   after<T>(call: Promise<T>): Promise<T> {
     return this.cluster.after(call, 7_000);
   }
@@ -202,7 +206,7 @@ export class SharedSessionsRig {
     return written.ok ? "ok" : written.refusal.code;
   }
 
-  /** @returns the session with who had it, or the code of a refusal. */
+  /** @returns the session's value and its source, or the code of a refusal. */
   async read(nodeId: string, id: string): Promise<string> {
     const found = await this.after(this.sessionsOf(nodeId).read(id));
     if (!found.ok) return found.refusal.code;

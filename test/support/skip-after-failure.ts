@@ -1,8 +1,8 @@
 import { afterEach, beforeEach } from "vitest";
 
 /**
- * For a file whose tests are one story: what comes after a failure is skipped, so that a log names
- * the one part that failed.
+ * For a file whose tests depend on each other. It skips all tests after a failure, so that the log
+ * shows only the test that failed.
  * @param onFailure runs once, right after the failure.
  */
 export function skipAfterFailure(onFailure: () => void = () => undefined): void {

@@ -29,7 +29,7 @@ export function skipUnless(
   reason: string,
   ci = process.env["CI"] === "true",
 ): DeclareSuite {
-  switch (verdictOn(condition, ci)) {
+  switch (suiteAction(condition, ci)) {
     case "run":
       return (name, body) => describe(name, body);
     case "skip":
@@ -43,7 +43,7 @@ export function skipUnless(
 }
 
 /** @returns what becomes of a suite whose need is met or not, on a CI machine or not. */
-export function verdictOn(condition: boolean, ci: boolean): "run" | "skip" | "fail" {
+export function suiteAction(condition: boolean, ci: boolean): "run" | "skip" | "fail" {
   if (condition) return "run";
   return ci ? "fail" : "skip";
 }

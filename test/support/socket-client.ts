@@ -1,4 +1,4 @@
-/** HTTP over a unix socket for tests, with event streams read as they come. */
+/** An HTTP client for unix sockets. It reads event streams incrementally. */
 import { type IncomingMessage, request } from "node:http";
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import { onTestFinished } from "vitest";
@@ -11,15 +11,15 @@ export interface SocketCall {
   readonly body?: string | Uint8Array;
 }
 
-/** An answer that was read to its end. */
-export interface SocketAnswer {
+/** A response with its complete body. */
+export interface SocketResponse {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly text: string;
 }
 
-/** Sends a call and reads the answer. */
-export async function socketCall(socketPath: string, call: SocketCall): Promise<SocketAnswer> {
+/** Sends a request and reads the response. */
+export async function socketCall(socketPath: string, call: SocketCall): Promise<SocketResponse> {
   const response = await open(socketPath, call).response;
   let text = "";
   response.setEncoding("utf8");
@@ -33,7 +33,7 @@ export interface OpenStream {
   readonly events: EventSourceMessage[];
   /** True once the server ended it. */
   readonly ended: () => boolean;
-  /** Goes away. */
+  /** Closes the connection. */
   close(): void;
 }
 
@@ -65,7 +65,7 @@ export function open(
   const client = request({ socketPath, method, path, headers, agent: false }, resolve);
   client.on("error", reject);
   client.end(body);
-  // An aborted call rejects; who aborts does not look at it.
+  // An aborted call rejects, and the caller that aborted it does not await it.
   promise.catch(() => undefined);
   return { response: promise, abort: () => void client.destroy() };
 }

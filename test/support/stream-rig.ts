@@ -46,7 +46,7 @@ async function startSidecar(
   resources: Partial<WorkResources>,
   { peerPort, budgetBytes = 64 * 1_048_576 }: StreamRigOptions & { readonly peerPort?: number },
 ) {
-  const { clusterId, authority, ...issuer } = await (cluster ??= createTestCluster());
+  const { clusterId, ca, ...issuer } = await (cluster ??= createTestCluster());
   const leaf = await issuer.leaf(nodeId);
   const [folder, host] = [temporaryFolder(), "127.0.0.1"];
   const errors: string[] = [];
@@ -62,7 +62,7 @@ async function startSidecar(
   const credentials = {
     certificate: { pem: leaf.certificatePem },
     privateKey: { pem: leaf.privateKeyPem },
-    authorities: [{ pem: authority.certificatePem }],
+    authorities: [{ pem: ca.certificatePem }],
   };
   const node = await startNode(
     config,

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { eventually } from "./eventually.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { SeededRandom } from "./seeded-random.ts";
-import { skipUnless, verdictOn } from "./skip-unless.ts";
+import { skipUnless, suiteAction } from "./skip-unless.ts";
 
 describe("eventually", () => {
   test("resolves as soon as the probe does, and retries when the probe throws", async () => {
@@ -69,9 +69,9 @@ describe("SeededRandom", () => {
 
 describe("skipUnless", () => {
   test("skips on a developer's machine and fails with CI=true", () => {
-    expect(verdictOn(true, true)).toBe("run");
-    expect(verdictOn(false, false)).toBe("skip");
-    expect(verdictOn(false, true)).toBe("fail");
+    expect(suiteAction(true, true)).toBe("run");
+    expect(suiteAction(false, false)).toBe("skip");
+    expect(suiteAction(false, true)).toBe("fail");
   });
 
   skipUnless(true, "never said")("a suite whose condition holds", () => {

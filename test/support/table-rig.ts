@@ -1,10 +1,10 @@
-/** A table in plain memory, processes on it, and writers that are killed between any two stores. */
+/** A session table in ordinary memory, with simulated processes that can crash at any store. */
 import { geometryOf, layoutOf, type TableRequest } from "../../sidecar/sessions/table/geometry.ts";
 import { type NewEntry, SessionTable } from "../../sidecar/sessions/table/session-table.ts";
 import { TableKey } from "../../sidecar/sessions/table/table-key.ts";
 import { TableMemory } from "../../sidecar/sessions/table/table-memory.ts";
 
-/** The end of a process. */
+/** Thrown to simulate the crash of a process. */
 export class Killed extends Error {}
 
 /** Bytes that are stored at once. */
@@ -12,26 +12,26 @@ const pieceBytes = 8;
 
 /**
  * The header's `frozen`, which a writer loads right after it locks. Only the first access after a
- * store is interrupted, so this load would hide the more telling moment after the key's lookup.
+ * store is interrupted, so this load would hide the more useful crash point after the key's lookup.
  */
 const frozenWord = 12;
 
-/** Memory whose user is killed before a store. A long store is many. */
-export class DeadlyMemory extends TableMemory {
+/** Memory that simulates a crash after `storesLeft` stores. A long store counts as several. */
+export class CrashingMemory extends TableMemory {
   storesLeft = Number.POSITIVE_INFINITY;
-  /** What comes when there is none left. */
-  atLast = (): void => {
+  /** Called when `storesLeft` has reached 0. */
+  onCrash = (): void => {
     throw new Killed();
   };
 
   #before(): void {
-    if (this.storesLeft <= 0) this.atLast();
+    if (this.storesLeft <= 0) this.onCrash();
     this.storesLeft -= 1;
   }
 
   // Releases come in `finally`: a killed process releases nothing.
   override load(word: number): number {
-    if (this.storesLeft <= 0 && word !== frozenWord) this.atLast();
+    if (this.storesLeft <= 0 && word !== frozenWord) this.onCrash();
     return super.load(word);
   }
 
@@ -93,8 +93,8 @@ export class DeadlyMemory extends TableMemory {
 export interface RigOptions extends TableRequest {
   /** Of an earlier table of the same size. @default zeros */
   readonly buffer?: ArrayBuffer;
-  /** Slots whose process lives, besides one's own. @default all */
-  readonly living?: (slot: number) => boolean;
+  /** Whether the process of another slot is alive. @default all are */
+  readonly isAlive?: (slot: number) => boolean;
   readonly slot?: number;
 }
 
@@ -102,25 +102,25 @@ const seed = { low: 11, high: 22 };
 
 /** One process on a table. */
 export function tableRig(options: RigOptions) {
-  const { slot = 1, living = () => true } = options;
+  const { slot = 1, isAlive = () => true } = options;
   const layout = layoutOf(geometryOf(options));
   const buffer = options.buffer ?? new ArrayBuffer(layout.fileBytes);
-  const memory = new DeadlyMemory(buffer);
+  const memory = new CrashingMemory(buffer);
   let nowMs = 0;
   let corruptions = 0;
   const table = new SessionTable({
     memory,
     layout,
     slot,
-    liveness: { isAlive: living },
-    // Every look takes its time, so that no wait is for ever.
+    liveness: { isAlive: isAlive },
+    // Each reading advances the clock, so that every wait times out.
     clock: { nowMs: () => (nowMs += 0.5) },
     machineClock: { nowMs: () => 0 },
     allocateSlab: (byteLength) => new Uint8Array(byteLength),
     onCorrupt: () => (corruptions += 1),
   });
   const key = new TableKey(seed, layout.sets);
-  const taken = (text: string): TableKey => {
+  const keyOf = (text: string): TableKey => {
     key.load(text);
     return key;
   };
@@ -129,13 +129,13 @@ export function tableRig(options: RigOptions) {
     buffer,
     memory,
     table,
-    taken,
+    keyOf,
     corruptions: () => corruptions,
     set: (text: string, value: Uint8Array, { expiresAtMs = 1_000, atMs = 0 } = {}) =>
-      typeof table.set(taken(text), entryOf(value, expiresAtMs), atMs) !== "symbol",
-    get: (text: string, atMs = 0) => table.get(taken(text), atMs),
-    delete: (text: string, atMs = 0) => table.delete(taken(text), atMs),
-    touch: (text: string, ttlMs: number, atMs = 0) => table.touch(taken(text), ttlMs, atMs),
+      typeof table.set(keyOf(text), entryOf(value, expiresAtMs), atMs) !== "symbol",
+    get: (text: string, atMs = 0) => table.get(keyOf(text), atMs),
+    delete: (text: string, atMs = 0) => table.delete(keyOf(text), atMs),
+    touch: (text: string, ttlMs: number, atMs = 0) => table.touch(keyOf(text), ttlMs, atMs),
   };
 }
 

@@ -15,11 +15,11 @@ export class TcpProxy {
   readonly #frozen = new Set<Direction>();
 
   private constructor(target: { readonly host: string; readonly port: number }) {
-    // Half-open is kept: an end passes through as an end.
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => {
-      const far = connect({ ...target, allowHalfOpen: true, noDelay: true });
-      this.#join(near, far, "toTarget");
-      this.#join(far, near, "fromTarget");
+    // Half-open connections are allowed, so that a FIN is forwarded as a FIN.
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (clientSocket) => {
+      const targetSocket = connect({ ...target, allowHalfOpen: true, noDelay: true });
+      this.#join(clientSocket, targetSocket, "toTarget");
+      this.#join(targetSocket, clientSocket, "fromTarget");
     });
   }
 
@@ -42,15 +42,12 @@ export class TcpProxy {
     return this.#sockets.size;
   }
 
-  /**
-   * Ends every connection at once with a reset, as a killed process's system does that had bytes to
-   * read.
-   */
+  /** Resets every connection, as the kernel does for a killed process that had unread bytes. */
   cut(): void {
     for (const socket of this.#sockets.keys()) socket.resetAndDestroy();
   }
 
-  /** Ends every connection at once in order, as a killed process's system does on loopback. */
+  /** Closes every connection with a FIN, as the kernel does for a killed process on loopback. */
   end(): void {
     for (const socket of this.#sockets.keys()) socket.end();
   }
@@ -63,8 +60,8 @@ export class TcpProxy {
     }
   }
 
-  /** Holds back everything in connections that are open, as a firewall that forgot them. */
-  strand(): void {
+  /** Stops traffic on the open connections only, like a firewall that has lost their state. */
+  freezeExisting(): void {
     for (const socket of this.#sockets.keys()) socket.pause();
   }
 
@@ -92,7 +89,7 @@ export class TcpProxy {
     from.on("error", () => undefined);
     from.on("close", () => {
       this.#sockets.delete(from);
-      // What a frozen path holds back stays there: the other end must not hear of this one's.
+      // A frozen direction must not forward the close either.
       if (!this.#frozen.has(direction)) to.destroy();
     });
     if (this.#frozen.has(direction)) from.pause();

@@ -68,7 +68,7 @@ export class TierProcesses {
   /** One sentence for each process that has ended by itself. */
   readonly crashes: string[] = [];
   readonly #plan: TierPlan;
-  readonly #authority: TestCluster;
+  readonly #issuer: TestCluster;
   readonly #folder = fs.mkdtempSync("/dev/shm/spillway-tier-");
   readonly #logFolder = fs.mkdtempSync(join(tmpdir(), "spillway-tier-"));
   readonly #pods = new Map<string, Pod>();
@@ -80,9 +80,9 @@ export class TierProcesses {
   #ring: { readonly epoch: number; readonly members: number; readonly next: number };
   #publishing: Promise<void> = Promise.resolve();
 
-  private constructor(plan: TierPlan, authority: TestCluster) {
+  private constructor(plan: TierPlan, issuer: TestCluster) {
     this.#plan = plan;
-    this.#authority = authority;
+    this.#issuer = issuer;
     this.fronts = namesOf("web", plan.fronts);
     this.relays = namesOf("relay", plan.relays ?? 0);
     this.logFile = join(this.#logFolder, "sidecars.log");
@@ -278,9 +278,9 @@ export class TierProcesses {
     const before = this.#allPods.filter((it) => it.name === name).length;
     const nodeId = before === 0 ? name : `${name}.${before}`;
     const folder = join(this.#folder, nodeId);
-    const leaf = await this.#authority.leaf(nodeId);
+    const leaf = await this.#issuer.leaf(nodeId);
     fs.mkdirSync(folder, { mode: 0o700 });
-    fs.writeFileSync(join(folder, "ca.pem"), this.#authority.authority.certificatePem);
+    fs.writeFileSync(join(folder, "ca.pem"), this.#issuer.ca.certificatePem);
     fs.writeFileSync(join(folder, "certificate.pem"), leaf.certificatePem);
     fs.writeFileSync(join(folder, "key.pem"), leaf.privateKeyPem, { mode: 0o600 });
     const pod = {

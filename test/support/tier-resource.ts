@@ -1,9 +1,9 @@
-/** Session tiers of a node, for tests. */
+/** Builds the session tier resources of a node. */
 import { sessionTierSettings } from "../../resources/settings/index.ts";
 import type { TierResource } from "../../sidecar/sessions/tier-state.ts";
 import { settingsOf } from "./engine-options.ts";
 
-/** What a tier of a test says. */
+/** The settings of a tier that a test can choose. */
 export interface TierSpec {
   readonly name?: string;
   /** @default 100 */
@@ -15,7 +15,10 @@ export interface TierSpec {
   readonly idle?: number;
   /** Seconds. */
   readonly absolute?: number;
-  /** Whether its pods share their sessions; the node `lone` uses and keeps them. @default false */
+  /**
+   * Whether the tier is shared. The node `lone` is then its front and relief node.
+   * @default false
+   */
   readonly isShared?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Session tiers of a node on real shared memory, with time that a test lets pass. */
+/** Runs the session tiers of a node on real shared memory, with fake time. */
 import { dirname } from "node:path";
 import { onTestFinished } from "vitest";
 import type { Result } from "../../sidecar/http/refusal.ts";
@@ -6,7 +6,7 @@ import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import { Health, realTimers, silentLogger } from "../../runtime/index.ts";
 import { FakeTime } from "./fake-time.ts";
-import { loneNetwork } from "./lone-network.ts";
+import { singleNodeNetwork } from "./single-node-network.ts";
 import { shmTable } from "./shm-folder.ts";
 import { tierResource, type TierSpec } from "./tier-resource.ts";
 
@@ -15,10 +15,10 @@ export async function tierRig(specs: readonly TierSpec[] = [{}], folder = dirnam
   const time = new FakeTime();
   const health = new Health();
   const logged: object[] = [];
-  const keep = (fields: object): void => void logged.push(fields);
-  const logger = { ...silentLogger, info: keep, warn: keep };
+  const record = (fields: object): void => void logged.push(fields);
+  const logger = { ...silentLogger, info: record, warn: record };
   const timers = specs.some(({ isShared }) => isShared) ? realTimers : time;
-  const network = loneNetwork(folder, timers, logger);
+  const network = singleNodeNetwork(folder, timers, logger);
   const tiers = new Tiers({ folder, timers, health, logger, network });
   onTestFinished(() => tiers.close());
   const configure = (...changed: TierSpec[]): Promise<void> =>

@@ -1,4 +1,4 @@
-/** A manager of a session tier, whose sidecar is a server that says what a test wants. */
+/** Connects a SessionCacheManager to a fake sidecar whose responses a test controls. */
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import { join } from "node:path";
@@ -9,15 +9,15 @@ import { memoryNode } from "./api-fixture.ts";
 import { shmTable } from "./shm-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
-/** What a program asked. */
+/** A request from the program. */
 export interface TierCall {
   readonly method: string | undefined;
   readonly url: string | undefined;
   readonly headers: IncomingHttpHeaders;
 }
 
-/** What it is answered. */
-interface TierAnswer {
+/** The response to a request. */
+interface TierResponse {
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** @default JSON of an object without members */
@@ -28,23 +28,23 @@ export interface TierSidecar {
   readonly socketPath: string;
   /** Every call, in order. */
   readonly calls: TierCall[];
-  /** May be changed; undefined: the call is never answered. */
-  answer: (call: TierCall) => TierAnswer | undefined;
+  /** A test may replace this. If it returns undefined, the request gets no response. */
+  respond: (call: TierCall) => TierResponse | undefined;
 }
 
 /** Starts one that ends with the test. */
-export async function tierSidecar(answer: TierSidecar["answer"]): Promise<TierSidecar> {
+export async function tierSidecar(respond: TierSidecar["respond"]): Promise<TierSidecar> {
   const socketPath = join(temporaryFolder(), "app.sock");
-  const sidecar: TierSidecar = { socketPath, answer, calls: [] };
+  const sidecar: TierSidecar = { socketPath, respond, calls: [] };
   const server = createServer((request, response) => {
     const { method, url, headers } = request;
     const call = { method, url, headers };
     sidecar.calls.push(call);
     request.resume().once("end", () => {
-      const answered = sidecar.answer(call);
-      if (answered === undefined) return;
-      const { status = 200, body = {} } = answered;
-      response.writeHead(status, { "content-type": "application/json", ...answered.headers });
+      const reply = sidecar.respond(call);
+      if (reply === undefined) return;
+      const { status = 200, body = {} } = reply;
+      response.writeHead(status, { "content-type": "application/json", ...reply.headers });
       response.end(typeof body === "string" ? body : JSON.stringify(body));
     });
   });
@@ -57,7 +57,7 @@ export async function tierSidecar(answer: TierSidecar["answer"]): Promise<TierSi
   return sidecar;
 }
 
-/** A manager that asks it, closed with the test. */
+/** A manager that uses this sidecar. It is closed when the test ends. */
 export function managerOf(
   { socketPath }: Pick<TierSidecar, "socketPath">,
   options: { readonly waitMs?: number; readonly readOnly?: boolean } = {},
@@ -70,9 +70,9 @@ export function managerOf(
 /** A manager of a tier that pods share, and a real listener in front of sessions in memory. */
 export async function sharedTier(options: { readonly readOnly?: boolean } = {}) {
   const table = shmTable();
-  const maker = new SessionCacheManager({ table, create: true, entryCount: 10 });
-  onTestFinished(() => maker.close());
-  await maker.ready;
+  const creator = new SessionCacheManager({ table, create: true, entryCount: 10 });
+  onTestFinished(() => creator.close());
+  await creator.ready;
   const node = memoryNode();
   const service = node.sessions;
   const tiers = service.tiers().map((tier) => ({ ...tier, sharedTable: table }));

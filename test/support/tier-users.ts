@@ -4,9 +4,9 @@ import type { SetOptions } from "../../sidecar/sdk/sessions/set-options.ts";
 import type { TierProcesses } from "./tier-processes.ts";
 
 const valueBytes = 400;
-const callsAtOnce = 64;
+const concurrency = 64;
 /** A tier that is unavailable for this long has not recovered. */
-const patienceMs = 60_000;
+const recoveryTimeoutMs = 60_000;
 
 /** @returns `count` session ids. */
 export function idsOf(prefix: string, count: number): string[] {
@@ -43,10 +43,10 @@ export class TierUsers {
   /** Writes a new value for each id, and repeats it until it is acknowledged. */
   async write(front: string, ids: Iterable<string>, options: SetOptions = {}): Promise<void> {
     await inParallel(ids, async (id) => {
-      const mark = `${id} ${(this.#writes += 1)}`;
-      const set = () => this.at(front).set(id, mark.padEnd(valueBytes), options);
-      await this.#repeat(set, () => this.#uncertain.add(mark));
-      this.#acknowledged.set(id, mark);
+      const label = `${id} ${(this.#writes += 1)}`;
+      const set = () => this.at(front).set(id, label.padEnd(valueBytes), options);
+      await this.#repeat(set, () => this.#uncertain.add(label));
+      this.#acknowledged.set(id, label);
     });
   }
 
@@ -55,9 +55,9 @@ export class TierUsers {
     const wrong: string[] = [];
     await inParallel(ids, async (id) => {
       const value = await this.#repeat(() => this.at(front).get(id));
-      const [mark, expected] = [value?.toString().trimEnd(), this.#acknowledged.get(id)];
-      if (mark === expected || (mark?.startsWith(`${id} `) && this.#uncertain.has(mark))) return;
-      wrong.push(`${front} read ${mark ?? "no session"} instead of ${expected ?? "no session"}`);
+      const [label, expected] = [value?.toString().trimEnd(), this.#acknowledged.get(id)];
+      if (label === expected || (label?.startsWith(`${id} `) && this.#uncertain.has(label))) return;
+      wrong.push(`${front} read ${label ?? "no session"} instead of ${expected ?? "no session"}`);
     });
     return wrong;
   }
@@ -74,7 +74,7 @@ export class TierUsers {
         this.slowestMs = Math.max(this.slowestMs, performance.now() - startMs);
         return result;
       } catch (error) {
-        const isLate = performance.now() - startMs > patienceMs;
+        const isLate = performance.now() - startMs > recoveryTimeoutMs;
         if (codeOf(error) !== "SESSIONS_AWAY" || isLate) throw error;
         onFailure?.();
       }
@@ -88,5 +88,5 @@ async function inParallel(ids: Iterable<string>, call: (id: string) => Promise<v
   const work = async (): Promise<void> => {
     for (const id of shared) await call(id);
   };
-  await Promise.all(Array.from({ length: callsAtOnce }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
 }

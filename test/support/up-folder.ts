@@ -1,4 +1,4 @@
-/** Folders of `exampleProgram` for `spillway up` in tests, and what its processes left to read. */
+/** Creates folders with `exampleProgram` for `spillway up`, and reads what its processes write. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,17 +8,17 @@ import { type FolderContent, writeFolder } from "./example-folder.ts";
 import { exampleProgram } from "./example-program.ts";
 import { UpProcess } from "./up-process.ts";
 
-/** Who carries out what a test or a block of tests needs at its end. */
+/** Registers a cleanup function for a test or a block of tests. */
 type AtEnd = (end: () => Promise<void>) => void;
 
 /** Where `up` finds its folder and keeps its state. */
-export interface UpPlaces {
+export interface UpFolders {
   readonly folder: string;
   readonly runtimeFolder: string;
 }
 
 /** A folder to run, and a runtime folder beside it. */
-export function prepareUp(content: FolderContent = {}, atEnd: AtEnd = onTestFinished): UpPlaces {
+export function prepareUp(content: FolderContent = {}, atEnd: AtEnd = onTestFinished): UpFolders {
   const base = mkdtempSync(join(tmpdir(), "sw-"));
   atEnd(async () => rmSync(base, { recursive: true, force: true }));
   const [folder, runtimeFolder] = [join(base, "shop"), join(base, "run")];
@@ -32,15 +32,15 @@ export function prepareUp(content: FolderContent = {}, atEnd: AtEnd = onTestFini
 export async function startUp(
   content: FolderContent = {},
   atEnd: AtEnd = onTestFinished,
-): Promise<UpProcess & UpPlaces> {
-  const places = prepareUp(content, atEnd);
-  const up = new UpProcess({ ...places, atEnd });
+): Promise<UpProcess & UpFolders> {
+  const folders = prepareUp(content, atEnd);
+  const up = new UpProcess({ ...folders, atEnd });
   await up.ready();
-  return Object.assign(up, { folder: places.folder });
+  return Object.assign(up, { folder: folders.folder });
 }
 
-/** Where the tables of `web-0` lie, as its sidecar is told. */
-export function memoryOf({ runtimeFolder }: Pick<UpPlaces, "runtimeFolder">): string {
+/** The folder of the tables of `web-0`, read from its sidecar's configuration. */
+export function sharedMemoryFolderOf({ runtimeFolder }: Pick<UpFolders, "runtimeFolder">): string {
   const [state = ""] = readdirSync(runtimeFolder);
   const config = parse(readFileSync(join(runtimeFolder, state, "web-0/config.yaml"), "utf8"));
   return config.sharedMemoryFolder;

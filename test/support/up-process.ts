@@ -1,4 +1,4 @@
-/** A running `spillway up` for tests: its output, its end, and the processes below it. */
+/** Runs `spillway up` for a test, and exposes its output, its exit and its child processes. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -20,12 +20,14 @@ export interface UpProcessOptions {
   readonly runtimeFolder: string;
   readonly sidecar?: readonly string[];
   readonly json?: boolean;
-  /** Who ends it: a test, unless several share it. @default onTestFinished */
+  /** Registers the cleanup. Set it if several tests share the process. @default onTestFinished */
   readonly atEnd?: (end: () => Promise<void>) => void;
 }
 
-/** Two in one runtime folder end together: each waits until nothing is left there. */
-const livingUps = new Set<UpProcess>();
+/**
+ * Processes that share a runtime folder are killed together: each cleanup waits for all of them.
+ */
+const runningUps = new Set<UpProcess>();
 
 export class UpProcess {
   readonly child: ChildProcess;
@@ -47,14 +49,14 @@ export class UpProcess {
     this.ended = new Promise((resolve) => {
       this.child.once("close", (code, signal) => resolve(code ?? signal ?? "unknown"));
     });
-    livingUps.add(this);
-    // A killed one leaves it for its next start.
+    runningUps.add(this);
+    // A killed `up` leaves its shared memory folder behind for its next start.
     const roots = { temporaryFolder: "", memoryFolder: "/dev/shm" };
     const memory = memoryFolderOf(nameFolder(folder), "", roots);
     atEnd(async () => {
-      // Sidecars end by their pipe, programs by their sidecars.
-      for (const up of livingUps) if (up.runtimeFolder === runtimeFolder) up.child.kill("SIGKILL");
-      livingUps.delete(this);
+      // Sidecars exit when their parent pipe closes, and they kill their programs.
+      for (const up of runningUps) if (up.runtimeFolder === runtimeFolder) up.child.kill("SIGKILL");
+      runningUps.delete(this);
       await eventually(() => processesOf(runtimeFolder).length === 0, {
         what: "the end of everything the test started",
       });

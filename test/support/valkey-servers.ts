@@ -1,4 +1,4 @@
-/** Servers that speak the protocol of Redis, on loopback, each with a folder of its own. */
+/** Starts servers that speak the Redis protocol on loopback, each in its own folder. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { onTestFinished } from "vitest";
 import { eventually } from "./eventually.ts";
 import { reservePort } from "./ports.ts";
 
-/** Where a server listens, and how it is spoken to. */
+/** A server's port, and a client that is connected to it. */
 export interface ValkeyServer {
   readonly port: number;
   readonly client: Redis;

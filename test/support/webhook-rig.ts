@@ -1,4 +1,4 @@
-/** A webhook's listener on loopback, and what an API server sends to one. */
+/** Runs the webhook's server on loopback, and sends it requests as an API server does. */
 import { Agent, request as httpsRequest } from "node:https";
 import { connect, type TLSSocket } from "node:tls";
 import { realClock, realTimers, createMetrics, silentLogger } from "../../runtime/index.ts";
@@ -35,8 +35,8 @@ export function podReview(over: object = {}, pod: object = { spec: { containers:
   };
 }
 
-/** An answer of the webhook. */
-export interface WebhookAnswer {
+/** A response of the webhook. */
+export interface WebhookResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly text: string;
@@ -44,20 +44,20 @@ export interface WebhookAnswer {
   readonly serial: string;
 }
 
-/** Starts a listener whose judgement a test may change. */
+/** Starts a webhook server whose admission decision a test can replace. */
 export async function webhookRig() {
   const validity = { nowMs: Date.now(), validForMs: 3_600_000 };
-  const authority = await createCa({ clusterId: "test", ...validity });
+  const ca = await createCa({ clusterId: "test", ...validity });
   const certificate = (): Promise<IssuedCertificate> =>
-    issueServer(authority, { dnsNames: [webhookName], ...validity });
-  const judgement: { of: (asked: PodRequest) => AdmissionDecision } = {
+    issueServer(ca, { dnsNames: [webhookName], ...validity });
+  const decision: { of: (request: PodRequest) => AdmissionDecision } = {
     of: () => ({ type: "allowed", patch: [] }),
   };
   const metrics = createMetrics();
   const dialled = new Set<TLSSocket>();
   const server = new WebhookServer(
     {
-      decide: (asked) => judgement.of(asked),
+      decide: (request) => decision.of(request),
       clock: realClock,
       timers: realTimers,
       log: silentLogger,
@@ -67,16 +67,16 @@ export async function webhookRig() {
   );
   server.updateCertificate(await certificate());
   const port = await server.listen({ host: "127.0.0.1", port: 0 });
-  const trusting = { ca: authority.certificatePem, servername: webhookName };
+  const trusting = { ca: ca.certificatePem, servername: webhookName };
   const agent = new Agent({ keepAlive: true, ...trusting });
-  /** Asks as the API server does; `body` is sent as it is. */
-  const ask = (
+  /** Sends a request as the API server does. `body` is sent unchanged. */
+  const send = (
     body: string | Uint8Array,
     { path = "/inject", method = "POST", headers = {}, over = agent } = {},
-  ): Promise<WebhookAnswer> =>
+  ): Promise<WebhookResponse> =>
     new Promise((resolve, reject) => {
       const options = { host: "127.0.0.1", port, path, method, headers, agent: over };
-      const asked = httpsRequest(options, (response) => {
+      const request = httpsRequest(options, (response) => {
         const socket = response.socket as TLSSocket;
         const serial = socket.getPeerCertificate().serialNumber;
         let text = "";
@@ -92,11 +92,11 @@ export async function webhookRig() {
           }),
         );
       });
-      asked.on("error", reject);
-      asked.end(body);
+      request.on("error", reject);
+      request.end(body);
     });
   const freshAgent = () => new Agent(trusting);
-  /** A connection past its handshake; that it is cut off is no error. */
+  /** Opens a connection and completes the handshake. Later socket errors are ignored. */
   const dial = (): Promise<TLSSocket> =>
     new Promise((resolve, reject) => {
       const socket = connect({ host: "127.0.0.1", port, ...trusting }, () => resolve(socket));
@@ -107,15 +107,15 @@ export async function webhookRig() {
   return {
     server,
     port,
-    judgement,
+    decision,
     certificate,
     metrics,
-    ask,
+    send,
     freshAgent,
     dial,
     /** Connections of `dial` that are open. */
     dialled: dialled as ReadonlySet<TLSSocket>,
-    review: (...args: Parameters<typeof podReview>) => ask(JSON.stringify(podReview(...args))),
+    review: (...args: Parameters<typeof podReview>) => send(JSON.stringify(podReview(...args))),
     async end(): Promise<void> {
       agent.destroy();
       for (const socket of dialled) socket.destroy();

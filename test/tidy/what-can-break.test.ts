@@ -58,12 +58,14 @@ function textOf(file: string): string {
 }
 
 /** What a row claims that the test does not have that should make it. */
-function unclaimed({ says, made }: Situation): string[] {
-  if (typeof made === "string") return [];
+function unclaimed({ says, reproducedBy }: Situation): string[] {
+  if (typeof reproducedBy === "string") return [];
   const { condition, kubectl, status, check, readyz } = says;
   const words = [condition?.split(" ")[1], kubectl, status?.[1], check, readyz];
-  const text = textOf(made.file);
-  return [made.test, ...words].filter((it) => it !== undefined && !text.includes(it)).map(String);
+  const text = textOf(reproducedBy.file);
+  return [reproducedBy.test, ...words]
+    .filter((it) => it !== undefined && !text.includes(it))
+    .map(String);
 }
 
 describe("docs/what-can-break.md", () => {
@@ -87,13 +89,15 @@ describe("docs/what-can-break.md", () => {
     expect(Object.fromEntries(situations.map((it) => [it.name, unclaimed(it)]))).toEqual(
       Object.fromEntries(situations.map(({ name }) => [name, []])),
     );
-    const left = situations.filter(({ made }) => typeof made !== "string" || made === "promtool");
+    const left = situations.filter(
+      ({ reproducedBy }) => typeof reproducedBy !== "string" || reproducedBy === "promtool",
+    );
     expect(left.length / situations.length).toBeLessThanOrEqual(0.35);
   });
 
   test("has checks that detect a reason without a row, and a message that no test contains", () => {
     expect(without(situations, ["NoProviders", "NewReason"])).toEqual(["NewReason"]);
-    const [row] = situations.filter(({ made }) => typeof made !== "string");
+    const [row] = situations.filter(({ reproducedBy }) => typeof reproducedBy !== "string");
     expect(unclaimed({ ...row, says: { check: "never said" } } as Situation)).toEqual([
       "never said",
     ]);

@@ -78,7 +78,7 @@ export async function runBench(
     };
   } finally {
     clearInterval(reporting);
-    for (const sidecar of sidecars) sidecar.cut();
+    for (const sidecar of sidecars) sidecar.abort();
     operator.end();
   }
 }
@@ -95,7 +95,7 @@ async function attachAll(
     const sidecar = new TestSidecar({
       port: operator.port,
       caPem: operator.caPem,
-      isKeeping: false,
+      recordsMessages: false,
     });
     sidecars.push(sidecar);
     const hello = { sidecarVersion: "bench", peerAddress: addressOf(index) };

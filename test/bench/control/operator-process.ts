@@ -17,7 +17,7 @@ import {
   testCapability,
   testDemand,
   type TestPod,
-  TrustingReviews,
+  FakeTokenReviews,
 } from "../../support/control-rig.ts";
 import type { OperatorCommand, OperatorReply } from "./operator-messages.ts";
 
@@ -61,7 +61,7 @@ const authority = await CertificateAuthority.open(
 const plane = await ControlPlane.start(
   {
     ca: authority,
-    reviews: new TrustingReviews(),
+    reviews: new FakeTokenReviews(),
     clock: realClock,
     wallClock: realWallClock,
     timers: realTimers,

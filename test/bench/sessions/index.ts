@@ -15,7 +15,7 @@ import { measureExpress } from "./express.ts";
 import { measureFronts } from "./fronts.ts";
 import { measureHits } from "./hits.ts";
 import type { Part, Plan } from "./part.ts";
-import { measureFaults } from "./waits.ts";
+import { measureFaults } from "./recovery-times.ts";
 import { measureWrites } from "./writes.ts";
 
 const parts: Readonly<Record<string, Part>> = {

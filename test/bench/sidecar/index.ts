@@ -138,7 +138,7 @@ async function writeConfig(folder: string): Promise<string> {
   const files = {
     certificateFile: leaf.certificatePem,
     privateKeyFile: leaf.privateKeyPem,
-    caFile: cluster.authority.certificatePem,
+    caFile: cluster.ca.certificatePem,
     clusterKeyFile: randomBytes(32).toString("base64"),
   };
   const identity = Object.fromEntries(

@@ -29,7 +29,7 @@ export async function makePems(): Promise<BenchPems> {
     return { certificate: leaf.certificatePem, privateKey: leaf.privateKeyPem };
   };
   const [server, client] = [await leafOf("server"), await leafOf("client")];
-  return { authority: cluster.authority.certificatePem, server, client };
+  return { authority: cluster.ca.certificatePem, server, client };
 }
 
 /** @returns a factory with mutual TLS. */

@@ -1,9 +1,9 @@
-import { bareSystem } from "./bare-package.ts";
+import { bareSystem } from "./raw-webtransport.ts";
 import type { BenchPems } from "./bench-credentials.ts";
-import { carrierSystem } from "./carrier.ts";
+import { carrierSystem } from "./raw-connection.ts";
 import { grpcSystem } from "./grpc.ts";
 import { http2System } from "./http2-tls.ts";
-import { peerSessionSystem } from "./peer-session.ts";
+import { peerSessionSystem } from "./peer-connection.ts";
 import type { EchoSystem } from "./system.ts";
 import { tcpSystem } from "./tcp.ts";
 

@@ -53,7 +53,7 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
     }
     const descriptorSet = Buffer.from(compileProto({ "bench.proto": proto })).toString("base64");
     const ports = { producer: await reservePort() };
-    const authority = cluster.authority.certificatePem;
+    const authority = cluster.ca.certificatePem;
     const detail: Detail = { nodes, authority, descriptorSet, ports };
     return { setup: { detail: JSON.stringify(detail) }, pids: [], close: () => undefined };
   },

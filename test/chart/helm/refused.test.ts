@@ -19,7 +19,7 @@ const refused: readonly (readonly [string, object, string, string])[] = [
     "maximum: got 100, want 60",
   ],
   [
-    "a word that is none of the list",
+    "a value that is not in the list",
     { injection: { mode: "sidecar" } },
     "/injection/mode",
     "value must be one of 'auto', 'policy', 'webhook', 'none'",
@@ -31,7 +31,7 @@ const refused: readonly (readonly [string, object, string, string])[] = [
     "got number, want string",
   ],
   [
-    "a digest that is none",
+    "an invalid digest",
     { operator: { image: { digest: "latest" } } },
     "/operator/image/digest",
     "does not match pattern",
@@ -49,7 +49,7 @@ const refused: readonly (readonly [string, object, string, string])[] = [
     "does not match pattern",
   ],
   [
-    "a namespace that is no name",
+    "an invalid namespace name",
     { watchNamespaces: ["Shop"] },
     "/watchNamespaces/0",
     "does not match pattern",
@@ -66,9 +66,14 @@ const refused: readonly (readonly [string, object, string, string])[] = [
     "/watchNamespaces",
     "items at 0 and 1 are equal",
   ],
-  ["a text for a truth", { crds: { enabled: "yes" } }, "/crds/enabled", "got string, want boolean"],
   [
-    "a level that is none",
+    "a string instead of a boolean",
+    { crds: { enabled: "yes" } },
+    "/crds/enabled",
+    "got string, want boolean",
+  ],
+  [
+    "an invalid level",
     { operator: { logLevel: "verbose" } },
     "/operator/logLevel",
     "value must be one of",

@@ -79,7 +79,7 @@ const badOpenings: readonly [string, Uint8Array][] = [
   ["an unknown frame", concat(prefixed(offer.preface), frame(99, 0))],
   ["a data frame on the signalling stream", concat(prefixed(offer.preface), frame(18, 1))],
   ["a frame of no bytes", concat(prefixed(offer.preface), new Uint8Array(4))],
-  ["a frame above the bound", concat(prefixed(offer.preface), Uint8Array.of(0, 0, 2, 0, 1))],
+  ["a frame above the limit", concat(prefixed(offer.preface), Uint8Array.of(0, 0, 2, 0, 1))],
 ];
 
 /** What a peer writes on a data stream of an open connection. */
@@ -87,9 +87,9 @@ const badOpenings: readonly [string, Uint8Array][] = [
 const work = Buffer.from("work");
 
 const badFrames: readonly [string, string, Uint8Array][] = [
-  ["a frame above the negotiated bound", "LIMIT_EXCEEDED", Uint8Array.of(1, 0, 16, 0, 18)],
+  ["a frame above the negotiated limit", "LIMIT_EXCEEDED", Uint8Array.of(1, 0, 16, 0, 18)],
   ["a frame of one byte", "MALFORMED", Uint8Array.of(1, 0, 0, 0, 18)],
-  ["a channel that is no number", "MALFORMED", Uint8Array.of(3, 0, 0, 0, 18, 0x80, 0x80)],
+  ["a channel id that is not a number", "MALFORMED", Uint8Array.of(3, 0, 0, 0, 18, 0x80, 0x80)],
   ["an unknown type", "MALFORMED", frame(77, 0)],
   ["a control frame", "MALFORMED", frame(frameType.ping, 0, new Uint8Array(4))],
   ["a message on a channel that was never opened", "MALFORMED", frame(frameType.message, 5)],
@@ -98,7 +98,7 @@ const badFrames: readonly [string, string, Uint8Array][] = [
   ["channels opened out of order", "MALFORMED", concat(frame(16, 3, work), frame(16, 1, work))],
   ["an opening that names no service", "MALFORMED", frame(16, 1)],
   ["an opening with something else than a name", "MALFORMED", frame(16, 1, new Uint8Array(1))],
-  ["an opening with a name without end", "MALFORMED", frame(16, 1, new Uint8Array(33).fill(97))],
+  ["an opening with an unterminated name", "MALFORMED", frame(16, 1, new Uint8Array(33).fill(97))],
   ["the end of channel 0", "MALFORMED", frame(frameType.close, 0)],
   ["credit that was never used", "MALFORMED", frame(frameType.credit, 0, Uint8Array.of(1))],
   ["credit of nothing", "MALFORMED", frame(frameType.credit, 0, Uint8Array.of(0))],
@@ -106,7 +106,7 @@ const badFrames: readonly [string, string, Uint8Array][] = [
   ["a first segment without a size", "MALFORMED", frame(frameType.first, 0)],
   ["a first segment that is everything", "MALFORMED", frame(19, 0, Uint8Array.of(2, 1, 1))],
   [
-    "a message above the bound",
+    "a message above the limit",
     "LIMIT_EXCEEDED",
     frame(19, 0, Uint8Array.of(0x81, 0x80, 0x80, 0x08, 1)),
   ],

@@ -1,13 +1,13 @@
 import { describe } from "vitest";
 import type { TransportHarness } from "./harness.ts";
 import { describeCredit } from "./credit.ts";
-import { describeLife } from "./life.ts";
+import { describeLife } from "./lifecycle.ts";
 import { describeMalformed } from "./malformed.ts";
 import { describeMessages } from "./messages.ts";
 import { describeDuplicates } from "./duplicates.ts";
-import { describeOpening } from "./opening.ts";
+import { describeOpening } from "./handshake.ts";
 import { describeServices } from "./services.ts";
-import { describeSilence } from "./silence.ts";
+import { describeSilence } from "./timeouts.ts";
 
 /** Makes a fresh implementation for one test. */
 export type HarnessFactory = () => Promise<TransportHarness> | TransportHarness;

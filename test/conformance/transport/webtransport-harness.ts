@@ -28,7 +28,7 @@ export function createWebTransportHarness(): TransportHarness {
         credentials: {
           certificate: { pem: leaf.certificatePem },
           privateKey: { pem: leaf.privateKeyPem },
-          authorities: [{ pem: cluster.authority.certificatePem }],
+          authorities: [{ pem: cluster.ca.certificatePem }],
         },
         logger: silentLogger,
       });

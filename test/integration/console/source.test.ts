@@ -8,7 +8,7 @@ import { eventually } from "../../support/eventually.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
 import { fakeNamespace } from "../../support/fake-namespace.ts";
 import { demandManifest } from "../../support/manifests.ts";
-import { PlainNodes } from "../../support/plain-nodes.ts";
+import { StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { repository } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { prepareUp } from "../../support/up-folder.ts";
@@ -67,7 +67,7 @@ describe("a namespace as the console's source", () => {
     expect([lists(), mail.reports]).toEqual([1, 1]);
     clock.advance(3_000);
     await source.status();
-    expect([lists(), kubelet.asked.length]).toEqual([2, 2]);
+    expect([lists(), kubelet.requestedForwards.length]).toEqual([2, 2]);
   });
 
   test("a frozen pod is named, has unknown numbers, and blocks no request", async () => {
@@ -113,7 +113,7 @@ describe("a namespace as the console's source", () => {
     const { endpoints, silent } = await source.endpoints();
     expect([endpoints.length, silent.at(-1)?.pod]).toEqual([100, "web-0"]);
     await eventually(async () => (await source.status()).silent.length === 2);
-    expect(new Set(kubelet.asked).size).toBe(100);
+    expect(new Set(kubelet.requestedForwards).size).toBe(100);
     expect((await source.status()).problems.map(({ code }) => code)).toContain("NOT_ALL_ASKED");
     expect((await source.endpoints("thumbs")).endpoints).toMatchObject([{ name: "web-0" }]);
   });
@@ -133,9 +133,13 @@ describe("a namespace as the console's source", () => {
     const [web] = (await source.endpoints("thumbs")).endpoints;
     const call = { method: "GET", path: "/", timeoutMs: 1_000 } as const;
     await expect(web?.request(call)).rejects.toMatchObject({ message: named });
-    await soon(() => source.status().then(() => expect(kubelet.asked.length).toBeGreaterThan(7)));
+    await soon(() =>
+      source.status().then(() => expect(kubelet.requestedForwards.length).toBeGreaterThan(7)),
+    );
     // At the start, and as the first pod of `thumbs`.
-    expect(kubelet.asked.filter((it) => it.includes("web-0")).length).toBeLessThanOrEqual(2);
+    expect(
+      kubelet.requestedForwards.filter((it) => it.includes("web-0")).length,
+    ).toBeLessThanOrEqual(2);
     kubelet.refused.clear();
     await soon(async () => expect(await rowsOf(source)).toEqual(["mail live 3", "thumbs live 3"]));
   });
@@ -143,7 +147,7 @@ describe("a namespace as the console's source", () => {
   test("a lost API server is an error until it is back", async () => {
     const { source, clock, live, api } = await shop();
     await live();
-    const failure = { answer: "reset", times: 1_000 } as const;
+    const failure = { response: "reset", times: 1_000 } as const;
     const heal = api.fail(failure);
     clock.advance(5_000);
     await expect(source.status()).rejects.toMatchObject({ code: "UNREACHABLE" });
@@ -210,7 +214,7 @@ test("a folder may start late, lose a sidecar and stop, and tokens are renewed",
 });
 
 test("a node of `spillway run` is read while it runs, and is an error while it does not", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   const demand = demandManifest((it) => (it.spec.contract = { json: "words" }));
   writeFileSync(nodes.path("demand.yaml"), JSON.stringify(demand));
   nodes.writeNode("r1", { roles: ["sidecar"], labels: { app: "web" } });

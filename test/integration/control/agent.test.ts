@@ -28,7 +28,7 @@ async function rig(roles: readonly string[] = ["discovery-agent"]): Promise<Rig>
   onTestFinished(() => operator.stop());
   operator.rolesOf = (nodeId) => (nodeId === "agent" ? roles : []);
   // Whom to trust, and nothing to do.
-  operator.tell("agent", {});
+  operator.setConfig("agent", {});
   const folder = temporaryFolder();
   mkdirSync(join(folder, "state"));
   const tokenFile = join(folder, "token");
@@ -60,8 +60,8 @@ async function rig(roles: readonly string[] = ["discovery-agent"]): Promise<Rig>
 
 /** A producer and a provider that know of nobody. */
 async function pair({ operator, place }: Rig): Promise<readonly [ControlledPod, ControlledPod]> {
-  operator.tell("producer", echoConfig({ demand: true }));
-  operator.tell("provider", echoConfig({ capability: true }));
+  operator.setConfig("producer", echoConfig({ demand: true }));
+  operator.setConfig("provider", echoConfig({ capability: true }));
   const pods = [
     new ControlledPod("producer", operator),
     new ControlledPod("provider", operator),

@@ -17,13 +17,13 @@ interface Pair {
 async function pair(options?: FakeOperatorOptions): Promise<Pair> {
   const operator = await FakeOperator.start(options);
   onTestFinished(() => operator.stop());
-  operator.tell("producer", echoConfig({ demand: true }));
-  operator.tell("provider", echoConfig({ capability: true }));
+  operator.setConfig("producer", echoConfig({ demand: true }));
+  operator.setConfig("provider", echoConfig({ capability: true }));
   const producer = new ControlledPod("producer", operator);
   const provider = new ControlledPod("provider", operator);
   await Promise.all([producer.start(), provider.start()]);
   await Promise.all([producer.sidecar.ready(), provider.sidecar.ready()]);
-  operator.tellPeers("provider", [await peerOf(operator, "producer")]);
+  operator.setPeers("provider", [await peerOf(operator, "producer")]);
   await works({ operator, producer, provider });
   return { operator, producer, provider };
 }
@@ -89,9 +89,9 @@ describe("sidecars that discover each other only through the operator", () => {
     const pods = await pair();
     const { operator, producer, provider } = pods;
     const before = await carried(pods);
-    await operator.replaceAuthority();
+    await operator.rotateCa();
     await eventually(() => operator.issued === 4, { what: "certificates of the new authority" });
-    operator.dropOldAuthority();
+    operator.dropOldCa();
     await eventually(() => acknowledgedLast(operator), { what: "the bundle of the new one" });
     await works(pods);
     expect(await sentBytes(provider)).toBeGreaterThan(before);
@@ -99,7 +99,7 @@ describe("sidecars that discover each other only through the operator", () => {
     await producer.stop();
     await producer.start();
     await producer.sidecar.ready();
-    operator.tellPeers("provider", [await peerOf(operator, "producer")]);
+    operator.setPeers("provider", [await peerOf(operator, "producer")]);
     await works(pods);
   });
 
@@ -145,6 +145,6 @@ function acknowledgedLast(operator: FakeOperator): boolean {
   return ["producer", "provider"].every((nodeId) => {
     const stream = operator.stream(nodeId);
     const last = stream?.all("acknowledgement").at(-1)?.configVersion?.number;
-    return last !== undefined && last === operator.toldVersions.get(nodeId);
+    return last !== undefined && last === operator.sentVersions.get(nodeId);
   });
 }

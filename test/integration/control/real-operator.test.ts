@@ -29,7 +29,7 @@ import {
   testPod,
   testTier,
   tokenOf,
-  TrustingReviews,
+  FakeTokenReviews,
 } from "../../support/control-rig.ts";
 import { ControlledPod } from "../../support/controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -85,7 +85,7 @@ async function startOperator(
   const plane = await ControlPlane.start(
     {
       ca,
-      reviews: new TrustingReviews(),
+      reviews: new FakeTokenReviews(),
       clock: realClock,
       wallClock: realWallClock,
       timers: realTimers,

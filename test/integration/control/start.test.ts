@@ -7,7 +7,7 @@ import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeOperator, type FakeOperatorOptions, notLeader } from "../../support/fake-operator.ts";
 import { reservePort } from "../../support/ports.ts";
-import { toldResource } from "../../support/told-resource.ts";
+import { controlResource } from "../../support/control-resource.ts";
 
 const both = { demand: true, capability: true };
 
@@ -19,7 +19,7 @@ async function startOperator(options?: FakeOperatorOptions): Promise<FakeOperato
 
 /** A pod that is configured and works. */
 async function configured(operator: FakeOperator): Promise<ControlledPod> {
-  operator.tell("pod-a", echoConfig(both));
+  operator.setConfig("pod-a", echoConfig(both));
   const pod = new ControlledPod("pod-a", operator);
   await pod.start();
   await pod.sidecar.ready();
@@ -42,7 +42,7 @@ describe("a sidecar configured by an operator", () => {
     expect([early.status, early.headers["retry-after"]]).toEqual([503, "1"]);
     expect(JSON.parse(early.text)).toMatchObject({ code: "NOT_CONFIGURED" });
     await eventually(() => operator.stream("pod-a"), { what: "the stream" });
-    operator.tell("pod-a", echoConfig(both));
+    operator.setConfig("pod-a", echoConfig(both));
     await pod.sidecar.ready();
     expect(pod.sidecar.addresses.peer?.port).toBeGreaterThan(0);
     await works(pod);
@@ -67,7 +67,7 @@ describe("a sidecar configured by an operator", () => {
   it("acknowledges each resource, refuses an invalid one and keeps its previous version", async () => {
     const operator = await startOperator();
     const pod = await configured(operator);
-    operator.tell("pod-a", echoConfig({ ...both, maxProviders: 5_000 }, 2));
+    operator.setConfig("pod-a", echoConfig({ ...both, maxProviders: 5_000 }, 2));
     const stream = await eventually(() => operator.stream("pod-a"));
     const acknowledged = await eventually(() => {
       const last = stream.all("acknowledgement").at(-1);
@@ -86,8 +86,8 @@ describe("a sidecar configured by an operator", () => {
       echoConfig(both);
     const port = await reservePort();
     const spec = { deliver: { port, path: "/v1/drain" } };
-    const evil = toldResource({ kind: "Capability", uid: "evil", descriptorSet, spec });
-    operator.tell("pod-a", { ...others, resources: [evil] });
+    const evil = controlResource({ kind: "Capability", uid: "evil", descriptorSet, spec });
+    operator.setConfig("pod-a", { ...others, resources: [evil] });
     await new ControlledPod("pod-a", operator).start({ ops: { host: "127.0.0.1", port } });
     const refused = await eventually(
       () => operator.stream("pod-a")?.all("acknowledgement")[0]?.resources[0],
@@ -98,9 +98,9 @@ describe("a sidecar configured by an operator", () => {
 
   it("serves queues but refuses tiers, with a reason, if shared memory is unavailable", async () => {
     const operator = await startOperator();
-    const tier = toldResource({ name: "web", uid: "tier-uid", kind: "SessionTier" });
+    const tier = controlResource({ name: "web", uid: "tier-uid", kind: "SessionTier" });
     const { resources, ...others } = echoConfig(both);
-    operator.tell("pod-a", { ...others, resources: [...(resources ?? []), tier] });
+    operator.setConfig("pod-a", { ...others, resources: [...(resources ?? []), tier] });
     const pod = new ControlledPod("pod-a", operator);
     // As where a program that runs as root was first in a volume with the sticky bit.
     await pod.start({ shmFolder: join(pod.folder, "token", "memory") });
@@ -115,9 +115,9 @@ describe("a sidecar configured by an operator", () => {
 
   it("follows NOT_LEADER to the leader", async () => {
     const leader = await startOperator();
-    const follower = await startOperator({ authority: leader.authority });
+    const follower = await startOperator({ ca: leader.ca });
     follower.refusal = notLeader(leader.address);
-    leader.tell("pod-a", echoConfig(both));
+    leader.setConfig("pod-a", echoConfig(both));
     const pod = new ControlledPod("pod-a", follower);
     await pod.start();
     await pod.sidecar.ready();
@@ -176,10 +176,10 @@ describe("a sidecar that restarts while the operator is down", () => {
   it("resumes with the operator from its cached configuration and certificate", async () => {
     const operator = await startOperator({ port: await reservePort() });
     const pod = await configured(operator);
-    const { port, authority } = operator;
+    const { port, ca } = operator;
     await operator.stop();
     await works(pod);
-    const again = await startOperator({ port, authority });
+    const again = await startOperator({ port, ca });
     const stream = await eventually(() => again.stream("pod-a"));
     const [hello] = await eventually(() => stream.all("hello"));
     expect(hello?.configVersion?.number).toBeGreaterThan(0n);

@@ -10,7 +10,7 @@ import {
   realWallClock,
   silentLogger,
 } from "../../../runtime/index.ts";
-import { MemorySecret, TrustingReviews } from "../../support/control-rig.ts";
+import { MemorySecret, FakeTokenReviews } from "../../support/control-rig.ts";
 
 test("a huge timeout header causes no Node warning in the log", async () => {
   const wallClock = realWallClock;
@@ -21,7 +21,7 @@ test("a huge timeout header causes no Node warning in the log", async () => {
   const plane = await ControlPlane.start(
     {
       ca,
-      reviews: new TrustingReviews(),
+      reviews: new FakeTokenReviews(),
       clock: realClock,
       wallClock,
       timers: realTimers,

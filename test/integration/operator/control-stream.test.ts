@@ -30,19 +30,19 @@ import {
   type TestPod,
   TestSidecar,
   tokenOf,
-  TrustingReviews,
+  FakeTokenReviews,
 } from "../../support/control-rig.ts";
 import { maxRequests } from "../../../runtime/listener/index.ts";
-import { answeredRequests } from "../../support/answered-requests.ts";
+import { countResponses } from "../../support/count-responses.ts";
 import { eventually } from "../../support/eventually.ts";
-import { SilentCrowd } from "../../support/silent-crowd.ts";
+import { IdleConnections } from "../../support/idle-connections.ts";
 
 const inAnHourMs = Date.now() + 3_600_000;
 const closing: (() => void | Promise<void>)[] = [];
 
 let plane: ControlPlane;
 let authority: CertificateAuthority;
-let reviews: TrustingReviews;
+let reviews: FakeTokenReviews;
 let changedBundles: string[];
 let secrets: MemorySecret;
 let metrics: Metrics;
@@ -54,7 +54,7 @@ async function startPlane(
   options: Partial<ControlPlaneOptions> = {},
   over: Partial<ControlPlaneComponents> = {},
 ): Promise<ControlPlane> {
-  reviews = new TrustingReviews();
+  reviews = new FakeTokenReviews();
   changedBundles = [];
   aheadMs = 0;
   secrets = new MemorySecret();
@@ -85,7 +85,7 @@ async function startPlane(
 function sidecar(caPem = authority.bundlePem): TestSidecar {
   const made = new TestSidecar({ port: plane.port, caPem });
   closing.unshift(() => {
-    made.cut();
+    made.abort();
   });
   return made;
 }
@@ -190,9 +190,9 @@ describe("a control stream", () => {
       return sidecar().attach(tokenOf(pod, inAnHourMs));
     });
     await eventually(() => expect(plane.streamCount).toBe(2));
-    first?.finish();
+    first?.halfClose();
     await eventually(() => expect(plane.streamCount).toBe(1));
-    second?.cut();
+    second?.abort();
     await eventually(() => expect(plane.streamCount).toBe(0));
     for (const { uid } of pods) expect(plane.sidecar(uid)?.attached).toBe(false);
   });
@@ -230,7 +230,7 @@ describe("a control stream is refused", () => {
     const refused = sidecar().attach(tokenOf(testPod(), inAnHourMs));
     await eventually(() => expect(refused.refusal?.code).toBe(RefusalCode.NOT_LEADER));
     expect(refused.refusal?.leaderAddress).toBe("10.0.0.7:17079");
-    expect(reviews.asked).toBe(0);
+    expect(reviews.reviewCount).toBe(0);
   });
 
   test("when its pod is deleted, and the cached token review is dropped", async () => {
@@ -241,7 +241,7 @@ describe("a control stream is refused", () => {
     plane.release(pod.uid);
     await eventually(() => expect(attached.refusal?.code).toBe(RefusalCode.POD_DELETED));
     sidecar().attach(tokenOf(pod, inAnHourMs));
-    await eventually(() => expect(reviews.asked).toBe(2));
+    await eventually(() => expect(reviews.reviewCount).toBe(2));
   });
 
   test("when its token expires", async () => {
@@ -333,7 +333,7 @@ describe("the control listener", () => {
     const refused = sidecar(other.bundlePem).attach(tokenOf(testPod(), inAnHourMs));
     await eventually(() => expect(refused.ended).toBe(true));
     expect(String(refused.error)).toMatch(/certificate|signature/i);
-    expect(reviews.asked).toBe(0);
+    expect(reviews.reviewCount).toBe(0);
   });
 
   test("limits unauthenticated connections, so that they cannot lock sidecars out", async () => {
@@ -341,7 +341,7 @@ describe("the control listener", () => {
     for (const pod of [before, after]) assigned(pod);
     const attached = sidecar().attach(tokenOf(before, inAnHourMs));
     await eventually(() => expect(plane.streamCount).toBe(1));
-    const crowd = await SilentCrowd.open(plane.port, "tls");
+    const crowd = await IdleConnections.open(plane.port, "tls");
     sidecar().attach(tokenOf(after, inAnHourMs));
     await eventually(() => expect(plane.streamCount).toBe(2));
     expect(attached.ended).toBe(false);
@@ -379,7 +379,7 @@ describe("the control listener", () => {
       ":path": "/spillway.control.v1.ControlService/Attach",
       "content-type": "application/connect+proto",
     };
-    expect(await answeredRequests(connectHttp2(url, options), headers)).toBe(answers);
+    expect(await countResponses(connectHttp2(url, options), headers)).toBe(answers);
   });
 
   test("allows each pod at most two connections", async () => {

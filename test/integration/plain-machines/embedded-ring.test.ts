@@ -7,7 +7,7 @@ import { standaloneSockets } from "../../../runtime/standalone-sockets.ts";
 import { type Ring, type RingOptions, startRing } from "../../../sidecar/sdk/ring.ts";
 import { eventually } from "../../support/eventually.ts";
 import { usersFolder } from "../../support/packed-package.ts";
-import { members, PlainNodes } from "../../support/plain-nodes.ts";
+import { members, StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { reservePort } from "../../support/ports.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
@@ -30,7 +30,7 @@ test("the program in docs/ring.md prints the documented output and exits", async
   expect(run()).toContain("6 visits");
 });
 
-function optionsOf(nodes: PlainNodes, name: string): RingOptions {
+function optionsOf(nodes: StandaloneNodes, name: string): RingOptions {
   return {
     name,
     credentials: {
@@ -45,7 +45,7 @@ function optionsOf(nodes: PlainNodes, name: string): RingOptions {
 }
 
 test("the first call waits for a majority, even beyond the usual call timeout", async () => {
-  const nodes = await PlainNodes.create(members);
+  const nodes = await StandaloneNodes.create(members);
   const start = async (name: string): Promise<Ring> => {
     const ring = await startRing(optionsOf(nodes, name));
     onTestFinished(() => ring.close());
@@ -64,7 +64,7 @@ test("the first call waits for a majority, even beyond the usual call timeout", 
 });
 
 test("values expire, emit events and survive membership changes", async () => {
-  const nodes = await PlainNodes.create([...members, "r4"]);
+  const nodes = await StandaloneNodes.create([...members, "r4"]);
   const rings = await Promise.all([...members, "r4"].map((it) => startRing(optionsOf(nodes, it))));
   onTestFinished(async () => void (await Promise.all(rings.map((it) => it.close()))));
   const [first, second, , spare] = rings as [Ring, Ring, Ring, Ring];
@@ -94,7 +94,7 @@ test.each([
   [{ bootstrap: ["r1", "r2"] }, "INVALID_OPTION", "bootstrap"],
   [{ name: "r2" }, "NODE_FAILED", "r1.pem"],
 ])("startRing refuses %j", async (wrong, code, text) => {
-  const options = { ...optionsOf(await PlainNodes.create(), "r1"), ...wrong };
+  const options = { ...optionsOf(await StandaloneNodes.create(), "r1"), ...wrong };
   await expect(startRing(options)).rejects.toMatchObject({
     code,
     message: expect.stringContaining(text),

@@ -15,12 +15,17 @@ import { makeCertificates } from "../../../cli/certs-command.ts";
 import { apiVersion } from "../../../resources/index.ts";
 import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { members, PlainNodes, prints, removeNodeFolder } from "../../support/plain-nodes.ts";
+import {
+  members,
+  StandaloneNodes,
+  waitForOutput,
+  removeNodeFolder,
+} from "../../support/standalone-nodes.ts";
 import { shmTable } from "../../support/shm-folder.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
-function relayOf(nodes: PlainNodes, name = "r1", certificate = "web"): RelayOptions {
+function relayOf(nodes: StandaloneNodes, name = "r1", certificate = "web"): RelayOptions {
   const [server_cert, server_key] = [
     nodes.path(`${certificate}.pem`),
     nodes.path(`${certificate}.key`),
@@ -50,7 +55,7 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
     ["a service certificate", { name: "web", credentials: webFiles }, /web\.pem: .*--service/],
     ["the key of another", { credentials: { ...webFiles, certificateFile: "r1.pem" } }, /key/],
   ])("with %s", async (_, fields, message) => {
-    const nodes = await PlainNodes.create();
+    const nodes = await StandaloneNodes.create();
     nodes.writeNode("r1", fields);
     expect(await nodes.cli("run r1.yaml")).toEqual({
       code: 2,
@@ -59,7 +64,7 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
   });
 
   test("with a service certificate and a queue on disk", async () => {
-    const nodes = await PlainNodes.create();
+    const nodes = await StandaloneNodes.create();
     const labels = { app: "producer" };
     const spec = {
       contract: { json: "count-words" },
@@ -76,7 +81,7 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
   });
 
   test("with a folder that other users can write, or that belongs to another node", async () => {
-    const nodes = await PlainNodes.create();
+    const nodes = await StandaloneNodes.create();
     mkdirSync(nodes.path("r1"));
     chmodSync(nodes.path("r1"), 0o777);
     expect(await nodes.cli("run r1.yaml")).toEqual({
@@ -93,7 +98,7 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
   });
 
   test("with an expired certificate", async () => {
-    const nodes = await PlainNodes.create();
+    const nodes = await StandaloneNodes.create();
     await makeCertificates(nodes.folder, ["r1"], { days: 1 }, Date.now() - 2 * 86_400_000);
     const output = expect.stringMatching(/r1\.pem: .*expired.*spillway certs/);
     expect(await nodes.cli("run r1.yaml")).toEqual({ code: 2, output });
@@ -101,9 +106,9 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
 });
 
 test("a lone node names its peers, locks its folder, and loads a renewed certificate", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   await nodes.start(["r1"]);
-  await prints(nodes.node("r1"), `127.0.0.1:${nodes.ports.get("r2")}`);
+  await waitForOutput(nodes.node("r1"), `127.0.0.1:${nodes.ports.get("r2")}`);
   expect(await nodes.cli("run r1.yaml")).toMatchObject({ code: 2 });
   const status = JSON.parse((await nodes.cli("status --json r1.yaml")).output);
   expect(status.problems.join()).toContain("ring init");
@@ -131,7 +136,7 @@ test("a lone node names its peers, locks its folder, and loads a renewed certifi
 });
 
 test("sessions survive an empty disk, a stop of all members, and two empty disks", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   await nodes.startRing();
   await open(relayOf(nodes)).set("ann", "signed in");
   const allInSync = () => eventually(async () => (await nodes.cli("ring r1.yaml")).code === 0);
@@ -155,7 +160,7 @@ test("sessions survive an empty disk, a stop of all members, and two empty disks
 });
 
 test("an unsafe membership change is refused, and a dead member can be removed", async () => {
-  const nodes = await PlainNodes.create([...members, "r4", "r5"]);
+  const nodes = await StandaloneNodes.create([...members, "r4", "r5"]);
   nodes.writeNode("r4", { zone: "rack-2" });
   await Promise.all([nodes.startRing(), nodes.start(["r4", "r5"])]);
   await open(relayOf(nodes)).set("ann", "signed in");
@@ -180,7 +185,7 @@ test("an unsafe membership change is refused, and a dead member can be removed",
 });
 
 test("a node refuses a replicated queue, and names the field", async () => {
-  const nodes = await PlainNodes.create(["n1"]);
+  const nodes = await StandaloneNodes.create(["n1"]);
   nodes.writeNode("n1", { roles: ["sidecar"], labels: { app: "web" } });
   const selector = { matchLabels: { app: "web" } };
   const spec = { contract: { json: "job" }, selector, queue: { durability: "Replicated" } };
@@ -192,7 +197,7 @@ test("a node refuses a replicated queue, and names the field", async () => {
 });
 
 test("SIGHUP applies a changed manifest, and keeps the old one if it is invalid", async () => {
-  const nodes = await PlainNodes.create(members, { certificates: { fronts: ["api-*"] } });
+  const nodes = await StandaloneNodes.create(members, { certificates: { fronts: ["api-*"] } });
   await nodes.startRing();
   const sessions = open(relayOf(nodes), { waitMs: 3_000 });
   await eventually(() =>
@@ -207,13 +212,13 @@ test("SIGHUP applies a changed manifest, and keeps the old one if it is invalid"
 
   nodes.writeTier({ certificates: { fronts: [] }, ttl: { idle: "soon" } });
   reload();
-  await prints(nodes.node("r1"), "spec.ttl.idle");
+  await waitForOutput(nodes.node("r1"), "spec.ttl.idle");
   expect((await nodes.cli("status r1.yaml")).output).toMatch(/tier\.yaml:\d+:\d+: spec\.ttl\.idle/);
   expect(await read(open(relayOf(nodes)), "ann")).toBe("signed in");
 });
 
 test("processes of one machine share a cache, and one takes over from the manager", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   await nodes.startRing();
   const [relay, table] = [relayOf(nodes), shmTable()];
   const manager = nodes.spawn(
@@ -224,7 +229,7 @@ test("processes of one machine share a cache, and one takes over from the manage
     sessions.set("ann", "signed in");
     sessions.get("ann").then((value) => console.log("read", String(value)));`,
   );
-  await prints(manager, "read signed in");
+  await waitForOutput(manager, "read signed in");
   const attached = open(relay, { table, create: false });
   await attached.get("ann");
   await eventually(
@@ -238,7 +243,7 @@ test("processes of one machine share a cache, and one takes over from the manage
 });
 
 test("a program that cannot use its relay reports the reason", async () => {
-  const [nodes, others] = [await PlainNodes.create(), await PlainNodes.create()];
+  const [nodes, others] = [await StandaloneNodes.create(), await StandaloneNodes.create()];
   await nodes.start(["r1"]);
   for (const end of ["pem", "key"])
     copyFileSync(others.path(`web.${end}`), nodes.path(`foreign.${end}`));
@@ -257,7 +262,7 @@ test("a program that cannot use its relay reports the reason", async () => {
 });
 
 test("the audit log in docs/custom-relief.md records each arrival and removal once", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   const blocks = blocksOf(readFileSync(`${top}/docs/custom-relief.md`, "utf8"));
   writeFileSync(
     nodes.path("audit.cjs"),
@@ -280,7 +285,7 @@ test("the audit log in docs/custom-relief.md records each arrival and removal on
 });
 
 test("programs can connect through a relief node or a relay, and survive the relay's loss", async () => {
-  const nodes = await PlainNodes.create([...members, "relay"]);
+  const nodes = await StandaloneNodes.create([...members, "relay"]);
   nodes.writeNode("relay", { roles: ["relay"] });
   await nodes.start(["relay"]);
   await nodes.startRing();
@@ -292,13 +297,13 @@ test("programs can connect through a relief node or a relay, and survive the rel
 });
 
 test("a member that the tier no longer allows has no vote, and a power cut is reported", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   await nodes.startRing();
   const sessions = open(relayOf(nodes));
   await sessions.set("ann", "signed in");
   nodes.writeTier({ certificates: { relief: ["r1", "r2"] } });
   for (const name of ["r1", "r2"]) nodes.node(name).child.kill("SIGHUP");
-  for (const name of ["r1", "r2"]) await prints(nodes.node(name), "configuration applied");
+  for (const name of ["r1", "r2"]) await waitForOutput(nodes.node(name), "configuration applied");
   await nodes.stop(["r2"]);
   await expect(sessions.set("bob", "signed in")).rejects.toMatchObject({ code: "SESSIONS_AWAY" });
 
@@ -313,7 +318,7 @@ test("a member that the tier no longer allows has no vote, and a power cut is re
 });
 
 test("a store that fails to open is retried", async () => {
-  const nodes = await PlainNodes.create();
+  const nodes = await StandaloneNodes.create();
   const program = `
     let calls = 0;
     class Late extends require("spillway/relief").SessionPressureRelief {

@@ -16,13 +16,13 @@ import {
   maxOpening,
 } from "../../../sidecar/peers/transport/webtransport/limits.ts";
 import { maxRequests } from "../../../runtime/listener/index.ts";
-import { answeredRequests } from "../../support/answered-requests.ts";
+import { countResponses } from "../../support/count-responses.ts";
 import { createTestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
 import { openRawPeer } from "../../support/raw-peer.ts";
-import { SilentCrowd } from "../../support/silent-crowd.ts";
-import { socketEnd } from "../../support/socket-end.ts";
-import { CarrierPair, factoryIn } from "./carrier-pair.ts";
+import { IdleConnections } from "../../support/idle-connections.ts";
+import { waitForClose } from "../../support/wait-for-close.ts";
+import { CarrierPair, factoryIn } from "./connection-pair.ts";
 
 let pair: CarrierPair;
 const uncaught: unknown[] = [];
@@ -54,7 +54,7 @@ afterAll(() => {
 describe("a client that does not speak TLS", () => {
   it("cannot lock peers out with many idle connections", async () => {
     const before = pair.acceptor.refusals()["LIMIT_EXCEEDED"] ?? 0;
-    const crowd = await SilentCrowd.open(pair.listener.address.port);
+    const crowd = await IdleConnections.open(pair.listener.address.port);
     (await pair.dialAgain()).close("it came in");
     const refused = (pair.acceptor.refusals()["LIMIT_EXCEEDED"] ?? 0) - before;
     expect(refused).toBeGreaterThanOrEqual(crowd.size - maxOpening);
@@ -67,7 +67,7 @@ describe("a client that does not speak TLS", () => {
         socket.on("error", () => undefined);
         await once(socket, "connect");
         socket.end(bytes);
-        await socketEnd(socket);
+        await waitForClose(socket);
       }),
       { numRuns: 40 },
     );
@@ -91,7 +91,7 @@ describe("a client that does not speak HTTP/2", () => {
         socket.write(Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), bytes]));
         // HTTP/2 may take it for the begin of something: whoever sent it goes away.
         socket.end();
-        await socketEnd(socket);
+        await waitForClose(socket);
       }),
       { numRuns: 20 },
     );
@@ -109,7 +109,7 @@ describe("raw capsule input", () => {
     ["an integer above 2^53", new Uint8Array(16).fill(0xff)],
     ["a close that is too long", Buffer.from([0x68, 0x43, 0x80, 0x10, 0, 0])],
     ["more than the window", beyondWindow()],
-    ["more lanes than the bound", manyLanes(65)],
+    ["more streams than the limit", manyLanes(65)],
   ])("%s: MALFORMED, and the connection closes", async (_case, bytes) => {
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
@@ -218,7 +218,7 @@ describe("an interrupted or invalid handshake", () => {
     const headers = { ":method": "CONNECT", ":protocol": "webtransport", ":path": "/another" };
     const target = { ":scheme": "https", ":authority": "127.0.0.1" };
     // The first one was answered already.
-    expect(await answeredRequests(raw.session, { ...headers, ...target })).toBe(maxRequests - 1);
+    expect(await countResponses(raw.session, { ...headers, ...target })).toBe(maxRequests - 1);
   });
 
   it("fails the dial if the response is garbage", async () => {

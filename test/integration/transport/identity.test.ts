@@ -18,7 +18,7 @@ import {
 } from "../../../sidecar/peers/transport/webtransport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
-import { socketEnd } from "../../support/socket-end.ts";
+import { waitForClose } from "../../support/wait-for-close.ts";
 
 const ends: (() => void)[] = [];
 
@@ -30,7 +30,7 @@ function credentials(leaf: IssuedCertificate, ...authorities: TestCluster[]): Cr
   return {
     certificate: { pem: leaf.certificatePem },
     privateKey: { pem: leaf.privateKeyPem },
-    authorities: authorities.map((cluster) => ({ pem: cluster.authority.certificatePem })),
+    authorities: authorities.map((cluster) => ({ pem: cluster.ca.certificatePem })),
   };
 }
 
@@ -90,12 +90,12 @@ describe("mutual TLS", () => {
     [string, (cluster: TestCluster, other: TestCluster) => Promise<CredentialOptions>, string]
   >([
     [
-      "of another authority",
+      "of another CA",
       async (cluster, other) => credentials(await other.leaf("near"), cluster),
       "CERTIFICATE_REFUSED",
     ],
     [
-      "of another cluster under the same authority",
+      "of another cluster under the same CA",
       async (cluster) => credentials(await cluster.leaf("near", { clusterId: "other" }), cluster),
       "IDENTITY_MISMATCH",
     ],
@@ -127,7 +127,7 @@ describe("mutual TLS", () => {
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const options = { rejectUnauthorized: false, ALPNProtocols: ["h2"] };
     const socket = connectTls({ ...options, port: server.port, host: "127.0.0.1" });
-    await socketEnd(socket);
+    await waitForClose(socket);
     await eventually(() => server.refused.length === 1);
     expect(server.refused[0]?.code).toBe("CERTIFICATE_MISSING");
   });
@@ -145,7 +145,7 @@ describe("mutual TLS", () => {
     };
     for (const over of [{ maxVersion: "TLSv1.2" as const }, { ALPNProtocols: ["http/1.1"] }, {}]) {
       const socket = connectTls({ ...options, ...over });
-      await socketEnd(socket);
+      await waitForClose(socket);
     }
     await eventually(() => server.refused.length === 3);
     expect(server.refused.map(({ code }) => code)).toEqual([
@@ -184,9 +184,7 @@ describe("mutual TLS", () => {
     const [cluster, other] = [await createTestCluster(), await createTestCluster()];
     const joined = {
       ...credentials(await cluster.leaf("far"), cluster),
-      authorities: [
-        { pem: cluster.authority.certificatePem.trimEnd() + other.authority.certificatePem },
-      ],
+      authorities: [{ pem: cluster.ca.certificatePem.trimEnd() + other.ca.certificatePem }],
     };
     const server = await serve(joined);
     const near = await dial(credentials(await other.leaf("near"), cluster, other), server.port);
@@ -291,7 +289,7 @@ describe("listen", () => {
     const cluster = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const socket = connectTcp(server.port, "127.0.0.1");
-    await socketEnd(socket);
+    await waitForClose(socket);
     expect(server.refused.some(({ code }) => code === "OPEN_TIMEOUT")).toBe(true);
   });
 });
@@ -307,6 +305,6 @@ async function rawDial(options: CredentialOptions, port: number): Promise<string
     ...("pem" in certificate && { cert: certificate.pem }),
     ...("pem" in privateKey && { key: privateKey.pem }),
   });
-  await socketEnd(socket);
+  await waitForClose(socket);
   return "closed";
 }

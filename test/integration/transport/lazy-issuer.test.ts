@@ -12,7 +12,7 @@ it("a node whose certificates exist never loads the library that issues them", a
   const credentials = JSON.stringify({
     certificate: { pem: leaf.certificatePem },
     privateKey: { pem: leaf.privateKeyPem },
-    authorities: [{ pem: cluster.authority.certificatePem }],
+    authorities: [{ pem: cluster.ca.certificatePem }],
   });
   const { stdout } = await promisify(execFile)(process.execPath, [script, credentials]);
   expect(stdout).toBe("alive\n");

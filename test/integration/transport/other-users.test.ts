@@ -27,7 +27,7 @@ test("ownProgramsOnly allows a TLS handshake only with sidecars of the same user
       credentials: {
         certificate: { pem: cert },
         privateKey: { pem: key },
-        authorities: [{ pem: cluster.authority.certificatePem }],
+        authorities: [{ pem: cluster.ca.certificatePem }],
       },
     },
   );

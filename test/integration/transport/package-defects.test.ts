@@ -23,11 +23,11 @@ import {
   dialBare,
   largeWindows,
   listenBare,
-} from "../../support/bare-package.ts";
+} from "../../support/raw-webtransport.ts";
 import { eventually } from "../../support/eventually.ts";
 import { openRawPeer } from "../../support/raw-peer.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
-import { CarrierPair } from "./carrier-pair.ts";
+import { CarrierPair } from "./connection-pair.ts";
 
 const accept = async () => ({ status: 200, path: "/bare" });
 const ends: (() => void)[] = [];

@@ -7,7 +7,7 @@ import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
 import { ConnectionManager, type PeerConnection } from "../../../sidecar/peers/transport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
-import { factoryIn } from "./carrier-pair.ts";
+import { factoryIn } from "./connection-pair.ts";
 
 const script = fileURLToPath(new URL("./probes/peer-process.ts", import.meta.url));
 
@@ -40,7 +40,7 @@ async function startPeer(...args: string[]): Promise<number> {
   const credentials = JSON.stringify({
     certificate: { pem: leaf.certificatePem },
     privateKey: { pem: leaf.privateKeyPem },
-    authorities: [{ pem: cluster.authority.certificatePem }],
+    authorities: [{ pem: cluster.ca.certificatePem }],
   });
   peer = fork(script, [credentials, ...args]);
   const [port] = (await once(peer, "message")) as [number];

@@ -4,7 +4,7 @@
  */
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { CarrierPair } from "./carrier-pair.ts";
+import { CarrierPair } from "./connection-pair.ts";
 
 test("a buffer reused after the stream's write callback arrives uncorrupted", async () => {
   const pair = await CarrierPair.open();

@@ -10,17 +10,17 @@ import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { stateFolderCandidates } from "../../../cli/up/state-folder.ts";
 import { type FolderContent, imagesProto, twoApps } from "../../support/example-folder.ts";
 import { demandManifest } from "../../support/manifests.ts";
-import { prepareUp, type UpPlaces } from "../../support/up-folder.ts";
+import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
 import { fakeSidecar, processesOf, UpProcess } from "../../support/up-process.ts";
 
-const rootsOf = ({ runtimeFolder }: UpPlaces) => ({
+const rootsOf = ({ runtimeFolder }: UpFolders) => ({
   runtimeFolder,
   temporaryFolder: tmpdir(),
   memoryFolder: "/dev/shm",
 });
 
 /** Starts a folder in this process. @returns the words of the refusal. */
-async function refusalAt(places: UpPlaces): Promise<string> {
+async function refusalAt(places: UpFolders): Promise<string> {
   const before = readdirSync(places.runtimeFolder);
   const [program = "", ...args] = fakeSidecar;
   const started = startFolder({

@@ -12,15 +12,15 @@ import { reservePort } from "../../support/ports.ts";
 import {
   factsOf,
   isAlive,
-  memoryOf,
+  sharedMemoryFolderOf,
   prepareUp,
   startUp,
-  type UpPlaces,
+  type UpFolders,
 } from "../../support/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
 describe("spillway up", () => {
-  let up: UpProcess & UpPlaces;
+  let up: UpProcess & UpFolders;
   let port = 0;
   /** What the shared one needs at its end, the last first. */
   const ends: (() => Promise<void>)[] = [];
@@ -55,7 +55,7 @@ describe("spillway up", () => {
   });
 
   test("gives each sidecar a private in-memory folder for its tables", async () => {
-    const memory = memoryOf(up);
+    const memory = sharedMemoryFolderOf(up);
     expect(memory).toMatch(/^\/dev\/shm\/spillway-\d+-[0-9a-f]{8}\/web-0$/);
     for (const path of [memory, dirname(memory)]) expect(statSync(path).mode & 0o777).toBe(0o700);
   });
@@ -146,7 +146,7 @@ describe("spillway up", () => {
     await up.ready();
     const [state = ""] = readdirSync(places.runtimeFolder);
     const memory = join(places.runtimeFolder, state, "memory");
-    expect(memoryOf(up)).toBe(join(memory, "web-0"));
+    expect(sharedMemoryFolderOf(up)).toBe(join(memory, "web-0"));
     expect(up.stdout).toContain(
       `other users can open it, so session tables are kept in ${memory}\n`,
     );

@@ -22,12 +22,12 @@ import { RespClient } from "../../support/resp-client.ts";
 import { repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import { prepareUp, type UpPlaces } from "../../support/up-folder.ts";
+import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
 const sidecar = [process.execPath, join(repository, "dist/sidecar/main.js")];
 
-let places: UpPlaces;
+let places: UpFolders;
 let up: UpProcess;
 /** What the folder needs at its end, the last first. */
 const ends: (() => Promise<void>)[] = [];
@@ -290,7 +290,7 @@ async function look(): Promise<Seen> {
 /** The last look, which is good for many rows: the sidecar that hangs makes each take 5 s. */
 let seen: Seen = { problems: [], readiness: "" };
 
-const rows = situations.filter(({ made }) => made === "folder");
+const rows = situations.filter(({ reproducedBy }) => reproducedBy === "folder");
 
 test.for(rows)("$name: $what", async ({ name, says: { status, readyz = "" } }) => {
   const [code, words = ""] = status ?? [];

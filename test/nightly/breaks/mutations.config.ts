@@ -18,7 +18,7 @@ export default defineConfig({
   ],
   test: {
     include: ["test/unit/**/*.test.ts"],
-    setupFiles: ["test/support/property-size.ts"],
+    setupFiles: ["test/support/property-setup.ts"],
     // The cache goes by the file on disk, so it would mix up mutated and unmutated modules.
     fsModuleCache: false,
     testTimeout: 60_000,

@@ -4,7 +4,7 @@
  */
 import type { HandOverEffect, PulledWork } from "../../../sidecar/work/engine/index.ts";
 import { behaviourOf } from "../work/item-behaviour.ts";
-import { deadTaken } from "../work/demand-words.ts";
+import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
 import type { WorkLog } from "../work/worker-app.ts";

@@ -4,7 +4,7 @@
  * counts as adding the item again, to the queue that has it then.
  */
 import type { HandOverEffect } from "../../../sidecar/work/engine/index.ts";
-import { deadTaken } from "../work/demand-words.ts";
+import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 
 /** One run of an item that has an ordering key. */

@@ -4,7 +4,7 @@
  */
 import type { Term } from "../../../runtime/pure/queue-term.ts";
 import { Violation } from "../work/observed.ts";
-import type { Cut } from "./cut-network.ts";
+import type { Cut } from "./partitioned-network.ts";
 import type { Dependencies } from "./dependencies.ts";
 import type { Weather } from "./sim-demand.ts";
 import { SimDisk } from "./sim-disk.ts";

@@ -3,8 +3,8 @@ import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
 import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
-import type { CutNetwork } from "./cut-network.ts";
-import type { Promises } from "./promises.ts";
+import type { CutNetwork } from "./partitioned-network.ts";
+import type { Promises } from "./checkers.ts";
 
 /** What all processes of one run share. */
 export interface Dependencies {

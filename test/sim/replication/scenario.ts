@@ -7,9 +7,9 @@ import { SeededRandom } from "../../support/seeded-random.ts";
 import { violationOf } from "../queues/hand-over-scenario.ts";
 import type { SimResult } from "../result.ts";
 import { World } from "../world.ts";
-import { CutNetwork } from "./cut-network.ts";
+import { CutNetwork } from "./partitioned-network.ts";
 import { DedicatedDemand } from "./dedicated-demand.ts";
-import { Promises } from "./promises.ts";
+import { Promises } from "./checkers.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
 import { periodMs, type Dependencies } from "./dependencies.ts";
 

@@ -6,7 +6,7 @@ import {
   type TermDecision,
 } from "../../../runtime/pure/queue-term.ts";
 import { Violation } from "../work/observed.ts";
-import type { Cut } from "./cut-network.ts";
+import type { Cut } from "./partitioned-network.ts";
 import { operatorId, SimOperator } from "./sim-operator.ts";
 import { SimPod } from "./sim-pod.ts";
 import { SimWorker } from "./sim-worker.ts";

@@ -12,8 +12,8 @@ import {
   type QueuePodInput,
 } from "../../../sidecar/work/replication/index.ts";
 import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/messages/pod-codec.ts";
-import { SimProcess } from "./cut-network.ts";
-import type { Call, Job } from "./promises.ts";
+import { SimProcess } from "./partitioned-network.ts";
+import type { Call, Job } from "./checkers.ts";
 import {
   carried,
   contract,

@@ -14,7 +14,7 @@ import {
   type PulledWork,
 } from "../../../sidecar/work/engine/index.ts";
 import { poolOptions } from "../../support/engine-options.ts";
-import { SimProcess } from "./cut-network.ts";
+import { SimProcess } from "./partitioned-network.ts";
 import { type ChannelEnd, SimPod } from "./sim-pod.ts";
 import {
   carried,

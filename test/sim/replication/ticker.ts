@@ -1,6 +1,6 @@
 import type { CancelEvent } from "../world.ts";
 import type { PumpedEngine } from "../work/sim-pump.ts";
-import type { SimProcess } from "./cut-network.ts";
+import type { SimProcess } from "./partitioned-network.ts";
 
 /** Runs an engine in a process that can be frozen. Inputs within `gatherMs` share a tick. */
 export class Ticker<Input, Effect> {

@@ -5,7 +5,7 @@
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { HandOverInput, ItemSnapshot } from "../../../sidecar/work/engine/index.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
-import { deadTaken } from "./demand-words.ts";
+import { deadTaken } from "./demand-effects.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "./observed.ts";
 
 /** Each run of an accepted ticket of a surviving producer gets exactly one outcome. */

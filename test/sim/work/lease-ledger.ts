@@ -18,7 +18,7 @@ import {
   type SaidLease,
   saidLease,
   type SaidWord,
-} from "./demand-words.ts";
+} from "./demand-effects.ts";
 import type { DemandTurn, ObservedDemand, Watcher } from "./observed.ts";
 
 /** One item. */

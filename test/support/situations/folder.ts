@@ -1,4 +1,4 @@
-/** On one machine, where `spillway up` runs a folder. */
+/** Failures on one machine, where `spillway up` runs a folder. */
 import type { Situation } from "./situation.ts";
 
 /** The rows. */
@@ -8,28 +8,28 @@ export const folderSituations: readonly Situation[] = [
     what: "A program or its sidecar keeps crashing.",
     says: { status: ["STARTS_AGAIN", "spillway up starts it again"] },
     next: "The sentence has the last line of the error. `spillway up` prints all of it.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "once",
     what: "A program failed, and is not started again because of `restart: never`.",
     says: { status: ["PROGRAM_FAILED", "is not running: it ended with"] },
     next: "Correct the program and restart `spillway up`, or write `restart: on-failure`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "leaves",
     what: "A worker ended without an error, and is not started again.",
     says: { status: ["PROGRAM_ENDED", "is not started again"] },
     next: "Write `restart: always` for it in apps.yaml, and restart `spillway up`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "hangs",
     what: "A sidecar runs, but does not answer.",
     says: { status: ["SIDECAR_SILENT", "does not answer"] },
     next: "Restart `spillway up`. If it happens again, the machine may be overloaded.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "copying",
@@ -39,7 +39,7 @@ export const folderSituations: readonly Situation[] = [
       readyz: "catching up",
     },
     next: "Wait some seconds after a start. If it does not end, `spillway status` shows which processes do not run.",
-    made: {
+    reproducedBy: {
       file: "test/unit/cli/up/status.test.ts",
       test: "a relief process that is still catching up is reported as not ready",
     },
@@ -49,42 +49,42 @@ export const folderSituations: readonly Situation[] = [
     what: "The selector of a resource matches no program.",
     says: { status: ["SELECTS_NO_PROGRAM", "matches no program of apps.yaml"] },
     next: "Compare its selector with the `labels` of [apps.yaml](apps.md).",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "unshared",
     what: "A user who signed in at one program is unknown at the next.",
     says: { status: ["NOT_SHARED", "is not shared"] },
     next: "Write `relief: {}` into the `spec` of the SessionTier, and restart `spillway up`. Do not forget the `{}`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "vanished",
     what: "A Demand was removed, or its selector changed, while it still had items.",
     says: { status: ["DEMAND_REMOVED", "Restore its manifest to keep them"] },
     next: "Restore the manifest or its selector within 10 minutes, and the work continues. Otherwise the items are deleted.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "stranded",
     what: "A replica with `durability: Disk` was removed. Its items wait on its disk, and their tickets get `QUEUE_AWAY`.",
     says: { status: ["QUEUE_STRANDED", "is stranded"] },
     next: "Raise `replicas` again, and the items continue. In a cluster, `status` names the claim: see [queues.md](queues.md#on-a-disk).",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "mistaken",
     what: "A changed file has a mistake, or needs a restart.",
     says: { status: ["CHANGE_NOT_IN_EFFECT", "The old version still runs"] },
     next: "The sentence has the file, the line and what to write there.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "closed",
     what: "Nothing listens on the program's port.",
     says: { status: ["NOT_DELIVERING", "application not listening on port"] },
     next: "The program must listen on the port in `PORT`, on 127.0.0.1.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "huge",
@@ -94,6 +94,6 @@ export const folderSituations: readonly Situation[] = [
       readyz: "the table of the session tier",
     },
     next: "Lower `spec.table`. `spillway up` notices the change.",
-    made: "folder",
+    reproducedBy: "folder",
   },
 ];

@@ -1,4 +1,4 @@
-/** Every way in which work or sessions can stand still: a page, and the tests that hold it true. */
+/** Lists every failure that can stop work or sessions. A page and its tests both use this list. */
 import { folderSituations } from "./folder.ts";
 import { injectionSituations } from "./injection.ts";
 import { operatorSituations } from "./operator.ts";
@@ -6,7 +6,7 @@ import { sessionSituations } from "./sessions.ts";
 import type { SituationGroup } from "./situation.ts";
 import { workSituations } from "./work.ts";
 
-export type { ConditionText, Maker, Said, Situation } from "./situation.ts";
+export type { ConditionText, Reproducer, Said, Situation } from "./situation.ts";
 
 /** The rows of docs/what-can-break.md, in its order. */
 export const situationGroups: readonly SituationGroup[] = [

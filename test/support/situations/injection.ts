@@ -1,4 +1,4 @@
-/** Pods are refused, or run without a sidecar that works. */
+/** Failures in which pods are refused, or run without a working sidecar. */
 import type { Situation } from "./situation.ts";
 
 const checkTest = {
@@ -13,7 +13,7 @@ export const injectionSituations: readonly Situation[] = [
     what: "The label of a namespace is misspelt, so its pods get no sidecar.",
     says: { check: "has the invalid value" },
     next: 'Label it `spillway.dev/inject: "true"` and create the pods again.',
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "too-old",
@@ -24,7 +24,7 @@ export const injectionSituations: readonly Situation[] = [
       alert: "SpillwayPodsWithoutSidecar",
     },
     next: "`kubectl rollout restart deployment -n NAMESPACE`",
-    made: {
+    reproducedBy: {
       file: "test/pods/refusals.test.ts",
       test: "a pod created before its namespace opted in is reported by event, metric and check",
     },
@@ -34,55 +34,55 @@ export const injectionSituations: readonly Situation[] = [
     what: "An annotation is misspelt and has no effect.",
     says: { check: "is not known, did you mean" },
     next: "Write the name that the line proposes, and create the pod again.",
-    made: checkTest,
+    reproducedBy: checkTest,
   },
   {
     name: "unbound",
     what: "A policy of the installation is missing or was changed.",
     says: { check: "Apply the manifests of this version again" },
     next: "Run `helm upgrade` with the same values, or apply the manifests again.",
-    made: checkTest,
+    reproducedBy: checkTest,
   },
   {
     name: "webhook-away",
     what: "The webhook that adds sidecars does not answer, so pods that need one cannot be created.",
     says: { alert: "SpillwayInjectionFailing" },
     next: "Look at the operator's pods, which run the webhook. Kubernetes creates the pods later by itself.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "no-trust",
     what: "No operator has started yet, so pods that need a sidecar cannot be created.",
     says: { kubectl: "has no trustBundle yet", check: "no pod gets a sidecar until" },
     next: "Wait until the operator is ready. If it takes long, read its log.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "no-settings",
     what: "The settings of the sidecars are missing, so pods that need one cannot be created.",
     says: { kubectl: "no params found", check: "there is no ConfigMap spillway-injection" },
     next: "Run `helm upgrade` with the same values. It writes them again.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "uncertified",
     what: "Sidecars have no certificate, or it was not renewed.",
     says: { alert: "SpillwayCertificateNotRenewed" },
     next: "Read the log of such a sidecar. It says why the operator refuses it or cannot be reached.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "expiring",
     what: "Certificates of sidecars expire within hours. Without one, a sidecar cannot connect to others.",
     says: { alert: "SpillwayCertificateEndsSoon" },
     next: "Read the log of such a sidecar now. It says why the operator refuses it or cannot be reached.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "outdated",
     what: "Sidecars are older than the operator.",
     says: { check: "older than the operator" },
     next: "The line has the commands that restart them.",
-    made: checkTest,
+    reproducedBy: checkTest,
   },
 ];

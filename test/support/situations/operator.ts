@@ -1,20 +1,20 @@
-/** The operator is down, or cannot do its work. What runs already continues. */
+/** Failures in which the operator is down or cannot work. Running pods continue. */
 import type { Situation } from "./situation.ts";
 
-const absence: readonly Situation[] = [
+const outages: readonly Situation[] = [
   {
     name: "away",
     what: "No operator runs. Changes have no effect, and nothing is scaled.",
     says: { check: "no operator is the leader", alert: "SpillwayOperatorDown" },
     next: "`kubectl get pods -n spillway-system` shows why. Sidecars can work without it for 16 hours.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "unseen",
     what: "A resource has no conditions, because no operator has read it.",
     says: { status: ["NO_STATUS", "no operator has read it"] },
     next: "`spillway check` says whether the operator runs, and whether it watches the namespace.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "unconfigured",
@@ -24,14 +24,14 @@ const absence: readonly Situation[] = [
       readyz: "no configuration has come from the operator yet",
     },
     next: "Start the operator again. Until then rollouts wait, and the old pods keep working.",
-    made: "without operator",
+    reproducedBy: "without operator",
   },
   {
     name: "unready-leader",
     what: "An operator is the leader, but its pod is not ready, so sidecars cannot reach it.",
     says: { check: "is not ready in" },
     next: "Read its log. It cannot list a kind of resource, or it waits for its certificate authority.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/command-line.test.ts",
       test: "check fails if the leading operator is not ready",
     },
@@ -41,15 +41,15 @@ const absence: readonly Situation[] = [
     what: "Operators run, but none of them is the leader.",
     says: { alert: "SpillwayNobodyLeads" },
     next: "Read their logs. Either they cannot write the Lease, or the API server does not answer.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "keyless",
     what: "The Secret of the certificate authority is missing, and a new operator waits for it.",
     says: { readyz: "spillway-authority is missing" },
     next: "If a leader runs, it writes the Secret again. Otherwise the next leader creates a new authority.",
-    made: {
-      file: "test/cluster/authority.test.ts",
+    reproducedBy: {
+      file: "test/cluster/ca-replacement.test.ts",
       test: "the documented commands replace the CA, and the old one is no longer trusted",
     },
   },
@@ -61,59 +61,59 @@ const absence: readonly Situation[] = [
       status: ["CONDITION", "(AuthorityReplaced)"],
     },
     next: "The message has the commands that replace the pods.",
-    made: "another authority",
+    reproducedBy: "another authority",
   },
   {
     name: "ageing",
     what: "The certificate authority expires soon and was not replaced.",
     says: { alert: "SpillwayAuthorityEndsSoon" },
     next: "Read the leader's log. [upgrade.md](upgrade.md) says how to replace it now.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
 ];
 
-const trouble: readonly Situation[] = [
+const apiErrors: readonly Situation[] = [
   {
     name: "unpermitted",
     what: "The API server refuses requests of the operator, because a role or a binding is missing.",
     says: { alert: "SpillwayPermissionMissing" },
     next: "Run `helm upgrade` with the same values. The operator's log names the permission.",
-    made: "without role",
+    reproducedBy: "without role",
   },
   {
     name: "stuck",
     what: "The operator gets errors when it works on resources. It keeps trying.",
     says: { alert: "SpillwayReconcileErrors" },
     next: "The operator's log has the error and the resource.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "blind",
     what: "The operator gets no news from the API server, so it works with old data.",
     says: { alert: "SpillwayWatchFailing" },
     next: "The operator's log names the kind. Look at its role, then at the API server.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "namespace-full",
     what: "A namespace has more resources and pods than the operator has room for.",
     says: { check: "no room for all objects", alert: "SpillwayNamespaceFull" },
     next: "Delete some of them, or raise the chart value `operator.namespaceQuotaPercent`.",
-    made: "many resources",
+    reproducedBy: "many resources",
   },
   {
     name: "unanswered",
     what: "The API server does not answer the operator, or answers with errors.",
     says: { alert: "SpillwayApiServerErrors" },
     next: "Look at the API server. The operator keeps trying.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "other-definitions",
     what: "The CustomResourceDefinitions belong to another version.",
     says: { check: "this version has" },
     next: "The line has the command that updates them.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/command-line.test.ts",
       test: "check reports each problem on its own line",
     },
@@ -126,45 +126,45 @@ const connections: readonly Situation[] = [
     what: "Sidecars are connected, but do not use a changed resource.",
     says: { alert: "SpillwayConfigurationNotApplied" },
     next: "The resource is `Progressing`, and its message names the pods. Read their sidecars' logs.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "turned-away",
     what: "The operator refuses sidecars.",
     says: { alert: "SpillwaySidecarsRefused" },
     next: "The alert has the code. [errors.md](errors.md) says what it means.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "detached",
     what: "Sidecars have lost the connection to the operator, although it runs.",
     says: { alert: "SpillwaySidecarsDetached" },
     next: "Look at the network, the network policies and the Service `spillway-control`.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "stranger",
     what: "Two sidecars cannot connect, so a queue has fewer providers.",
     says: { status: ["PEER_NOT_CONNECTED", "is not connected to"] },
     next: "The sentence says why. Network policies must allow TCP port 17077 between sidecars.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "refusing",
     what: "Sidecars refuse each other's connections.",
     says: { alert: "SpillwayPeersRefused" },
     next: "The alert has the code. [errors.md](errors.md) says what it means.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
 ];
 
-const looking: readonly Situation[] = [
+const inspection: readonly Situation[] = [
   {
     name: "unprivileged",
     what: "You have no permission to ask the sidecars, so the numbers in `spillway status` are old.",
     says: { status: ["NOT_LIVE", "The numbers are old"] },
     next: "Ask for the permission that the sentence names.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/command-line.test.ts",
       test: "without pods/portforward, status shows only the operator's numbers and send fails",
     },
@@ -174,7 +174,7 @@ const looking: readonly Situation[] = [
     what: "The namespace has more than 100 sidecars. `spillway status` asks only the first ones.",
     says: { status: ["NOT_ALL_ASKED", "sidecars were asked, so the numbers cover only those"] },
     next: "`kubectl get demands,capabilities` shows the numbers of all of them.",
-    made: {
+    reproducedBy: {
       file: "test/unit/cli/cluster/cluster-status.test.ts",
       test: "problem: %s",
     },
@@ -183,8 +183,8 @@ const looking: readonly Situation[] = [
 
 /** The rows. */
 export const operatorSituations: readonly Situation[] = [
-  ...absence,
-  ...trouble,
+  ...outages,
+  ...apiErrors,
   ...connections,
-  ...looking,
+  ...inspection,
 ];

@@ -1,4 +1,4 @@
-/** Users are signed out, or cannot sign in. */
+/** Failures in which users are signed out or cannot sign in. */
 import type { Situation } from "./situation.ts";
 
 /** The rows. */
@@ -12,7 +12,7 @@ export const sessionSituations: readonly Situation[] = [
       readyz: "the table of the session tier",
     },
     next: "Set the annotation `spillway.dev/shm-size` of the pods and create them again, or lower `spec.table`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "grown",
@@ -23,7 +23,7 @@ export const sessionSituations: readonly Situation[] = [
       readyz: "the table of the session tier",
     },
     next: "Create the pods that the message names again. Their sessions end.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "crowded",
@@ -33,14 +33,14 @@ export const sessionSituations: readonly Situation[] = [
       alert: "SpillwaySessionsEvicted",
     },
     next: "Lower `spec.ttl.idle`, or raise `spec.table.entryCount`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "apart",
     what: "A user who signs in or out at one pod does not do so at the others.",
     says: { condition: "Ready=True NotShared" },
     next: "Each pod keeps its own sessions. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "full",
@@ -50,7 +50,7 @@ export const sessionSituations: readonly Situation[] = [
       alert: "SpillwaySessionStorageNearlyFull",
     },
     next: "Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`. Users who are signed in stay signed in.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
       test: "is Degraded with StorageFull once it reaches its capacity",
     },
@@ -60,21 +60,21 @@ export const sessionSituations: readonly Situation[] = [
     what: "The Redis listener refuses writes, because values are too large or the relief pods are full. Many frameworks hide that.",
     says: { status: ["WRITES_REFUSED", "refused"] },
     next: "Raise the setting that the problem names: `spec.table.entrySizeBytes` or `spec.relief.expansion.memory`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "keepers-away",
     what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out.",
     says: { alert: "SpillwaySessionsAway" },
     next: "Check whether these pods run, and whether the network policies allow port 17077.",
-    made: "promtool",
+    reproducedBy: "promtool",
   },
   {
     name: "few-copies",
     what: "A relief pod does not run, is still copying, or is cut off. Sessions work, but not if a second one stops.",
     says: { condition: "Degraded=True CopiesMissing", alert: "SpillwaySessionCopiesMissing" },
     next: "Look at the pods that the message names, and at the events of their StatefulSet. During a rollout this is normal.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
       test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
@@ -84,7 +84,7 @@ export const sessionSituations: readonly Situation[] = [
     what: "Two or more relief pods are missing, or cannot reach each other. Reads and writes of sessions fail, and nobody is signed out.",
     says: { condition: "Ready=False NoPrimary", alert: "SpillwaySessionsWithoutPrimary" },
     next: "Bring back the pods that the message names. Do not delete the ones that still run.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/reconcile/session-tier.test.ts",
       test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
@@ -97,7 +97,7 @@ export const sessionSituations: readonly Situation[] = [
       status: ["CONDITION", "switched off"],
     },
     next: "First switch the nodes off. Then run the `kubectl delete pod` command in the message.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/dead-nodes.test.ts",
       test: "spillway status has the command that a person must run",
     },
@@ -107,14 +107,14 @@ export const sessionSituations: readonly Situation[] = [
     what: "The cluster has fewer nodes than the tier has relief pods. If one node fails, sessions may lose two or all three replicas.",
     says: { condition: "Redundant=False TooFewMachines" },
     next: "Add a node. `spillway status` then says which pod to move.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "shared-node",
     what: "Relief pods share a node although another one is free, for example after a drain. If all three share it and it fails, every user is signed out.",
     says: { status: ["RELIEF_PODS_SHARE_NODE", "share the node"], check: "share the node" },
     next: "Delete the pod that the message names, and wait until it is ready again. If it comes back to the same node, look at the free CPU and memory of the others, and at the zone of its disk.",
-    made: "three nodes",
+    reproducedBy: "three nodes",
   },
   {
     name: "valkey-away",
@@ -124,13 +124,16 @@ export const sessionSituations: readonly Situation[] = [
       status: ["CONDITION", "Check whether the Valkey of spec.relief.valkey can be reached"],
     },
     next: "Check whether the server runs, whether the Secret `TIER-valkey` is correct, and whether the network policies let the pods of `TIER-relief` reach it.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "signed-out",
     what: "All pods that keep the shared sessions were lost together, so everybody is signed out.",
     says: { status: ["SESSIONS_LOST", "lost its sessions"], alert: "SpillwaySessionsLost" },
     next: "Spread the pods of `TIER-relief` over three nodes, or give them disks.",
-    made: { file: "test/cluster/losses.test.ts", test: "all relief pods are lost together" },
+    reproducedBy: {
+      file: "test/cluster/losses.test.ts",
+      test: "all relief pods are lost together",
+    },
   },
 ];

@@ -1,15 +1,17 @@
-/** A way in which work or sessions can stand still, and what the places that people watch say. */
+/** Describes a failure that can stop work or sessions, and how each tool reports it. */
 import type { ProblemCode } from "../../../cli/inspect/index.ts";
 import type { Condition, ConditionReason, ConditionType } from "../../../resources/index.ts";
 
 /** `Ready=False NoPods`. */
 export type ConditionText = `${ConditionType}=${Condition["status"]} ${ConditionReason}`;
 
-/** What is said. A place that is left out says that all is well, rightly, or cannot know. */
+/**
+ * What each tool reports. An omitted tool correctly shows no problem, or cannot detect this one.
+ */
 export interface Said {
   /** A condition of the resource: `kubectl get` shows Ready, `kubectl describe` all of them. */
   readonly condition?: ConditionText;
-  /** Words of another answer of kubectl: a refusal, or an event. */
+  /** Part of another output of kubectl: a refusal or an event. */
   readonly kubectl?: string;
   /** Code of a problem of `spillway status`, and words of its sentence. */
   readonly status?: readonly [code: ProblemCode, words: string];
@@ -22,16 +24,16 @@ export interface Said {
 }
 
 /**
- * Who makes it and reads the places:
+ * The test that reproduces the failure and checks the reports:
  *
  * - `pods`, `many resources`, `without role`, `without operator`, `another authority`:
  *   test/pods/what-can-break.test.ts, one after the other;
  * - `folder`: test/integration/up/what-can-break.test.ts;
  * - `three nodes`: test/cluster/placement.test.ts;
- * - `promtool`: the alert alone tells it, and has its cases in test/chart/alerts;
- * - a test whose whole job it is. Its file has the words that are claimed here.
+ * - `promtool`: only an alert reports it, and its cases are in test/chart/alerts;
+ * - a dedicated test, whose file must contain the messages that are listed here.
  */
-export type Maker =
+export type Reproducer =
   | "pods"
   | "many resources"
   | "without operator"
@@ -44,14 +46,14 @@ export type Maker =
 
 /** A row of docs/what-can-break.md. */
 export interface Situation {
-  /** Of no other row. What is made for it has this name, so that each place can tell it apart. */
+  /** A unique name. Test objects get the same name, so that their reports can be told apart. */
   readonly name: string;
   /** What has happened. */
   readonly what: string;
   readonly says: Said;
   /** What to do. */
   readonly next: string;
-  readonly made: Maker;
+  readonly reproducedBy: Reproducer;
 }
 
 /** Rows that belong together. */

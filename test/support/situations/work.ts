@@ -1,4 +1,4 @@
-/** Work does not move, or soon will not. */
+/** Failures in which work has stopped, or soon will. */
 import type { Situation } from "./situation.ts";
 
 const sameMessages = "with the same contract";
@@ -13,7 +13,7 @@ const applications: readonly Situation[] = [
       alert: "SpillwayNoProviders",
     },
     next: `Start pods that a Capability ${sameMessages} selects.`,
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "too-few",
@@ -24,14 +24,14 @@ const applications: readonly Situation[] = [
       alert: "SpillwayProviderDeficit",
     },
     next: "Start more of them, let `scale` of the Capability do it, or lower `desiredProviders`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "overloaded",
     what: "Every provider is busy, and items wait for more than 5 minutes.",
     says: { alert: "SpillwayItemsWaitTooLong" },
     next: "Start more pods, or raise `concurrency`. `spillway explain -n NAMESPACE TICKET` shows which providers are busy.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "deaf",
@@ -42,7 +42,7 @@ const applications: readonly Situation[] = [
       alert: "SpillwayApplicationNotAccepting",
     },
     next: "Read the log of the pod that the message names. Compare `deliver.port` with the program.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "not-ready",
@@ -53,7 +53,7 @@ const applications: readonly Situation[] = [
       alert: "SpillwayApplicationNotAccepting",
     },
     next: "Read the log of the pod that the message names, to see what the program waits for.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "wrong-path",
@@ -64,7 +64,7 @@ const applications: readonly Situation[] = [
       alert: "SpillwayApplicationNotAccepting",
     },
     next: "Correct `deliver.path`, or add the route to the program. The items are kept.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "idle",
@@ -74,7 +74,7 @@ const applications: readonly Situation[] = [
       status: ["NOT_DELIVERING", "the application does not pull"],
     },
     next: "The program must pull items of this Capability. Compare the name. To push items instead, add `deliver` to the Capability.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "crashing",
@@ -84,7 +84,7 @@ const applications: readonly Situation[] = [
       status: ["POD_NOT_READY", "is not ready"],
     },
     next: "`kubectl logs POD --previous` shows its last log lines.",
-    made: "pods",
+    reproducedBy: "pods",
   },
 ];
 
@@ -97,63 +97,63 @@ const attempts: readonly Situation[] = [
       alert: "SpillwayAttemptsFailing",
     },
     next: "Send heartbeats, or raise `lease.duration` of the Demand.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "mistyped",
     what: "The program's results are refused with `INVALID_PAYLOAD`, so items are done again and again.",
     says: { status: ["RESULTS_REFUSED", "sends invalid results"] },
     next: "The sentence names the field and the rule. Correct the result of the program.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "failing",
     what: "The program fails most attempts.",
     says: { alert: "SpillwayAttemptsFailing" },
     next: "`spillway explain -n NAMESPACE TICKET` shows the error. An item is given up after `retry.maxAttempts`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "given-up",
     what: "Items were given up: the program rejected them, or all attempts failed.",
     says: { status: ["ITEMS_DEAD", "dead, the last with BROKEN"], alert: "SpillwayDeadLetters" },
     next: "`spillway explain` shows why. Correct the cause, then run `spillway redrive -n NAMESPACE DEMAND`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "dropping",
     what: "More items were given up than are kept. The oldest were deleted and cannot be tried again.",
     says: { status: ["DEAD_ITEMS_DROPPED", "were deleted because too many are kept"] },
     next: "Raise `deadLetter.maxItems`. The producers got an error, and can add the items again.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "keyed",
     what: "Items have idempotency, ordering or unique keys, and each pod of the Demand has its own queue. A key holds only within one pod's queue, so work may be done twice or out of order.",
     says: { status: ["KEYS_NOT_SHARED", "a key holds only within one of them"] },
     next: "Use a Demand with `durability: Replicated`, or send each key to the same pod every time. If you already do, ignore the warning.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "lonely",
     what: "A replicated queue under `spillway up` has no backup. It works, but would be lost with its primary.",
     says: { status: ["NO_BACKUP", "would be lost with its primary"] },
     next: "Run two replicas or more, or use `queue.dedicated`.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "headless",
     what: "No sidecar reports as the primary of a replicated queue. Adds wait, and then fail with `QUEUE_AWAY`.",
     says: { status: ["NO_PRIMARY", "has no primary, so adds wait"] },
     next: "A backup takes over within seconds. If none does, check that the operator or `spillway up` runs.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "unconfirmed",
     what: "The backup of a replicated queue is silent, and the primary gets no new term. Nothing moves.",
     says: { status: ["QUEUE_STALLED", "stands still"] },
     next: "Start the operator. The primary then goes on alone, and fills a new backup.",
-    made: {
+    reproducedBy: {
       file: "test/unit/cli/up/folder-status.test.ts",
       test: "a replicated queue without its pair is a problem",
     },
@@ -166,14 +166,14 @@ const attempts: readonly Situation[] = [
       alert: "SpillwayQueueRefusing",
     },
     next: "Start more providers, or raise `queue.maxItems` and `queue.maxBytes`. Producers should try again later.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "forgetful",
     what: "Unfinished items were lost: a sidecar crashed, a node was lost, or all pods of the Demand ended, as with a Job or `strategy: Recreate`.",
     says: { status: ["ITEMS_LOST", "as last reported"], alert: "SpillwayItemsLost" },
     next: "Add the items again. [queues.md](queues.md) says how to keep them next time.",
-    made: "folder",
+    reproducedBy: "folder",
   },
   {
     name: "alone",
@@ -184,14 +184,14 @@ const attempts: readonly Situation[] = [
       alert: "SpillwayQueueNotRedundant",
     },
     next: "Start a second pod of the Demand. If there is one, check whether the pods can reach each other, and whether their sidecars have free memory.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "only-jobs",
     what: "The Demand has `durability: Replicated`, but all its pods belong to Jobs.",
     says: { condition: "Ready=False NoEligiblePod" },
     next: "Start other pods, or create a Demand with `queue.dedicated`.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/reconcile/replicated-demand.test.ts",
       test: "a queue without a primary is not ready, and its items are unknown",
     },
@@ -201,7 +201,7 @@ const attempts: readonly Situation[] = [
     what: "The queue is nearly full.",
     says: { alert: "SpillwayQueueNearlyFull" },
     next: "Start more providers, or raise `queue.maxItems` and `queue.maxBytes`, before it is full.",
-    made: "pods",
+    reproducedBy: "pods",
   },
 ];
 
@@ -211,7 +211,7 @@ const resources: readonly Situation[] = [
     what: "The dedicated pods of a Demand cannot be made, or do not start.",
     says: { condition: "Degraded=True DedicatedPodsMissing" },
     next: "Look at the message, and at the events of the Deployment or StatefulSet `DEMAND-queue` and its pods.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/controller/demand-loop.test.ts",
       test: "the conditions report why the dedicated pods cannot be created",
     },
@@ -221,14 +221,14 @@ const resources: readonly Situation[] = [
     what: "Somebody paused the Demand: `spec.paused` is true.",
     says: { condition: "Ready=False Paused", status: ["DEMAND_PAUSED", "is paused"] },
     next: "Set `spec.paused` to false to continue.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "left-alone",
     what: "An annotation tells the operator to ignore a resource, so changes have no effect.",
     says: { condition: "Accepted=Unknown Paused", status: ["CONDITION", "(Paused)"] },
     next: "Remove the annotation `spillway.dev/reconcile`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "unlike",
@@ -238,7 +238,7 @@ const resources: readonly Situation[] = [
       status: ["INCOMPATIBLE", "does not match the Demand"],
     },
     next: "Give the field that the sentence names its old type, or a new field number.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "undescribed",
@@ -248,7 +248,7 @@ const resources: readonly Situation[] = [
       status: ["CONDITION", "(ContractUnresolved)"],
     },
     next: "Run `spillway contract FOLDER | kubectl apply -n NAMESPACE -f -`, and compare the names.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "unscheduled",
@@ -258,28 +258,28 @@ const resources: readonly Situation[] = [
       status: ["CONDITION", "(ScheduleInvalid)"],
     },
     next: "Correct the field that the message names.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "outgrown",
     what: "A stored spec breaks a newer rule, for example after an upgrade.",
     says: { condition: "Accepted=False SpecInvalid", status: ["CONDITION", "(SpecInvalid)"] },
     next: "Correct the fields that the message names.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "unselected",
     what: "The selector matches no pod.",
     says: { condition: "Ready=False NoPods", status: ["CONDITION", "matches the selector"] },
     next: "Compare `spec.selector` with `kubectl get pods --show-labels`.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "bare",
     what: "The selected pods have no sidecar.",
     says: { condition: "Ready=False NoPods", status: ["CONDITION", "No pod that has a sidecar"] },
     next: 'Label the namespace `spillway.dev/inject: "true"` and create the pods again.',
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "unplaced",
@@ -289,14 +289,14 @@ const resources: readonly Situation[] = [
       status: ["POD_NOT_RUNNING", "is Pending"],
     },
     next: "`kubectl describe pod POD` shows what it waits for: a node, an image or a volume.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "silent",
     what: "Sidecars have stopped reporting.",
     says: { condition: "Ready=False ReportsStale" },
     next: "Look at the pods that the message names, and at the network between them and the operator.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/story.test.ts",
       test: "Ready becomes False when the last provider or the last queue sidecar is killed",
     },
@@ -312,7 +312,7 @@ const scaling: readonly Situation[] = [
       status: ["CONDITION", "(ScaleTargetNotFound)"],
     },
     next: "Correct `scale.targetRef`, or create the target in this namespace.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "forbidden",
@@ -322,7 +322,7 @@ const scaling: readonly Situation[] = [
       status: ["CONDITION", "(ScaleTargetForbidden)"],
     },
     next: "Give the operator the permission that the message names. It never scales anything in `kube-system` or in its own namespace.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "second-scaler",
@@ -332,14 +332,14 @@ const scaling: readonly Situation[] = [
       status: ["CONDITION", "(RouteAlreadyScaled)"],
     },
     next: "Remove `scale` from one of them.",
-    made: "pods",
+    reproducedBy: "pods",
   },
   {
     name: "scaling-limited",
     what: "Items wait, and the target is not scaled up, because more workers would get none.",
     says: { condition: "Progressing=False ScalingLimited" },
     next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that, or leave it.",
-    made: {
+    reproducedBy: {
       file: "test/unit/operator/reconcile/capability.test.ts",
       test: "grows only to the queues' maxProviders, and reports ScalingLimited",
     },
@@ -349,7 +349,7 @@ const scaling: readonly Situation[] = [
     what: "The target is not scaled down, because a queue has not reported yet.",
     says: { condition: "Progressing=True ReportsMissing" },
     next: "Look at the pods that the message names. They cannot reach the operator.",
-    made: {
+    reproducedBy: {
       file: "test/cluster/controllers.test.ts",
       test: "is not scaled down while a queue of its route has not reported",
     },

@@ -73,7 +73,7 @@ const oneApp = (over: object): Json => ({
 
 const refusedApps: readonly [string, Json, Partial<FieldRefusal>][] = [
   [
-    "a command that is a text",
+    "a command that is a string",
     oneApp({ command: "node web.ts" }),
     { field: "apps[0].command", value: '"node web.ts"', remedy: expect.stringContaining("a list") },
   ],

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { createWebTransportFactory } from "../../../../sidecar/peers/transport/webtransport/index.ts";
-import { type BareSession, dialBare, listenBare } from "../../../support/bare-package.ts";
+import { type BareSession, dialBare, listenBare } from "../../../support/raw-webtransport.ts";
 import { createTestCluster, type TestCluster } from "../../../support/certificates.ts";
 import { reservePort } from "../../../support/ports.ts";
 import { openRawPeer } from "../../../support/raw-peer.ts";
@@ -19,7 +19,7 @@ async function ourFactory(cluster: TestCluster, nodeId: string) {
     credentials: {
       certificate: { pem: leaf.certificatePem },
       privateKey: { pem: leaf.privateKeyPem },
-      authorities: [{ pem: cluster.authority.certificatePem }],
+      authorities: [{ pem: cluster.ca.certificatePem }],
     },
     logger: silentLogger,
   });
@@ -117,7 +117,7 @@ const probes: Readonly<Record<string, { bare(): Promise<void>; ours(): Promise<v
       const raw = await openRawPeer({
         port,
         leaf: await cluster.leaf("raw"),
-        authorityPem: cluster.authority.certificatePem,
+        caPem: cluster.ca.certificatePem,
       });
       // Stream 0 is ours only if the peer counts 1, 5, 9 like the package.
       raw.stream.write(Buffer.concat([ownSideData.with(5, 1), ownSideData]));
@@ -153,14 +153,16 @@ const probes: Readonly<Record<string, { bare(): Promise<void>; ours(): Promise<v
       const cluster = await createTestCluster();
       const { port } = await ourListener(cluster);
       const leaf = await cluster.leaf("raw");
-      const authorityPem = cluster.authority.certificatePem;
+      const authorityPem = cluster.ca.certificatePem;
       const wrong: readonly Readonly<Record<string, string>>[] = [
         { ":path": "/other" },
         { ":path": "" },
         { ":protocol": "websocket" },
       ];
       for (const headers of wrong) {
-        const raw = await openRawPeer({ port, leaf, authorityPem, headers }).catch(() => undefined);
+        const raw = await openRawPeer({ port, leaf, caPem: authorityPem, headers }).catch(
+          () => undefined,
+        );
         if (raw?.status === 200) throw new Error("it was accepted");
         raw?.destroy();
       }

@@ -107,7 +107,7 @@ describe("the check of the leader", () => {
   test.each([
     ["without a Lease", undefined, /no Lease spillway-operator in namespace sys/],
     ["that gave it up", lease(3, ""), /no operator is the leader/],
-    ["that was not heard of", lease(31), /leader 10\.0\.0\.1:17079 has been silent for 31 s/],
+    ["that was not renewed", lease(31), /leader 10\.0\.0\.1:17079 has been silent for 31 s/],
   ])("fails for a leader %s", (_name, found, text) => {
     const line = checkLeader(found, "sys", nowEpochMs);
     expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });

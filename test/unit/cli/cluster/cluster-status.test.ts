@@ -269,7 +269,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
     [withFacts("pod a", "not ready")],
   ],
   [
-    "a container that ends again and again",
+    "a container that keeps crashing",
     {
       pods: [
         pod("a", {
@@ -310,12 +310,12 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
     [withFacts("pod a", "Pending", "app", "ImagePullBackOff")],
   ],
   [
-    "a sidecar that does not answer",
+    "a sidecar that does not respond",
     { pods: [pod("a", { report: { ok: false, reason: "nothing listens", remedy: "Look." } })] },
     [withFacts("sidecar of a", "nothing listens", "Look.")],
   ],
   [
-    "more pods than are asked",
+    "more pods than are queried",
     { pods: [pod("a", { report: report() }), pod("b")] },
     // docs/what-can-break.md quotes these words.
     [withFacts("1 of 2", "sidecars were asked, so the numbers cover only those")],
@@ -354,7 +354,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
     [withFacts("Demand thumbs", "not accepted", "SpecInvalid", "x is 0")],
   ],
   [
-    "a resource that the operator is told to leave alone",
+    "a resource whose reconciliation is paused",
     {
       pods: [pod("web-0", { report: report({ demands: [busyDemand] }) })],
       demands: [
@@ -364,7 +364,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
     [withFacts("Demand thumbs", "not updated", "Paused", "by you")],
   ],
   [
-    "what the sidecars tell better, once",
+    "a problem that the sidecars also report, only once",
     {
       pods: [pod("web-0", { report: report({ demands: [liveDemand] }) })],
       demands: [demand({ conditions: [condition("Ready", "False", "NoProviders", "none")] })],

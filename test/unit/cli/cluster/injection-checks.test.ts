@@ -77,12 +77,8 @@ describe("the check of the webhook", () => {
       /^is not installed, so pods that need a sidecar are refused\. Apply/,
     ],
     ["that is changed", installed(pem, { failurePolicy: "Ignore" }), /^belongs to another version/],
-    ["without authorities", installed(undefined), /^has no caBundle/],
-    [
-      "with other authorities",
-      installed(`${pem}${pem}`),
-      /^trusts another certificate authority than/,
-    ],
+    ["without CAs", installed(undefined), /^has no caBundle/],
+    ["with other CAs", installed(`${pem}${pem}`), /^trusts another certificate authority than/],
   ])("fails for a webhook %s", (_, found, text) => {
     const line = checkWebhook(expected, found, pem);
     expect(line).toMatchObject({ status: "bad", text: expect.stringMatching(text) });

@@ -55,7 +55,7 @@ describe("a call through a port forward", () => {
       status: 202,
       body: { method: "GET", url: "/v1/demands?limit=2", host: "127.0.0.1:17080", text: "" },
     });
-    expect(kubelet.asked).toEqual(["shop/web-0:17080"]);
+    expect(kubelet.requestedForwards).toEqual(["shop/web-0:17080"]);
     expect(kubelet.headers.authorization).toBe("Bearer t");
   });
 

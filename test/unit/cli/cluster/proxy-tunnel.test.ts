@@ -46,7 +46,7 @@ test("a port forward goes through the proxy, which resolves the server's name", 
   const server = `http://${name}:${port}`;
   const through = `http://127.0.0.1:${proxy.port}`;
   expect(await call({ server, proxy: through })).toMatchObject(gone);
-  expect(proxy.made).toEqual([`${name}:${port}`]);
+  expect(proxy.tunnels).toEqual([`${name}:${port}`]);
 });
 
 test.each([name, "127.0.0.1"])(
@@ -66,7 +66,7 @@ test.each([name, "127.0.0.1"])(
 
 test("credentials in the proxy URL are sent to the proxy, and errors omit the password", async () => {
   const { port } = await apiServer(false);
-  const proxy = await proxyOf({ wanted: "ann:p@ss" });
+  const proxy = await proxyOf({ credentials: "ann:p@ss" });
   const server = `http://127.0.0.1:${port}`;
   const at = `127.0.0.1:${proxy.port}`;
   expect(await call({ server, proxy: `http://ann:p%40ss@${at}` })).toMatchObject(gone);

@@ -19,13 +19,13 @@ test("a namespace that replaces the expected one everywhere is returned", () => 
 test.each([
   ["nothing differs", spec],
   ["two stand for it", { ...spec, ref: { namespace: "one" }, values: ["kube-system", "two"] }],
-  ["two stand for it in one text", { ...spec, expression: "a.b == 'one' || c(two)" }],
-  ["another text differs", { ...spec, expression: "a-b == 'one' || c(one)" }],
+  ["two namespaces replace it in one string", { ...spec, expression: "a.b == 'one' || c(two)" }],
+  ["another string differs", { ...spec, expression: "a-b == 'one' || c(one)" }],
   ["another name differs", { ...spec, values: ["kube-public", "sys"], ref: { namespace: "one" } }],
   ["a field is missing", { ...spec, ref: {} }],
   ["a field is more", { ...spec, ref: { namespace: "one", name: "x" } }],
   ["a list is longer", { ...spec, values: ["kube-system", "one", "two"] }],
-  ["it is no object at all", undefined],
+  ["it is not an object", undefined],
 ])("no namespace is returned when %s", (_, found) => {
   expect(substitutedNamespace(spec, found, "sys")).toBeUndefined();
 });

@@ -56,7 +56,7 @@ test("each pod lists its own sessions if the tier is not shared, and failed pods
 
 test.each([
   ["no pod has the tier", { a: [unknown] }, "UNKNOWN_TIER"],
-  ["no pod answers", { a: [unknown], b: [gone] }, "NOTHING_ANSWERS"],
+  ["no pod responds", { a: [unknown], b: [gone] }, "NOTHING_ANSWERS"],
 ])("listing sessions fails when %s", async (_what, answers, code) => {
   await expect(listSessions(places(answers), request)).rejects.toMatchObject({ code });
 });

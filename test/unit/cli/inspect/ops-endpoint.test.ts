@@ -69,7 +69,7 @@ describe("a connection to a sidecar", () => {
     await eventually(() => proxy.connections === 0);
   });
 
-  test.each(["cut", "end", "strand"] as const)(
+  test.each(["cut", "end", "freezeExisting"] as const)(
     "that is lost while idle (%s) does not fail the next request",
     async (fault) => {
       const { proxy, endpoint } = await rig();

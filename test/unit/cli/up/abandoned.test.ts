@@ -54,7 +54,7 @@ test.each<[string, (parent: string) => string]>([
     },
   ],
   [
-    "that is a link",
+    "that is a symlink",
     (parent) => {
       const target = leave(temporaryFolder());
       const link = join(parent, target.slice(target.lastIndexOf("/") + 1));

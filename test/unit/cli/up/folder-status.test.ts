@@ -142,7 +142,7 @@ test("the tables of a tier are summed, and those that do not serve do not count 
 const capability = { name: "thumber", ...route, running: 0, slots: 1, demands: [] };
 const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   [
-    "a program that ended",
+    "a program that exited",
     [
       observed(
         "a",
@@ -153,12 +153,12 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [expect.stringMatching(/^a-0 .*not running.*SIGKILL.*spillway up/)],
   ],
   [
-    "a sidecar that ended",
+    "a sidecar that exited",
     [observed("a", {}, { sidecarAlive: false, report: { ok: false, reason: "x" } })],
     [withFacts("sidecar of a-0", "not running", "spillway up")],
   ],
   [
-    "a sidecar that does not answer",
+    "a sidecar that does not respond",
     [observed("a", {}, { report: { ok: false, reason: "connect ECONNREFUSED" } })],
     [withFacts("sidecar of a-0", "connect ECONNREFUSED")],
   ],
@@ -209,7 +209,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
-    "dead items that nobody can redrive",
+    "dead items that cannot be redriven",
     [observed("a", { demands: [demand({ deadDropped: "the last one 2s ago" })] })],
     [withFacts("Demand thumbs", "deleted", "2s ago")],
   ],
@@ -230,7 +230,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("Demand thumbs", "removed", "10", "9 min", "manifest")],
   ],
   [
-    "nothing of a removed demand whose items have ended",
+    "nothing of a removed demand whose items have finished",
     [observed("a", { demands: [demand({ droppedInSeconds: 500, providers: [] })] })],
     [],
   ],
@@ -316,7 +316,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
-    "not two nodes that have nothing to say to each other",
+    "not two nodes that need no connection",
     [
       observed("a", {
         capabilities: [capability],

@@ -19,9 +19,9 @@ function split(text: string, cuts: readonly number[] = []): string[] {
 
 test.each([
   ["one line", "a\n", ["a"]],
-  ["a last line without its end", "a\nb", ["a", "b"]],
+  ["a last line without a line break", "a\nb", ["a", "b"]],
   ["an empty line", "a\n\nb\n", ["a", "", "b"]],
-  ["ends of Windows", "a\r\nb\r\n", ["a", "b"]],
+  ["Windows line endings", "a\r\nb\r\n", ["a", "b"]],
   ["nothing", "", []],
 ])("the splitter handles %s", (_name, text, lines) => {
   expect(split(text)).toEqual(lines);

@@ -249,13 +249,13 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       /: spec\.schedules\[0\]\.request is no valid images\.v1\.ThumbnailRequest: .*colour/,
     ],
     [
-      "text that is no YAML",
+      "text that is not YAML",
       { files: { "demand.yaml": "kind: [Demand\n" } },
       "MANIFEST_INVALID",
       /^FOLDER\/demand\.yaml:2:1: is not valid YAML: /,
     ],
     [
-      "aliases that unfold without end",
+      "aliases that expand endlessly",
       {
         files: {
           "demand.yaml": `kind: Demand\na: &a [x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c]\n`,
@@ -323,7 +323,7 @@ describe("refusals name file, line, column, field and what is wrong", () => {
       /^FOLDER\/demand\.yaml:7:14: spec\.contract\.request .* images\.v1\.ThumbnailRequest\.$/,
     ],
     [
-      "a descriptor set that is none",
+      "an invalid descriptor set",
       { demand: demandManifest((it) => (it.spec.contract.schema = { descriptorSet: "AAAA" })) },
       "MANIFEST_INVALID",
       /^FOLDER\/demand\.yaml:10:22: spec\.contract\.schema\.descriptorSet is not an/,

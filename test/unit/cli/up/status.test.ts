@@ -81,7 +81,7 @@ test("a run record that another user owns is ignored, so nothing is sent to its 
 test.each<[string, (state: string) => void]>([
   ["that others may enter", (state) => chmodSync(state, 0o755)],
   [
-    "that is a link",
+    "that is a symlink",
     (state) => {
       renameSync(state, `${state}.real`);
       symlinkSync(`${state}.real`, state);

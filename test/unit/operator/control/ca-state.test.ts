@@ -37,7 +37,7 @@ describe("the CA rotation plan", () => {
     ["then does", prepared, dayMs, "promote"],
     ["the previous one is trusted for 25 h", promoted, 25 * hourMs - 1, "none"],
     ["then dropped", promoted, 25 * hourMs, "drop"],
-    ["an authority that ends is replaced at once", alone, 364 * dayMs, "replace"],
+    ["an expiring CA is replaced at once", alone, 364 * dayMs, "replace"],
   ] as const)("%s", (_, state, afterMs, step) => {
     expect(planRotation(state, policy, nowMs + afterMs).step).toBe(step);
   });

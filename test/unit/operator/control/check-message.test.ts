@@ -47,7 +47,7 @@ function afterReport(value: ReportInit) {
   rig.send(stream, { case: "report", value });
   const state = rig.hub.sidecar(reporting.uid);
   if (state === undefined) throw new Error("the hub does not know the pod");
-  return { state, ended: rig.ended, answers: rig.takeAll(stream) };
+  return { state, ended: rig.refusals, answers: rig.takeAll(stream) };
 }
 
 /** What the operator would write of each kind when `count` sidecars report the same. */

@@ -24,7 +24,7 @@ function acknowledge(rig: HubRig, stream: number, { uid, generation }: AnyResour
   const resources = [{ resource: { uid, generation: BigInt(generation) } }];
   const value = create(AcknowledgementSchema, { resources });
   const request = create(AttachRequestSchema, { kind: { case: "acknowledgement", value } });
-  rig.tell({ type: "message", stream, request });
+  rig.handle({ type: "message", stream, request });
 }
 
 interface AnyResource {
@@ -53,7 +53,7 @@ test("a sidecar that is not attached has no lag", () => {
   const { rig } = rigWith(1);
   expect(rig.hub.lag()).toEqual(none);
   const stream = rig.attach(pod);
-  rig.tell({ type: "detached", stream });
+  rig.handle({ type: "detached", stream });
   expect(rig.hub.lag()).toEqual(none);
 });
 

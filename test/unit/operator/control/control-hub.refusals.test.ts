@@ -13,19 +13,19 @@ describe("the control hub refuses", () => {
   test("all streams, open ones too, while another replica leads, and names the leader", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
-    rig.tell({ type: "following", leaderAddress: "10.0.0.2:17079" });
+    rig.handle({ type: "following", leaderAddress: "10.0.0.2:17079" });
     const refused = { code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.2:17079" };
-    expect(rig.ended.get(stream)).toMatchObject(refused);
-    expect(rig.ended.get(rig.attach(testPod()))).toMatchObject(refused);
+    expect(rig.refusals.get(stream)).toMatchObject(refused);
+    expect(rig.refusals.get(rig.attach(testPod()))).toMatchObject(refused);
     expect(new HubRig().hub.refusalForAll()?.code).toBe(RefusalCode.NOT_LEADER);
   });
 
   test("all streams while it stops", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
-    rig.tell({ type: "stopping" });
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.STOPPING);
-    expect(rig.ended.get(rig.attach(testPod()))?.code).toBe(RefusalCode.STOPPING);
+    rig.handle({ type: "stopping" });
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.STOPPING);
+    expect(rig.refusals.get(rig.attach(testPod()))?.code).toBe(RefusalCode.STOPPING);
   });
 
   test.each([
@@ -36,9 +36,9 @@ describe("the control hub refuses", () => {
     (count, retry) => {
       const rig = HubRig.leading();
       for (let made = 0; made < count; made++) rig.attach(testPod());
-      rig.tell({ type: "stopping" });
-      expect(rig.ended.size).toBe(count);
-      for (const { retryAfter } of rig.ended.values()) {
+      rig.handle({ type: "stopping" });
+      expect(rig.refusals.size).toBe(count);
+      for (const { retryAfter } of rig.refusals.values()) {
         if (retry === undefined) expect(retryAfter).toBeUndefined();
         else expect(retryAfter).toMatchObject(retry);
       }
@@ -49,9 +49,9 @@ describe("the control hub refuses", () => {
     const rig = HubRig.leading();
     const stream = rig.attach(testPod());
     rig.elapse(9_999);
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
     rig.elapse(1);
-    expect(rig.ended.get(stream)).toMatchObject({
+    expect(rig.refusals.get(stream)).toMatchObject({
       code: RefusalCode.POD_UNKNOWN,
       retryAfter: { seconds: 1n },
     });
@@ -60,8 +60,8 @@ describe("the control hub refuses", () => {
   test("a pod that was deleted", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
-    rig.tell({ type: "released", podUid: pod.uid });
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.POD_DELETED);
+    rig.handle({ type: "released", podUid: pod.uid });
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.POD_DELETED);
     expect(rig.hub.sidecar(pod.uid)).toBeUndefined();
   });
 
@@ -70,7 +70,7 @@ describe("the control hub refuses", () => {
     const pod = rig.assign(testPod());
     for (const other of [{ name: "web-1" }, { namespace: "bank" }]) {
       const stream = rig.attach({ ...pod, ...other });
-      expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
+      expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
     }
   });
 
@@ -80,9 +80,9 @@ describe("the control hub refuses", () => {
     rig.elapse(29_999);
     rig.send(stream, { case: "report", value: {} });
     rig.elapse(29_999);
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
     rig.elapse(1);
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.SILENT);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.SILENT);
   });
 
   test("a sidecar whose token expires without renewal", () => {
@@ -93,11 +93,11 @@ describe("the control hub refuses", () => {
     rig.elapse(59_000);
     rig.send(stream, { case: "authenticate", value: { token: "t2" } });
     expect(rig.effects.at(-1)).toEqual({ type: "review", stream, token: "t2" });
-    rig.tell({ type: "authenticated", stream, identity, expiresInMs: 60_000 });
+    rig.handle({ type: "authenticated", stream, identity, expiresInMs: 60_000 });
     rig.elapse(59_999);
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
     rig.elapse(1);
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_EXPIRED);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.TOKEN_EXPIRED);
   });
 
   test("a sidecar whose new token is rejected, but not one whose review is unavailable", () => {
@@ -106,15 +106,15 @@ describe("the control hub refuses", () => {
     const answered = (code: RefusalCode) => {
       rig.send(stream, { case: "authenticate", value: { token: "t2" } });
       const refusal = create(RefusalSchema, { code });
-      rig.tell({ type: "notAuthenticated", stream, refusal });
+      rig.handle({ type: "notAuthenticated", stream, refusal });
       return rig.takeAll(stream);
     };
     for (const code of [RefusalCode.REVIEW_UNAVAILABLE, RefusalCode.REVIEW_LIMIT]) {
       expect(only(answered(code), "refusal").code).toBe(code);
-      expect(rig.ended.size).toBe(0);
+      expect(rig.refusals.size).toBe(0);
     }
     answered(RefusalCode.TOKEN_REFUSED);
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
   });
 
   test("a sidecar that renews with another pod's token", () => {
@@ -122,17 +122,17 @@ describe("the control hub refuses", () => {
     const { stream } = rig.attached();
     rig.send(stream, { case: "authenticate", value: { token: "t2" } });
     const identity = { namespace: "shop", podName: "web-9", podUid: "another", kubeNode: "" };
-    rig.tell({ type: "authenticated", stream, identity, expiresInMs: 60_000 });
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
+    rig.handle({ type: "authenticated", stream, identity, expiresInMs: 60_000 });
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.TOKEN_REFUSED);
   });
 
   test("a stream above the limit, unless it replaces that of an attached pod", () => {
     const rig = HubRig.leading({ maxStreams: 1 });
     const { pod, stream } = rig.attached();
-    expect(rig.ended.get(rig.attach(testPod("b")))?.code).toBe(RefusalCode.STREAM_LIMIT);
+    expect(rig.refusals.get(rig.attach(testPod("b")))?.code).toBe(RefusalCode.STREAM_LIMIT);
     const newer = rig.attach(pod);
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.REPLACED);
-    expect(rig.ended.has(newer)).toBe(false);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.REPLACED);
+    expect(rig.refusals.has(newer)).toBe(false);
   });
 
   test.each([
@@ -149,7 +149,7 @@ describe("the control hub refuses", () => {
   ])("an invalid Hello: %#", (hello) => {
     const rig = HubRig.leading();
     const stream = rig.attach(rig.assign(testPod()), hello);
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.MESSAGE_INVALID);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.MESSAGE_INVALID);
     expect(rig.hub.streamCount).toBe(0);
   });
 
@@ -159,7 +159,7 @@ describe("the control hub refuses", () => {
     rig.attach(pod);
     rig.effects.length = 0;
     rig.send(stream, { case: "report", value: {} });
-    rig.tell({ type: "detached", stream });
+    rig.handle({ type: "detached", stream });
     expect(rig.effects).toEqual([]);
     expect(rig.hub.sidecar(pod.uid)).toMatchObject({ attached: true, report: undefined });
   });

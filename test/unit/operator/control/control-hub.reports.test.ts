@@ -28,7 +28,7 @@ describe("messages from a sidecar", () => {
     expect(report?.demands.map((it) => it.resource?.uid)).toEqual([mine.uid]);
     const refused = only(rig.takeAll(stream), "refusal");
     expect(refused).toMatchObject({ code: RefusalCode.NOT_SELECTED, uid: foreign.uid });
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
   });
 
   test("a Demand cannot be reported as a Capability, nor acknowledged by another pod", () => {
@@ -121,8 +121,8 @@ describe("messages from a sidecar", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.send(stream, kind);
-    expect(rig.ended.get(stream)).toMatchObject({ code: RefusalCode.MESSAGE_INVALID });
-    expect(rig.ended.get(stream)?.message).toContain(`message ${name} was refused`);
+    expect(rig.refusals.get(stream)).toMatchObject({ code: RefusalCode.MESSAGE_INVALID });
+    expect(rig.refusals.get(stream)?.message).toContain(`message ${name} was refused`);
     expect(rig.hub.streamCount).toBe(0);
   });
 
@@ -130,16 +130,16 @@ describe("messages from a sidecar", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     rig.send(stream, undefined);
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
   });
 
   test("a burst of more than 100 messages closes the stream", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached();
     for (let count = 0; count < 100; count++) rig.send(stream, { case: "report", value: {} });
-    expect(rig.ended.size).toBe(0);
+    expect(rig.refusals.size).toBe(0);
     rig.send(stream, { case: "report", value: {} });
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.RATE_EXCEEDED);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.RATE_EXCEEDED);
   });
 
   test("a sidecar that reads no responses is disconnected as too slow", () => {
@@ -150,7 +150,7 @@ describe("messages from a sidecar", () => {
       rig.send(stream, { case: "acknowledgement", value: foreign });
       rig.elapse(50);
     }
-    expect(rig.ended.get(stream)?.code).toBe(RefusalCode.TOO_SLOW);
+    expect(rig.refusals.get(stream)?.code).toBe(RefusalCode.TOO_SLOW);
   });
 });
 
@@ -184,7 +184,7 @@ describe("sidecar certificates", () => {
       const stream = rig.attach(pod);
       rig.takeAll(stream);
       rig.send(stream, request);
-      rig.tell({ type: "issued", stream, response });
+      rig.handle({ type: "issued", stream, response });
       return rig.takeAll(stream).filter((it) => it.case === "certificate" || it.case === "refusal");
     };
     for (let count = 0; count < 3; count++) expect(kinds(ask())).toEqual(["certificate"]);
@@ -204,7 +204,7 @@ describe("sidecar certificates", () => {
     const streams = Array.from({ length: 100 }, (_, index) => {
       return rig.attached({}, testPod(`p-${index.toString()}`)).stream;
     });
-    rig.tell({ type: "signerChanged" });
+    rig.handle({ type: "signerChanged" });
     const asked = () =>
       streams.filter((stream) => kinds(rig.takeAll(stream)).includes("certificateWanted")).length;
     rig.elapse(1_000);
@@ -228,7 +228,7 @@ describe("a quiesce order", () => {
     const capability = testCapability();
     const { pod, stream } = rig.attached({ capabilities: [capability] });
     const capabilityUids = [capability.uid];
-    rig.tell({ type: "quiesce", podUid: pod.uid, capabilityUids, ttlMs: 30_000 });
+    rig.handle({ type: "quiesce", podUid: pod.uid, capabilityUids, ttlMs: 30_000 });
     const told = only(rig.takeAll(stream), "quiesce");
     expect(told).toMatchObject({ sequence: 101n, capabilityUids });
     const confirm = (sequence: bigint) =>
@@ -250,10 +250,10 @@ describe("a quiesce order", () => {
   test("that is empty cancels the previous order, and is not sent if there is none", () => {
     const rig = HubRig.leading();
     const { pod, stream } = rig.attached();
-    rig.tell({ type: "quiesce", podUid: pod.uid, capabilityUids: [], ttlMs: 1_000 });
+    rig.handle({ type: "quiesce", podUid: pod.uid, capabilityUids: [], ttlMs: 1_000 });
     expect(rig.takeAll(stream)).toEqual([]);
-    rig.tell({ type: "quiesce", podUid: pod.uid, capabilityUids: ["a"], ttlMs: 1_000 });
-    rig.tell({ type: "quiesce", podUid: pod.uid, capabilityUids: [], ttlMs: 1_000 });
+    rig.handle({ type: "quiesce", podUid: pod.uid, capabilityUids: ["a"], ttlMs: 1_000 });
+    rig.handle({ type: "quiesce", podUid: pod.uid, capabilityUids: [], ttlMs: 1_000 });
     expect(only(rig.takeAll(stream), "quiesce").capabilityUids).toEqual([]);
   });
 });

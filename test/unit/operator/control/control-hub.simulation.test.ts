@@ -140,7 +140,7 @@ class World {
     const [model] = this.models.slice(index);
     if (model?.stream === undefined) return;
     this.rig.takeAll(model.stream);
-    this.rig.tell({ type: "detached", stream: model.stream });
+    this.rig.handle({ type: "detached", stream: model.stream });
     model.stream = undefined;
   }
 
@@ -175,14 +175,14 @@ class World {
   trust(): void {
     this.#bundles += 1;
     this.rig.bundlePem = `bundle ${this.#bundles.toString()}`;
-    this.rig.tell({ type: "trustChanged" });
+    this.rig.handle({ type: "trustChanged" });
   }
 
   /** Something comes of a stream that is over, or comes twice. */
   late(stream: number): void {
     const old = this.models.some((it) => it.stream === stream) ? -1 : stream;
     this.rig.send(old, { case: "report", value: { demands: [{ resource: { uid: "d0" } }] } });
-    this.rig.tell({ type: "detached", stream: old });
+    this.rig.handle({ type: "detached", stream: old });
   }
 
   #report(index: number): void {
@@ -197,7 +197,7 @@ class World {
       this.assign(index, this.wanted[index] ?? nothing);
       const { stream } = this.models[index] ?? {};
       // What the operator has ended meanwhile (unknown pods, silence) is attached again.
-      if (stream === undefined || this.rig.ended.has(stream)) this.connect(index);
+      if (stream === undefined || this.rig.refusals.has(stream)) this.connect(index);
       this.#report(index);
     }
     this.rig.elapse(10_000);

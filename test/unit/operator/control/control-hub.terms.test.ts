@@ -23,15 +23,15 @@ test("a queue status counts only for a Demand that selects the pod, even if it a
 
 test.each([
   ["too many queues", Array.from({ length: 257 }, () => ({}))],
-  ["a number that is not whole", [{ term: termOf("a", Number.NaN) }]],
-  ["a number that leaves no room", [{ term: termOf("a", Number.MAX_SAFE_INTEGER) }]],
+  ["a number that is not an integer", [{ term: termOf("a", Number.NaN) }]],
+  ["a number that cannot be incremented", [{ term: termOf("a", Number.MAX_SAFE_INTEGER) }]],
   ["a long node id", [{ request: { primary: { nodeId: "a".repeat(64) } } }]],
   ["a request without a primary", [{ request: {} }]],
 ])("a queue status with %s closes the stream", (_name, queues) => {
   const rig = HubRig.leading();
   const { stream } = rig.attached();
   rig.send(stream, { case: "queueStatuses", value: { queues } });
-  expect(rig.ended.get(stream)).toMatchObject({ code: RefusalCode.MESSAGE_INVALID });
+  expect(rig.refusals.get(stream)).toMatchObject({ code: RefusalCode.MESSAGE_INVALID });
 });
 
 test("only the Demand's pods get its latest term, once on each stream", () => {
@@ -41,7 +41,7 @@ test("only the Demand's pods get its latest term, once on each stream", () => {
   const podUids = [own.pod.uid, other.pod.uid];
   for (const number of [1, 2]) {
     const notice = { term: termOf(own.pod.uid, number), pods: [] };
-    const effects = rig.tell({ type: "term", demandUid: demand.uid, notice, podUids });
+    const effects = rig.handle({ type: "term", demandUid: demand.uid, notice, podUids });
     expect(effects).toContainEqual({ type: "wake", stream: own.stream });
   }
   expect(only(rig.takeAll(own.stream), "termNotice").term?.number).toBe(2);
@@ -66,7 +66,7 @@ test("a worker's peers mark the primary, in the incarnation that the term names"
   };
   const name = (nodeId: string, number: number) => {
     const notice = { term: termOf(nodeId, number), pods: [] };
-    rig.tell({ type: "term", demandUid: demand.uid, notice, podUids: [] });
+    rig.handle({ type: "term", demandUid: demand.uid, notice, podUids: [] });
   };
   name(first.uid, 1);
   expect(changes()).toEqual({ [first.uid]: 1 });

@@ -104,7 +104,7 @@ describe("configuration sent to a sidecar", () => {
     const rig = HubRig.leading();
     const { stream } = rig.attached({ demands: [testDemand()] });
     rig.bundlePem = "bundle 2";
-    rig.tell({ type: "trustChanged" });
+    rig.handle({ type: "trustChanged" });
     const delta = only(rig.takeAll(stream), "configDelta");
     expect(delta.trustBundle?.pem).toBe("bundle 2");
     expect(delta.resources).toEqual([]);
@@ -218,10 +218,10 @@ describe("peers", () => {
     const { stream } = rig.attached({ capabilities: [testCapability()] });
     rig.elapse(200);
     rig.takeAll(stream);
-    rig.tell({ type: "detached", stream: hosting });
+    rig.handle({ type: "detached", stream: hosting });
     rig.elapse(1_000);
     expect(rig.takeAll(stream)).toEqual([]);
-    rig.tell({ type: "released", podUid: host.uid });
+    rig.handle({ type: "released", podUid: host.uid });
     rig.elapse(200);
     expect(only(rig.takeAll(stream), "peersDelta").removed).toEqual([host.uid]);
   });

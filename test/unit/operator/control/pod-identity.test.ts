@@ -27,11 +27,7 @@ test.each([
   ["not authenticated, with the reason", { authenticated: false, error: "expired" }, /^expired$/],
   ["for another audience", { audiences: ["https://kubernetes.default"] }, /audience/],
   ["a person's", { username: "jane" }, /belong to a ServiceAccount/],
-  [
-    "a name that is none",
-    { username: "system:serviceaccount:a/b:c" },
-    /belong to a ServiceAccount/,
-  ],
+  ["an invalid name", { username: "system:serviceaccount:a/b:c" }, /belong to a ServiceAccount/],
   ["bound to no pod", { extra: {} }, /not bound to a pod/],
   [
     "of two pods",

@@ -19,7 +19,7 @@ class Quiet {
   }
 
   order(ttlMs = 20_000, uids: readonly string[] = capabilityUids): void {
-    this.rig.tell({ type: "quiesce", podUid: this.pod.uid, capabilityUids: uids, ttlMs });
+    this.rig.handle({ type: "quiesce", podUid: this.pod.uid, capabilityUids: uids, ttlMs });
   }
 
   confirm(sequence: bigint, stream: StreamId = this.stream): void {
@@ -93,7 +93,7 @@ test("a repeated order lasts for the TTL of the new one", () => {
 
 test("the order of a released pod has no effect when it would expire", () => {
   const quiet = new Quiet();
-  quiet.rig.tell({ type: "released", podUid: quiet.pod.uid });
+  quiet.rig.handle({ type: "released", podUid: quiet.pod.uid });
   quiet.rig.effects.length = 0;
   quiet.rig.elapse(60_000);
   expect(quiet.rig.effects).toEqual([]);

@@ -87,7 +87,7 @@ test("fields inside an unknown protobuf group count against the limit too", asyn
 
 test.each([
   ["many names", Array.from({ length: 1_000 }, () => "n"), 36],
-  ["long texts", ["n".repeat(500_000)], 2],
+  ["long strings", ["n".repeat(500_000)], 2],
 ])(
   "a report with %s is throttled, and is not decoded after its stream closes",
   async (_, names, count) => {

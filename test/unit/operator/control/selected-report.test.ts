@@ -36,7 +36,7 @@ test("a report that names more nodes than the peer limit closes its stream", () 
       connectedProviders: all.slice(from, from + 1_000),
     }));
     rig.send(stream, { case: "report", value: { demands } });
-    return rig.ended.get(stream);
+    return rig.refusals.get(stream);
   };
   expect(namesNodes(controlLimits.maxPeers)).toBeUndefined();
   expect(namesNodes(controlLimits.maxPeers + 1)).toMatchObject({

@@ -29,7 +29,10 @@ test.each([
   ["one with a status", (it: Json) => (it.status = status)],
   ["one that cannot be read", (it: Json) => (it.spec.maxProviders = "many")],
   ["one that is paused", (it: Json) => (it.metadata.annotations = paused)],
-  ["one that ends", (it: Json) => (it.metadata.deletionTimestamp = "2026-01-01T00:00:00Z")],
+  [
+    "one that is being deleted",
+    (it: Json) => (it.metadata.deletionTimestamp = "2026-01-01T00:00:00Z"),
+  ],
 ])("a Demand is read back from the cache unchanged: %s", (_, change: (it: Json) => void) => {
   expect(readCached(cachedDemand(change))).toEqual(storedDemand(change));
 });

@@ -97,7 +97,7 @@ test("objects that arrive before the operator leads enqueue no related objects",
   });
   await rig.lead();
   await rig.until(() => rig.sidecars.assigned.size === each, "told pods");
-  expect(rig.sidecars.told("pod-0")).toHaveLength(each);
+  expect(rig.sidecars.assignedResources("pod-0")).toHaveLength(each);
   expect(enqueued).not.toHaveBeenCalled();
 });
 

@@ -22,15 +22,15 @@ test("a pod with too many labels keeps its assignment, and nothing selects it", 
     rig.server.put(demands, shopDemand("thumbnails"));
     rig.server.put(pods, shopPod("web-0"));
     await rig.lead();
-    await rig.until(() => rig.sidecars.told("web-0")?.length === 1, "a told pod");
-    const told = rig.sidecars.told("web-0");
+    await rig.until(() => rig.sidecars.assignedResources("web-0")?.length === 1, "a told pod");
+    const told = rig.sidecars.assignedResources("web-0");
     rig.server.put(pods, shopPod("web-0", { app: "web", ...manyLabels }));
     rig.server.put(pods, shopPod("web-1", { ...manyLabels }));
     const isSaid = () => rig.lines.some((it) => it.includes("more than 16 KiB of labels"));
     await rig.until(isSaid, "a line in the log");
     await rig.time.elapse(5_000);
-    expect(rig.sidecars.told("web-0")).toEqual(told);
-    expect(rig.sidecars.told("web-1")).toBeUndefined();
+    expect(rig.sidecars.assignedResources("web-0")).toEqual(told);
+    expect(rig.sidecars.assignedResources("web-1")).toBeUndefined();
     const status = () => JSON.stringify(rig.server.get(`${demands}/thumbnails`));
     await rig.until(() => status().includes('"selectedPods":0'), "a Demand without pods");
   } finally {

@@ -90,7 +90,7 @@ test("the conditions report why the dedicated pods cannot be created", async () 
   rig.server.fail({
     matching: /^PATCH .*\/deployments\//,
     times: Infinity,
-    answer: 403,
+    response: 403,
     reason: "Forbidden",
   });
   await rig.lead();

@@ -6,7 +6,7 @@ import {
 } from "../../../../operator/controller/discovery-agents.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { NotedSidecars } from "../../../support/controller-rig.ts";
+import { RecordingSidecars } from "../../../support/controller-rig.ts";
 import { runtimeRig } from "../../../support/runtime-rig.ts";
 
 const namespace = "spillway-discovery";
@@ -76,7 +76,7 @@ test("agents are assigned once this process leads, and released when they are de
   const server = await FakeApiServer.start();
   const { dependencies, metrics, time, ...rig } = runtimeRig();
   const client = rig.client(server);
-  const noted = new NotedSidecars();
+  const noted = new RecordingSidecars();
   const released: string[] = [];
   const sidecars = {
     assign: noted.assign.bind(noted),

@@ -138,7 +138,7 @@ test("a failed scan changes no metric and repeats no event", async () => {
   const { loop, time, lines, told, counts, until, end } = rig();
   loop.start();
   await until(async () => (await counts()).length === 1);
-  server.fail({ answer: 403, reason: "Forbidden", times: 1, matching: /namespaces\?/ });
+  server.fail({ response: 403, reason: "Forbidden", times: 1, matching: /namespaces\?/ });
   await time.elapse(60_000);
   await until(() => lines.some((line) => line.includes("cannot search for pods")));
   expect(await counts()).toHaveLength(1);

@@ -29,13 +29,13 @@ test("a pod that gets too many labels is released, so the operator frees its old
   server.put(shopPaths.demands, shopDemand("thumbnails"));
   const { uid } = server.put(shopPaths.pods, shopPod("web-0")).metadata;
   await lead();
-  await until(() => sidecars.told("web-0")?.length === 1, "the Demand");
+  await until(() => sidecars.assignedResources("web-0")?.length === 1, "the Demand");
   const release = vi.spyOn(sidecars, "release");
   const labels = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`l${at}`, ""]));
   server.put(shopPaths.pods, shopPod("web-0", labels));
   await until(() => release.mock.calls.length > 0, "the release");
   expect(release).toHaveBeenCalledWith(uid);
-  expect(sidecars.told("web-0")).toEqual(["thumbnails"]);
+  expect(sidecars.assignedResources("web-0")).toEqual(["thumbnails"]);
 });
 
 test.each([

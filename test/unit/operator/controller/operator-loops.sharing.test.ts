@@ -116,9 +116,18 @@ describe("pods of a SessionTier with relief", () => {
     // Somebody gave it the label.
     put(reliefPod("stranger"));
     await rig.lead();
-    await rig.until(() => rig.sidecars.told("carts-relief-0")?.join() === "carts", "its tier");
-    await rig.until(() => rig.sidecars.told("other-relief-0")?.length === 0, "nothing");
-    await rig.until(() => rig.sidecars.told("stranger")?.length === 0, "nothing of a tier");
+    await rig.until(
+      () => rig.sidecars.assignedResources("carts-relief-0")?.join() === "carts",
+      "its tier",
+    );
+    await rig.until(
+      () => rig.sidecars.assignedResources("other-relief-0")?.length === 0,
+      "nothing",
+    );
+    await rig.until(
+      () => rig.sidecars.assignedResources("stranger")?.length === 0,
+      "nothing of a tier",
+    );
   });
 });
 

@@ -37,7 +37,10 @@ const unreadable = (name: string) =>
 
 const isTold = (pod: string, ...what: readonly string[]) => {
   const wanted = what.toSorted().join();
-  return rig.until(() => rig.sidecars.told(pod)?.join() === wanted, `${pod} told ${wanted}`);
+  return rig.until(
+    () => rig.sidecars.assignedResources(pod)?.join() === wanted,
+    `${pod} told ${wanted}`,
+  );
 };
 
 describe("a Demand that has become unreadable", () => {
@@ -85,7 +88,7 @@ describe("a Demand that has become unreadable", () => {
 });
 
 test("a Demand with a JSON contract is served without any ConfigMap", async () => {
-  rig.server.fail({ answer: 500, matching: /configmaps\//, times: 1_000 });
+  rig.server.fail({ response: 500, matching: /configmaps\//, times: 1_000 });
   const demand = shopDemand("mails", (it) => (it.spec.contract = { json: "mail" }));
   rig.server.put(demands, demand);
   rig.server.put(pods, shopPod("web-0"));
@@ -114,7 +117,7 @@ describe("a Demand whose contract cannot be fetched", () => {
   test.each([500, 403])(
     "(HTTP %i) does not delay the other resources of its pods",
     async (answer) => {
-      rig.server.fail({ answer, matching: /configmaps\/gone/, times: 1_000 });
+      rig.server.fail({ response: answer, matching: /configmaps\/gone/, times: 1_000 });
       rig.server.put(demands, withoutContract("thumbnails"));
       rig.server.put(demands, shopDemand("second"));
       rig.server.put(pods, shopPod("web-0"));
@@ -156,7 +159,7 @@ describe("a pod whose sidecar does not attach to a new leader", () => {
   };
 
   test.each([
-    ["was given no authority that the operator has", authority("b2xk"), "AuthorityReplaced"],
+    ["was given none of the operator's CAs", authority("b2xk"), "AuthorityReplaced"],
     ["was given one of them", authority("b2xk") + authority("bmV3"), "ReportsStale"],
   ])("gives its Demand the matching condition reason if it %s", async (_, bundle, reason) => {
     rig.trust.bundlePem = authority("bmV3");
@@ -248,13 +251,13 @@ describe("a Capability that scales", () => {
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();
     await rig.until(() => costOf("worker-0") === "-1000", "the mark");
-    rig.server.fail({ answer: 500, matching: /^PATCH .*worker-0/, times: 2 });
+    rig.server.fail({ response: 500, matching: /^PATCH .*worker-0/, times: 2 });
     rig.server.remove(`${shopPaths.capabilities}/scaler`);
     await rig.until(() => costOf("worker-0") === null, "no mark");
   });
 
   test("does not retry a permanently rejected request until its spec changes", async () => {
-    rig.server.fail({ answer: 422, matching: /^PATCH .*worker-0/ });
+    rig.server.fail({ response: 422, matching: /^PATCH .*worker-0/ });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();
@@ -272,7 +275,7 @@ describe("a Capability that scales", () => {
   });
 
   test("retries after a 404 from its target, without logging a failure", async () => {
-    rig.server.fail({ answer: 404, matching: /^PATCH .*worker\/scale/, times: 1 });
+    rig.server.fail({ response: 404, matching: /^PATCH .*worker\/scale/, times: 1 });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();
@@ -285,7 +288,7 @@ describe("a Capability that scales", () => {
   });
 
   test("retries a minute after a 403", async () => {
-    rig.server.fail({ answer: 403, matching: /^PATCH .*worker-0/ });
+    rig.server.fail({ response: 403, matching: /^PATCH .*worker-0/ });
     putTarget();
     rig.server.put(shopPaths.capabilities, scaler());
     await rig.lead();

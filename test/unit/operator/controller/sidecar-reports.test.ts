@@ -77,8 +77,8 @@ describe("a sidecar's report", () => {
 
   test.each([
     ["an application that takes no items", {}, {}, "not listening"],
-    ["one that was asked to take none", { quiesced: true }, {}, undefined],
-    ["one that ends", {}, { draining: true }, undefined],
+    ["one that is quiesced", { quiesced: true }, {}, undefined],
+    ["one that is draining", {}, { draining: true }, undefined],
     ["one without any queue", { joinedNodes: [] }, {}, undefined],
     ["one that takes them", { notDelivering: "" }, {}, undefined],
   ])(

@@ -286,7 +286,7 @@ test.each<[string, Partial<StoredMetadata>, boolean]>([
   ["a version", { resourceVersion: "8" }, false],
   ["the generation", { generation: 2 }, true],
   ["the annotation", { annotations: { "spillway.dev/reconcile": "paused" } }, true],
-  ["the end", { deletionTimestamp: "2026-01-01T00:00:00Z" }, true],
+  ["the deletion timestamp", { deletionTimestamp: "2026-01-01T00:00:00Z" }, true],
   ["the object", { uid: "other" }, true],
 ])("a change of %s alone triggers a reconcile: %j %j", (_, change, expected) => {
   expect(differsBesidesStatus(metadata, { ...metadata, ...change })).toBe(expected);

@@ -90,7 +90,7 @@ test("a term is sent to pods only after it is stored, and a takeover emits an ev
   await rig.lead();
   await noticed(7);
   const request = { after: term, primary: { nodeId: b.uid, incarnation: 1 }, backup: undefined };
-  const heal = rig.server.fail({ answer: 500, matching: termWrites, times: Infinity });
+  const heal = rig.server.fail({ response: 500, matching: termWrites, times: Infinity });
   says(b, { term, request });
   await rig.until(() => written('"number":8').length > 0, "a failed write");
   await rig.time.elapse(1_000);
@@ -125,7 +125,7 @@ test("a member that is only missing from the cache does not count as ended", asy
   await noticed(7);
   // The watch of pods falls behind, and another leader's term names a pod that it has not shown.
   const heal = rig.server.fail({
-    answer: "silence",
+    response: "silence",
     matching: /pods\?.*watch=true/,
     times: Infinity,
   });
@@ -202,8 +202,8 @@ test("a new leader serves a Demand without its invalid schedules, and reports th
   putDemand(undefined, { schedules });
   await rig.lead();
   await rig.until(() => written("spec.schedules[0].cron").length > 0, "the condition");
-  await rig.until(() => rig.sidecars.told("a") !== undefined, "the assignment");
-  expect(rig.sidecars.told("a")).toEqual(["mails"]);
+  await rig.until(() => rig.sidecars.assignedResources("a") !== undefined, "the assignment");
+  expect(rig.sidecars.assignedResources("a")).toEqual(["mails"]);
   const sent = inspect(rig.sidecars.assigned.get("a")?.demands[0]?.part, { depth: null });
   expect(Object.keys(crons).filter((name) => sent.includes(name))).toEqual(["nightly"]);
 });

@@ -58,7 +58,7 @@ describe("the injection settings", () => {
   });
 
   test("fail the publication if they cannot be read", async () => {
-    server.fail({ answer: 403, reason: "Forbidden", times: 1 });
+    server.fail({ response: 403, reason: "Forbidden", times: 1 });
     await expect(place().publish("PEM")).rejects.toMatchObject({ code: "FORBIDDEN" });
   });
 });

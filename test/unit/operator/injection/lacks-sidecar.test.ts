@@ -49,14 +49,14 @@ describe("a pod is reported as lacking its sidecar", () => {
 describe("a pod is not reported as lacking its sidecar", () => {
   test.each<[string, Seen]>([
     ["when it has one", { spec: injectedSpec }],
-    ["when nobody opted in", { namespaceOptedIn: false }],
-    ["when its word is none of ours", { labels: inject("yes"), namespaceOptedIn: false }],
+    ["when neither it nor its namespace opted in", { namespaceOptedIn: false }],
+    ["when its label has an unknown value", { labels: inject("yes"), namespaceOptedIn: false }],
     ["when it opted out", { labels: inject("false") }],
     ["when it succeeded", { phase: "Succeeded" }],
     ["when it failed", { phase: "Failed" }],
     ["when it is being deleted", { over: { deletionTimestamp: "2026-01-01T00:00:00Z" } }],
     [
-      "when it is the kubelet's copy of a static one",
+      "when it is the mirror of a static pod",
       {
         over: { annotations: { "kubernetes.io/config.mirror": "x" } },
       },

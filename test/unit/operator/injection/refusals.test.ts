@@ -18,7 +18,7 @@ import { injectionSettings as settings, plainPod } from "../../../support/inject
 
 describe("a pod is refused with the policy's message, or with a suggested name", () => {
   test.each([...markRefusals, ...shapeRefusals, ...settingRefusals])("$name", (row) => {
-    expect(refusalsOf(row.pod, settings)).toEqual([row.meant ?? row.says]);
+    expect(refusalsOf(row.pod, settings)).toEqual([row.withSuggestion ?? row.says]);
   });
 
   test.each(badSettings)("$name", ({ data, says }) => {

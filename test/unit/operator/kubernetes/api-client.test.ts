@@ -90,7 +90,7 @@ describe("a failed request", () => {
     [422, "INVALID"],
     [418, "REFUSED"],
   ])("with status %i gives %s, with the server's reason and message", async (answer, code) => {
-    server.fail({ answer, reason: "Because" });
+    server.fail({ response: answer, reason: "Because" });
     const refused = await client.get(widgets, place).catch((error: unknown) => error);
     expect(refused).toBeInstanceOf(ApiError);
     expect(refused).toMatchObject({ code, status: answer, reason: "Because" });
@@ -124,7 +124,7 @@ describe("a retry", () => {
   }
 
   it("waits for the server's Retry-After, also for a create", async () => {
-    server.fail({ answer: 429, retryAfter: 1, reason: "TooManyRequests" });
+    server.fail({ response: 429, retryAfter: 1, reason: "TooManyRequests" });
     const created = client.create(widgets, widget("a"));
     await afterPause(1_000);
     expect((await created).metadata.name).toBe("a");
@@ -133,17 +133,17 @@ describe("a retry", () => {
 
   it("follows a broken connection for a read, but not for a create", async () => {
     server.put(widgetsPath, widget("b"));
-    server.fail({ answer: "reset" });
+    server.fail({ response: "reset" });
     const read = client.get(widgets, { ...place, name: "b" });
     await afterPause(50);
     expect((await read).metadata.name).toBe("b");
-    server.fail({ answer: "reset" });
+    server.fail({ response: "reset" });
     const created = client.create(widgets, widget("c"));
     await expect(created).rejects.toMatchObject({ code: "UNREACHABLE", unsent: false });
   });
 
   it("with fresh credentials follows the first 401, and only that one", async () => {
-    server.fail({ answer: 401, times: 1 });
+    server.fail({ response: 401, times: 1 });
     server.put(widgetsPath, widget("a"));
     const read = client.get(widgets, place);
     let over = false;
@@ -156,7 +156,7 @@ describe("a retry", () => {
   });
 
   it("is cancelled when the caller aborts", async () => {
-    server.fail({ answer: 429, retryAfter: 5, times: 9 });
+    server.fail({ response: 429, retryAfter: 5, times: 9 });
     const ending = new AbortController();
     const read = client.get(widgets, place, { signal: ending.signal });
     const outcome = read.catch((error: unknown) => error);
@@ -167,7 +167,7 @@ describe("a retry", () => {
   });
 
   it("does not continue beyond the request's timeout", async () => {
-    server.fail({ answer: "silence" });
+    server.fail({ response: "silence" });
     const read = client.get(widgets, place, { timeoutMs: 500 });
     const outcome = read.catch((error: unknown) => error);
     await eventually(() => server.requests.length === 1);

@@ -91,7 +91,7 @@ describe("an event recorder", () => {
   });
 
   it("counts events that it cannot write, and does not throw", async () => {
-    server.fail({ answer: 403, reason: "Forbidden" });
+    server.fail({ response: 403, reason: "Forbidden" });
     recorder.record(event());
     recorder.record(event());
     await recorder.stop();
@@ -100,10 +100,10 @@ describe("an event recorder", () => {
   });
 
   it("logs a failed write, unless the namespace no longer exists", async () => {
-    server.fail({ answer: 404, reason: "NotFound" });
+    server.fail({ response: 404, reason: "NotFound" });
     recorder.record(event());
     await eventually(() => server.requests.length === 1);
-    server.fail({ answer: 403, reason: "Forbidden" });
+    server.fail({ response: 403, reason: "Forbidden" });
     recorder.record(event({ reason: "Other" }));
     await recorder.stop();
     expect(rig.lines).toEqual(["cannot write an event"]);

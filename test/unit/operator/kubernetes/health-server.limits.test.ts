@@ -3,13 +3,13 @@ import { request } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HealthServer } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { SilentCrowd } from "../../../support/silent-crowd.ts";
+import { IdleConnections } from "../../../support/idle-connections.ts";
 
 test("idle connections do not block the kubelet's probes", async () => {
   const health = new HealthServer({ host: "127.0.0.1", port: 0, metrics: [] });
   const port = await health.listen();
   onTestFinished(() => health.close());
-  const crowd = await SilentCrowd.open(port);
+  const crowd = await IdleConnections.open(port);
   expect((await fetch(`http://127.0.0.1:${port}/healthz`)).status).toBe(200);
   expect(crowd.openCount).toBeLessThan(crowd.size);
 });

@@ -130,10 +130,10 @@ describe("a leader election candidate", () => {
     const { election, until, told, time, client } = candidate("one:1");
     election.start();
     await until(() => election.isLeader());
-    server.fail({ answer: 503, times: 3 });
+    server.fail({ response: 503, times: 3 });
     for (let at = 0; at < 160; at++) await until(() => true);
     expect(election.isLeader()).toBe(true);
-    server.fail({ answer: 503, times: 1_000 });
+    server.fail({ response: 503, times: 1_000 });
     await until(() => told.includes("notRenewed"));
     expect(election.isLeader()).toBe(false);
     expect(time.timerCount).toBe(0);

@@ -165,7 +165,7 @@ describe("a cache", () => {
   });
 
   it("rejects synced() with ABORTED if it is stopped before it has synced", async () => {
-    server.fail({ answer: "silence" });
+    server.fail({ response: "silence" });
     const { cache } = cacheOf();
     cache.start();
     const waiting = cache.synced().catch((error: unknown) => error);
@@ -175,7 +175,7 @@ describe("a cache", () => {
   });
 
   it("falls back to pagination if the server does not stream lists", async () => {
-    server.fail({ answer: 422, matching: /sendInitialEvents/, reason: "Invalid" });
+    server.fail({ response: 422, matching: /sendInitialEvents/, reason: "Invalid" });
     server.put(widgetsPath, widget("a"));
     const { cache } = await synced();
     expect(cache.list().map(({ metadata }) => metadata.name)).toEqual(["a"]);
@@ -185,7 +185,7 @@ describe("a cache", () => {
   it.each([false, true])(
     "falls back to pagination if streamed lists fail with 500 (as an ERROR event: %s)",
     async (asEvent) => {
-      server.fail({ answer: 500, asEvent, matching: /sendInitialEvents/, times: Infinity });
+      server.fail({ response: 500, asEvent, matching: /sendInitialEvents/, times: Infinity });
       server.put(widgetsPath, widget("a"));
       const { cache, changes } = cacheOf();
       cache.start();
@@ -200,7 +200,7 @@ describe("a cache", () => {
   );
 
   it("honours Retry-After before it lists again", async () => {
-    server.fail({ answer: 429, retryAfter: 7 });
+    server.fail({ response: 429, retryAfter: 7 });
     const { cache } = cacheOf();
     cache.start();
     await eventually(() => rig.lines.length === 1);

@@ -87,7 +87,7 @@ describe.each([
 
 test("a scoped cache is not synced until every namespace is, and names those that are not", async () => {
   put("a", "one");
-  server.fail({ answer: 403, reason: "Forbidden", times: 1, matching: /namespaces\/b\// });
+  server.fail({ response: 403, reason: "Forbidden", times: 1, matching: /namespaces\/b\// });
   const { cache } = cacheOf(["a", "b"]);
   cache.start();
   await eventually(() => cache.size === 1);

@@ -56,12 +56,12 @@ describe("the conditions of a Demand", () => {
       expected: { Ready: "False/NoPods" },
     },
     {
-      when: "the sidecar of a new pod has not come yet",
+      when: "the sidecar of a new pod has not connected yet",
       pods: [{ pod: pod("a", { createdAtMs: startMs + 1 }) }],
       expected: { Ready: "False/ConfigNotApplied", Progressing: "False/Settled" },
     },
     {
-      when: "no sidecar came to a new leader, although the pod is older",
+      when: "no sidecar connected to a new leader, although the pod is older",
       pods: [{ pod: pod("a") }],
       expected: { Ready: "False/ReportsStale", Degraded: "True/ReportsStale" },
     },
@@ -105,7 +105,7 @@ describe("the conditions of a Demand", () => {
       },
     },
     {
-      when: "one of two sidecars went away ten seconds ago",
+      when: "one of two sidecars disconnected ten seconds ago",
       pods: [
         reporting("a", served),
         reporting("b", served, { connected: false, receivedAtMs: nowMs - 10_000 }),
@@ -113,12 +113,12 @@ describe("the conditions of a Demand", () => {
       expected: { Ready: "True/Serving", Degraded: "True/ReportsStale" },
     },
     {
-      when: "the last sidecar went away ten seconds ago",
+      when: "the last sidecar disconnected ten seconds ago",
       pods: [reporting("a", served, { connected: false, receivedAtMs: nowMs - 10_000 })],
       expected: { Ready: "False/ReportsStale", Degraded: "True/ReportsStale" },
     },
     {
-      when: "the sidecar went away a moment ago, as a restart does",
+      when: "the sidecar disconnected a moment ago, as in a restart",
       pods: [reporting("a", served, { connected: false, receivedAtMs: nowMs - 9_999 })],
       expected: { Ready: "True/Serving", Degraded: "False/AsExpected" },
     },

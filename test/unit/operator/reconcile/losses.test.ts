@@ -23,8 +23,8 @@ function decide(queues: readonly QueueIncarnation[], afterMs: number, previous?:
 describe("lost items", () => {
   test.each([
     ["a sidecar restarts", { state: "SidecarRestarted" }],
-    ["a pod ends", { state: "PodEnded" }],
-    ["a pod ends with the volume of its queue", { state: "PodEnded", isOnDisk: true }],
+    ["a pod terminates", { state: "PodEnded" }],
+    ["a pod terminates with the volume of its queue", { state: "PodEnded", isOnDisk: true }],
   ] as const)("are reported once, with their number, when %s", (_name, over) => {
     const queues = [queue(over), other()];
     expect(decide(queues, 1_000)).toEqual({ ...quiet, requeueAfterMs: 9_000 });
@@ -114,7 +114,7 @@ describe("lost sessions", () => {
   });
 
   test.each([
-    ["they were ended while a pod stayed", { entries: 0, starts: ["3", "4", "5"] }],
+    ["they were removed while a pod kept running", { entries: 0, starts: ["3", "4", "5"] }],
     ["new pods have copied them or found them on disks", { entries: 2_000, starts: ["4", "5"] }],
   ])("are not reported when %s", (_name, lastInSync) => {
     expect(decide(lastInSync, before)).toEqual({ ...quiet, status: { ...before, lastInSync } });

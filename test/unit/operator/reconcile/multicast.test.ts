@@ -9,9 +9,9 @@ const seen = (rows: readonly Row[]): MulticastReport[] =>
 
 describe("MulticastReachable", () => {
   test.each<[string, readonly Row[], string]>([
-    ["nobody can tell", [], "Unknown/MulticastUnknown"],
+    ["no sidecar can measure it", [], "Unknown/MulticastUnknown"],
     ["it is off everywhere", [["off", 0, 0]], "False/MulticastOff"],
-    ["every node is heard by everybody", [["all", 2, 2]], "True/MulticastHeard"],
+    ["every node receives from every other", [["all", 2, 2]], "True/MulticastHeard"],
     [
       "it is off in one and works in the other",
       [
@@ -20,10 +20,10 @@ describe("MulticastReachable", () => {
       ],
       "True/MulticastHeard",
     ],
-    ["nobody is heard", [["none", 0, 3]], "False/MulticastSilent"],
-    ["nobody has an interface", [["noInterface", 0, 0]], "False/MulticastNoInterface"],
+    ["no announcement is received", [["none", 0, 3]], "False/MulticastSilent"],
+    ["no node has an interface", [["noInterface", 0, 0]], "False/MulticastNoInterface"],
     [
-      "one has no interface and the other hears nobody",
+      "one has no interface and the other receives nothing",
       [
         ["noInterface", 0, 0],
         ["none", 0, 1],
@@ -31,7 +31,7 @@ describe("MulticastReachable", () => {
       "False/MulticastSilent",
     ],
     [
-      "only those of one machine hear each other",
+      "only nodes on the same host reach each other",
       [
         ["sameNode", 1, 3],
         ["all", 1, 1],
@@ -40,7 +40,7 @@ describe("MulticastReachable", () => {
       "False/MulticastSameNode",
     ],
     [
-      "some of other machines are heard too",
+      "some nodes on other hosts are reached too",
       [
         ["sameNode", 1, 3],
         ["some", 2, 3],

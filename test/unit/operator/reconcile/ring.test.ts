@@ -93,7 +93,7 @@ describe("the relief pods of a ring", () => {
 
   test.each<[what: string, at: number, change: Partial<ReliefPod>]>([
     ["lacks something", 1, { stored: { entries: 90, capacity: 100, wholeEpoch: 0 } }],
-    ["has not heard of the epoch", 2, { stored: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
+    ["has not received the epoch", 2, { stored: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
   ])("do not change while one of them %s", (_, at, change) => {
     for (const ring of [ringOf(3), ringOf(3, 4), ringOf(4, 3), ringOf(3, 3, 4)]) {
       const reliefPods = whole(ring, 0.9).map((it, index) =>

@@ -123,7 +123,11 @@ describe("the work of a route", () => {
       unknown: false,
     },
     { what: "that never ran", it: { pod: pod("b", { pending: true }), ...limits }, unknown: false },
-    { what: "that ended", it: { pod: pod("b", { terminated: true }), ...limits }, unknown: false },
+    {
+      what: "that terminated",
+      it: { pod: pod("b", { terminated: true }), ...limits },
+      unknown: false,
+    },
   ];
   test.each(table)("of a pod $what is unknown: $unknown", ({ it, unknown }) => {
     expect(workOfRoute([it, busy], nowMs).unreported).toEqual(unknown ? ["b"] : []);

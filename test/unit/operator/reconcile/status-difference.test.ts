@@ -19,8 +19,8 @@ test.each<[string, Told | undefined, string]>([
   ["another count", { ...base, items: { ready: 6, dead: 0 } }, "counts"],
   ["a count that is 0 now", { ...base, items: { ready: 5, dead: 1 } }, "urgent"],
   ["another generation", { ...base, observedGeneration: 2 }, "urgent"],
-  ["a time that is no longer", { ...base, since: "2026-01-01T00:00:00Z" }, "urgent"],
-  ["other words", { ...base, conditions: [{ ...ready, message: "other" } as never] }, "counts"],
+  ["a removed time", { ...base, since: "2026-01-01T00:00:00Z" }, "urgent"],
+  ["another message", { ...base, conditions: [{ ...ready, message: "other" } as never] }, "counts"],
   ["another reason", { ...base, conditions: [{ ...ready, reason: "NoPods" }] }, "urgent"],
   ["one condition more", { ...base, conditions: [ready, { ...ready, type: "B" }] }, "urgent"],
 ])(

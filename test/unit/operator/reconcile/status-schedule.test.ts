@@ -5,7 +5,7 @@ import {
   StatusSchedule,
   type WritableStatus,
 } from "../../../../operator/reconcile/index.ts";
-import { PlainStatusSchedule } from "../../../support/plain-status-schedule.ts";
+import { ReferenceStatusSchedule } from "../../../support/reference-status-schedule.ts";
 import { startMs } from "../../../support/reconcile-rig.ts";
 
 interface Counted {
@@ -155,7 +155,7 @@ describe("the status schedule with many objects", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 150, size: "max" }), (steps) => {
         const schedule = new StatusSchedule<Counted>({ countsPerSecond: 2 });
-        const plain = new PlainStatusSchedule<Counted>(2);
+        const plain = new ReferenceStatusSchedule<Counted>(2);
         const running = new Map<string, Counted>();
         let nowMs = startMs;
         for (const { kind, key: chosen, counted: it, limit, passMs } of steps) {
@@ -163,7 +163,7 @@ describe("the status schedule with many objects", () => {
           const [first] = running;
           if (kind === "want") {
             schedule.setDesired(chosen, it, { nowMs });
-            plain.want(chosen, it);
+            plain.setDesired(chosen, it);
           } else if (kind === "observe") {
             schedule.observe(chosen, it, nowMs);
             plain.observe(chosen, it);

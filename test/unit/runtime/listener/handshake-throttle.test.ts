@@ -16,7 +16,7 @@ let stranger: IssuedCertificate;
 
 beforeAll(async () => {
   const cluster = await createTestCluster();
-  authorityPem = cluster.authority.certificatePem;
+  authorityPem = cluster.ca.certificatePem;
   honest = await cluster.leaf("honest");
   stranger = await (await createTestCluster()).leaf("stranger");
 });

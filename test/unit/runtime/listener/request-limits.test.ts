@@ -5,7 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { ReadScheduler } from "../../../../runtime/listener/read-scheduler.ts";
 import { limitHttp2Requests } from "../../../../runtime/listener/request-limits.ts";
-import { answeredRequests } from "../../../support/answered-requests.ts";
+import { countResponses } from "../../../support/count-responses.ts";
 import { createTestCluster } from "../../../support/certificates.ts";
 import { eventually } from "../../../support/eventually.ts";
 
@@ -64,14 +64,14 @@ test("requests that Node responds to by itself count toward the request limit", 
   const server = createServer((_request, response) => response.end());
   limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
-  expect(await answeredRequests(client, { expect: "nonsense" })).toBe(4);
+  expect(await countResponses(client, { expect: "nonsense" })).toBe(4);
 });
 
 test("a header that is repeated past the size limit closes the connection", async () => {
   const server = createServer((_request, response) => response.end());
   limitHttp2Requests(server);
   const client = connect(`http://127.0.0.1:${await portOf(server)}`);
-  expect(await answeredRequests(client, { cookie: Array(20).fill("a".repeat(2_000)) })).toBe(0);
+  expect(await countResponses(client, { cookie: Array(20).fill("a".repeat(2_000)) })).toBe(0);
 });
 
 test("trailers close the connection, because they could bypass the header size limit", async () => {

@@ -12,8 +12,8 @@ test.each([traceparent, `${traceparent.replace("00", "01")}-later`])(
 
 test.each([
   ["a second line", `${traceparent}\r\nx-other: 1`],
-  ["a line's end", `${traceparent}\n`],
-  ["a letter beyond ASCII", `${traceparent}-é`],
+  ["a line break", `${traceparent}\n`],
+  ["a non-ASCII character", `${traceparent}-é`],
   ["more than 128 characters", `${traceparent}-${"a".repeat(128)}`],
 ])("a traceparent with %s is dropped as an invalid header value", (_, text) => {
   expect(validTraceparent(text)).toBeUndefined();

@@ -67,7 +67,7 @@ describe("counting protobuf values", () => {
     ["a key of another type", [0x22, 2, 0x0a, 0]],
     ["a group that does not end", [0x2b]],
     ["a group that ends as another", [0x2b, 0x34]],
-    ["unknown groups without end", [...repeated(100_000, 0x7b)]],
+    ["endlessly nested unknown groups", [...repeated(100_000, 0x7b)]],
   ])("%s is refused", (_what, bytes) => {
     expect(count(bytes).excess).toBeDefined();
   });

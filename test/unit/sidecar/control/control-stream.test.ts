@@ -137,7 +137,7 @@ describe("a control stream", () => {
     const operator = await operatorOf();
     const name = { clusterId: "test", namespace: "test", nodeId: "pod-b" };
     const validity = { nowMs: Date.now(), validForMs: 3_600_000 };
-    const leaf = await issueLeaf(operator.authority, { name, ...validity });
+    const leaf = await issueLeaf(operator.ca, { name, ...validity });
     let requests = 0;
     const impostor = createSecureServer({ cert: leaf.certificatePem, key: leaf.privateKeyPem });
     impostor.on("stream", () => (requests += 1));
@@ -197,7 +197,7 @@ describe("a control stream", () => {
     const { stream, ends, received } = await attached(operator);
     const count = received.length;
     stream.close();
-    operator.tell("pod-a", {});
+    operator.setConfig("pod-a", {});
     await operator.stop();
     expect([ends, received.length]).toEqual([[], count]);
   });

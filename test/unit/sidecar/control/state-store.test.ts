@@ -13,7 +13,7 @@ import { StateStore } from "../../../../sidecar/control/state-store.ts";
 import { ConfigCache } from "../../../../sidecar/control/protocol/index.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { toldResource } from "../../../support/told-resource.ts";
+import { controlResource } from "../../../support/control-resource.ts";
 
 const identity = create(StoredIdentitySchema, { nodeId: "n", privateKeyPem: "KEY" });
 
@@ -31,7 +31,7 @@ function setOf(text: string) {
 function heldWith(held: ConfigCache, number: number, text: string): ConfigCache {
   const set = setOf(text);
   held.addDescriptorSet(set);
-  const resources = [toldResource({ uid: "u", descriptorSet: set.hash })];
+  const resources = [controlResource({ uid: "u", descriptorSet: set.hash })];
   held.applyConfig(create(ConfigDeltaSchema, { version: version(number), resources }));
   return held;
 }

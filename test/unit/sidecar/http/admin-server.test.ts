@@ -6,7 +6,7 @@ import { AdminServer } from "../../../../sidecar/http/admin-server.ts";
 import { createMetrics, Health, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { SilentCrowd } from "../../../support/silent-crowd.ts";
+import { IdleConnections } from "../../../support/idle-connections.ts";
 
 function adminServer(
   health = new Health(),
@@ -33,7 +33,7 @@ describe("the admin listener", () => {
     // Without timeouts, only the limit can end a silent connection.
     Object.assign(server.app.server, { headersTimeout: 0, requestTimeout: 0 });
     const { host, port } = await server.listen({ host: "127.0.0.1", port: 0 });
-    const crowd = await SilentCrowd.open(port);
+    const crowd = await IdleConnections.open(port);
     expect((await fetch(`http://${host}:${port}/healthz`)).status).toBe(200);
     await eventually(() => crowd.openCount <= apiLimits.opsConnections);
   });

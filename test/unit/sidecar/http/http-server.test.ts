@@ -8,7 +8,7 @@ import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeTime } from "../../../support/fake-time.ts";
-import { SilentCrowd } from "../../../support/silent-crowd.ts";
+import { IdleConnections } from "../../../support/idle-connections.ts";
 
 async function listening(timers = realTimers) {
   const metrics = createMetrics().register(apiMetrics);
@@ -37,7 +37,7 @@ test("idle connections neither block a probe nor evict a connection in use", asy
   };
   expect(await scrape()).toBe(200);
 
-  const crowd = await SilentCrowd.open(port);
+  const crowd = await IdleConnections.open(port);
 
   expect((await fetch(`http://${host}:${port}/`)).status).toBe(200);
   expect(await scrape()).toBe(200);

@@ -24,7 +24,7 @@ test.each([
   ["too many demands", encoded(1, { demands: demands(1_001) })],
   ["a host name", encoded(1, { addresses: ["example.test"] })],
   ["an invalid node id", encoded(1, { nodeId: "a b" })],
-  ["bytes that are no message", Uint8Array.of(0xff)],
+  ["bytes that are not a message", Uint8Array.of(0xff)],
 ])("the gossip decoder refuses %s", (_, bytes) => {
   expect(decodeRumors(bytes)).toBeUndefined();
 });

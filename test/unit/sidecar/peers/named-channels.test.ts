@@ -3,11 +3,11 @@ import type { ChannelHandler } from "../../../../sidecar/peers/channels.ts";
 import { ReconnectingChannel, NamedChannels } from "../../../../sidecar/peers/named-channels.ts";
 import { realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { loneNetwork } from "../../../support/lone-network.ts";
+import { singleNodeNetwork } from "../../../support/single-node-network.ts";
 
 /** A node whose channels lead to itself; it serves `web` unless told. */
 function rig(from = ["lone"], name = "web") {
-  const { channels } = loneNetwork("", realTimers).neighbourhood;
+  const { channels } = singleNodeNetwork("", realTimers).neighbourhood;
   const named = new NamedChannels(channels, "ring");
   const heard: string[] = [];
   const told: string[] = [];

@@ -102,7 +102,7 @@ describe("verifyAnnouncement", () => {
   test.each([
     ["nothing", new Uint8Array(0), "UNKNOWN_VERSION"],
     ["a packet of something else", Buffer.from("M-SEARCH * HTTP/1.1"), "UNKNOWN_VERSION"],
-    ["an inner message that is none", signedWith({ inner: new Uint8Array([0xff]) }), "MALFORMED"],
+    ["a malformed inner message", signedWith({ inner: new Uint8Array([0xff]) }), "MALFORMED"],
   ])("refuses a packet that contains %s", (_, bytes, reason) => {
     expect(verifyAnnouncement(bytes, key)).toEqual(refused(reason));
   });

@@ -42,7 +42,7 @@ describe("the arguments of the discovery agent", () => {
     ["a host IP that is a name", [...without("host-ip"), "--host-ip=node-1"], /it is node-1/],
     ["an operator without a port", [...without("control"), "--control=op"], /HOST:PORT/],
     ["a port too great", [...needed, "--port=70000"], /--port must be 0 to 65535/],
-    ["an admin port that is none", [...needed, "--admin-port=x"], /--admin-port must be/],
+    ["an invalid admin port", [...needed, "--admin-port=x"], /--admin-port must be/],
     ["an unknown level", [...needed, "--log-level=loud"], /--log-level must be one of/],
     ["an unknown option", [...needed, "--colour"], /colour/],
   ])("are refused with %s", (_, args, message) => {

@@ -84,9 +84,9 @@ describe("the arguments of the sidecar", () => {
       /--discovery-agent must be HOST/,
     ],
     ["a port too great", [...control, "--peer-port", "70000"], /0 to 65535/],
-    ["a port that is none", [...control, "--ops-port", "x"], /0 to 65535/],
+    ["an invalid port", [...control, "--ops-port", "x"], /0 to 65535/],
     ["an unknown level", ["--config", "f", "--log-level", "loud"], /--log-level must be one of/],
-    ["a pipe that is none", ["--config", "f", "--parent-pipe", "x"], /descriptor/],
+    ["an invalid pipe", ["--config", "f", "--parent-pipe", "x"], /descriptor/],
     ["an unknown option", ["--config", "f", "--colour"], /colour/],
   ])("are refused with %s", (_what, args, message) => {
     expect(() => readArguments(args)).toThrow(message);

@@ -9,7 +9,7 @@ import {
 } from "../../../../resources/index.ts";
 import { parseResource } from "../../../../sidecar/process/parse-resource.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../../support/manifests.ts";
-import { toldResource, type ToldResource } from "../../../support/told-resource.ts";
+import { controlResource, type ControlResourceOptions } from "../../../support/control-resource.ts";
 
 const descriptorSet = "ab".repeat(32);
 
@@ -33,20 +33,20 @@ describe("a resource that is sent to a sidecar", () => {
   );
 
   test("has a contract with message names and the hash of the descriptor set", () => {
-    const read = parseResource(toldResource({ name: "a", descriptorSet }));
+    const read = parseResource(controlResource({ name: "a", descriptorSet }));
     const contract = { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet };
     expect(read).toMatchObject({ resource: { contract } });
   });
 
   test("from a newer operator is accepted, and its unknown fields are listed as ignored", () => {
     const spec = { colour: "red", queue: { maxItems: 5, shape: 1 } };
-    expect(parseResource(toldResource({ name: "a", spec }))).toMatchObject({
+    expect(parseResource(controlResource({ name: "a", spec }))).toMatchObject({
       resource: { settings: { queue: { maxItems: 5 } } },
       ignored: ["colour", "queue.shape"],
     });
   });
 
-  const wrong: readonly (readonly [string, ToldResource, string])[] = [
+  const wrong: readonly (readonly [string, ControlResourceOptions, string])[] = [
     ["has no name", { name: "" }, '"" is not a name'],
     ["has a name with capitals", { name: "Thumbnails" }, '"Thumbnails" is not a name'],
     ["has a name of 64 characters", { name: "a".repeat(64) }, "is not a name"],
@@ -58,14 +58,14 @@ describe("a resource that is sent to a sidecar", () => {
     ],
     ["has no response", { response: "" }, "contract.response is not a message's name"],
     ["has no contract", { spec: { contract: null } }, "contract.request is not a message's name"],
-    ["has a value out of bounds", { spec: { maxProviders: 5_000 } }, "maxProviders is 5000"],
+    ["has a value out of range", { spec: { maxProviders: 5_000 } }, "maxProviders is 5000"],
     [
       "is a Capability that delivers to a path without a slash",
       { kind: "Capability", spec: { deliver: { port: 1, path: "x" } } },
       'deliver.path is "x"',
     ],
     [
-      "is a SessionTier without room",
+      "is a SessionTier with a capacity of 0",
       { kind: "SessionTier", spec: { table: { entryCount: 0 } } },
       "table.entryCount is 0",
     ],
@@ -73,13 +73,13 @@ describe("a resource that is sent to a sidecar", () => {
   ];
   test.each(wrong)("is refused when it %s", (_what, told, says) => {
     const refused = expect.stringContaining(says);
-    expect(parseResource(toldResource({ name: "a", ...told }))).toEqual({ refused });
+    expect(parseResource(controlResource({ name: "a", ...told }))).toEqual({ refused });
   });
 
   test.each(["", "{", "5", "null", "[]", `{"a":"${"x".repeat(262_144)}"}`])(
     "is refused when its spec is %.10s",
     (spec) => {
-      const told = { ...toldResource({ name: "a" }), spec };
+      const told = { ...controlResource({ name: "a" }), spec };
       expect(parseResource(told)).toEqual({ refused: "its spec is not a JSON record" });
     },
   );

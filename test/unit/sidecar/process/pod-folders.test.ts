@@ -126,7 +126,7 @@ describe("the token for the application's port", () => {
   it.each([
     ["a pipe", (file: string) => execFileSync("mkfifo", [file])],
     ["a folder", (file: string) => mkdirSync(join(file, "full"), { recursive: true })],
-    ["a link to what has no end", (file: string) => symlinkSync("/dev/zero", file)],
+    ["a symlink to an endless file", (file: string) => symlinkSync("/dev/zero", file)],
   ])("replaces %s at its path without blocking", (_, plant) => {
     const file = join(temporaryFolder(), "token");
     plant(file);

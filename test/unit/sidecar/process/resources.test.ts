@@ -10,7 +10,7 @@ import { Applied } from "../../../../proto/gen/spillway/control/v1/control_pb.ts
 import type { DescriptorSet } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { Resources } from "../../../../sidecar/process/resources.ts";
 import { echoDescriptorSet } from "../../../support/node-cluster.ts";
-import { toldResource, type ToldResource } from "../../../support/told-resource.ts";
+import { controlResource, type ControlResourceOptions } from "../../../support/control-resource.ts";
 
 const content = echoDescriptorSet();
 const hashOf = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
@@ -20,11 +20,11 @@ const echoSet = { $typeName: "spillway.control.v1.DescriptorSet" as const, hash,
 /** Takes resources over, which name the descriptors of `echo` unless they say others. */
 function take(
   resources: Resources,
-  told: readonly ToldResource[],
+  told: readonly ControlResourceOptions[],
   descriptorSets: readonly DescriptorSet[] = [echoSet],
 ) {
   const taken = resources.update({
-    resources: told.map((it) => toldResource({ descriptorSet: hash, ...it })),
+    resources: told.map((it) => controlResource({ descriptorSet: hash, ...it })),
     descriptorSets,
   });
   const { demands, capabilities, tiers } = taken.resources;
@@ -198,7 +198,7 @@ describe("resources of a sidecar", () => {
 /** The SessionTier `carts` alone. */
 function takeTier(resources: Resources, { generation = 1, entryCount = 100 } = {}) {
   const spec = { table: { entryCount, entrySizeBytes: 1_024 } };
-  const carts = toldResource({ kind: "SessionTier", uid: "t", name: "carts", generation, spec });
+  const carts = controlResource({ kind: "SessionTier", uid: "t", name: "carts", generation, spec });
   const taken = resources.update({ resources: [carts], descriptorSets: [] });
   return {
     entryCounts: taken.resources.tiers.map(({ settings }) => settings.table.entryCount),

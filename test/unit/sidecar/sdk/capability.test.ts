@@ -8,7 +8,7 @@ import { describe, expect, test } from "vitest";
 import { Capability, RejectError, RetryableError } from "../../../../sidecar/sdk/index.ts";
 import type { CapabilityFunction } from "../../../../sidecar/sdk/index.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { FakeHost, type FakeCapabilityLink } from "../../../support/fake-work-backend.ts";
+import { FakeHost, type FakeCapabilityEndpoint } from "../../../support/fake-work-backend.ts";
 
 function bytes(value: string): Uint8Array {
   return toBinary(Text, create(Text, { value }));
@@ -17,7 +17,7 @@ function bytes(value: string): Uint8Array {
 function open(work: CapabilityFunction<StringValue, StringValue>, concurrency = 1) {
   const host = new FakeHost();
   const capability = new Capability({ request: Text, response: Text, concurrency }, work, host);
-  return { host, capability, link: host.capabilityLinks[0] as FakeCapabilityLink };
+  return { host, capability, link: host.capabilityEndpoints[0] as FakeCapabilityEndpoint };
 }
 
 /** Does one item with a function. @returns how it was settled. */
@@ -64,7 +64,7 @@ describe("an attempt", () => {
     const host = new FakeHost();
     const work = () => ({ value: -1 });
     await using capability = new Capability({ request: Text, response: Count }, work, host);
-    const [link] = host.capabilityLinks;
+    const [link] = host.capabilityEndpoints;
     await link?.deliver(bytes("a"));
     await eventually(() => expect(link?.settled).toHaveLength(1));
     const error = { retryable: true, message: expect.stringContaining("value") };

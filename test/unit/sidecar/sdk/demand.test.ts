@@ -17,7 +17,7 @@ import {
 import { Demand, type Outcome } from "../../../../sidecar/sdk/index.ts";
 import type { WorkItemOptions } from "../../../../sidecar/sdk/demand.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { FakeHost, type FakeDemandLink } from "../../../support/fake-work-backend.ts";
+import { FakeHost, type FakeDemandEndpoint } from "../../../support/fake-work-backend.ts";
 
 function bytes(value: string): Uint8Array {
   return toBinary(Text, create(Text, { value }));
@@ -39,8 +39,8 @@ function openDemand(host = new FakeHost()) {
 function announced() {
   const opened = openDemand();
   opened.demand.announce();
-  const [link] = opened.host.demandLinks;
-  return { ...opened, link: link as FakeDemandLink };
+  const [link] = opened.host.demandEndpoints;
+  return { ...opened, link: link as FakeDemandEndpoint };
 }
 
 /** Rejections that nobody handled; Node would end the process for each. */
@@ -71,7 +71,7 @@ describe("the ticket", () => {
   test("gives the outcome with its type", async () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
-    link.tell(await ticket.id, result("A"));
+    link.sendOutcome(await ticket.id, result("A"));
     const outcome = await ticket.outcome;
     expectTypeOf(outcome).toEqualTypeOf<Outcome<StringValue>>();
     expect(outcome).toMatchObject({ kind: "result", run: 1, result: { value: "A" } });
@@ -79,7 +79,7 @@ describe("the ticket", () => {
 
   test("of a refused item rejects its id; outcome and handler get the refusal", async () => {
     const { demand, link, told } = announced();
-    link.autoAnswer = false;
+    link.autoAccept = false;
     const ticket = demand.addWorkItem({ value: "a" });
     await eventually(() => expect(link.adds).toHaveLength(1));
     const refusal = { code: "QUEUE_FULL", message: "10000 items wait; add fewer." };
@@ -95,7 +95,7 @@ describe("the ticket", () => {
     demand.announce();
     const ticket = demand.addWorkItem({ value: -1 });
     expect(await ticket.outcome).toMatchObject({ system: { code: "INVALID_PAYLOAD" } });
-    expect(host.demandLinks[0]?.adds).toHaveLength(0);
+    expect(host.demandEndpoints[0]?.adds).toHaveLength(0);
   });
 
   test("that is cancelled before its item was sent has the outcome CANCELLED", async () => {
@@ -104,7 +104,7 @@ describe("the ticket", () => {
     ticket.cancel();
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });
     demand.announce();
-    expect(host.demandLinks[0]?.adds).toHaveLength(0);
+    expect(host.demandEndpoints[0]?.adds).toHaveLength(0);
   });
 
   test("that is cancelled later sends the cancellation to the queue, which decides the outcome", async () => {
@@ -113,7 +113,7 @@ describe("the ticket", () => {
     const id = await ticket.id;
     ticket.cancel();
     await eventually(() => expect(link.cancelled).toEqual([id]));
-    link.tell(id, result("too late"));
+    link.sendOutcome(id, result("too late"));
     expect(await ticket.outcome).toMatchObject({ result: { value: "too late" } });
   });
 });
@@ -125,7 +125,7 @@ describe("the items of a Demand", () => {
     const ticket = demand.addWorkItem({ value: "a" }, options);
     demand.announce();
     await ticket.id;
-    const [add] = host.demandLinks[0]?.adds ?? [];
+    const [add] = host.demandEndpoints[0]?.adds ?? [];
     expect(fromBinary(Text, add?.request ?? new Uint8Array()).value).toBe("a");
     expect(add).toMatchObject(options);
   });
@@ -150,7 +150,7 @@ describe("the items of a Demand", () => {
     { windowCommands: 1_000, windowBytes: 7 },
   ])("are sent in order, as the window allows (%o)", async (window) => {
     const { demand, link } = announced();
-    Object.assign(link, { window, autoAnswer: false });
+    Object.assign(link, { window, autoAccept: false });
     for (const value of ["a", "b", "c", "larger than the window"]) demand.addWorkItem({ value });
     const sent = async () => {
       await new Promise(setImmediate);
@@ -166,7 +166,7 @@ describe("the items of a Demand", () => {
 
   test("are watched or resent after a reconnect, and only accepted ones are confirmed", async () => {
     const { demand, link } = announced();
-    link.autoAnswer = false;
+    link.autoAccept = false;
     const tickets = ["a", "b", "c"].map((value) => demand.addWorkItem({ value }));
     await eventually(() => expect(link.adds).toHaveLength(3));
     link.accept(1n);
@@ -199,20 +199,20 @@ describe("the outcome handler", () => {
     const { demand, link, told } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     const id = await ticket.id;
-    link.tell(id, result("A"));
-    link.tell(id, result("A"));
+    link.sendOutcome(id, result("A"));
+    link.sendOutcome(id, result("A"));
     await ticket.outcome;
     expect(told).toMatchObject([{ item: "a", ticket: id }]);
   });
 
   test("is called once for two adds with the same idempotency key", async () => {
     const { demand, link, told } = announced();
-    link.autoAnswer = false;
+    link.autoAccept = false;
     const tickets = [1, 2].map(() => demand.addWorkItem({ value: "a" }, { idempotencyKey: "k" }));
     await eventually(() => expect(link.adds).toHaveLength(2));
     link.adds.forEach(({ number }) => link.accept(number, "same"));
     await Promise.all(tickets.map(({ id }) => id));
-    link.tell("same", result("A"));
+    link.sendOutcome("same", result("A"));
     await Promise.all(tickets.map(({ outcome }) => outcome));
     expect(told).toHaveLength(1);
   });
@@ -223,7 +223,7 @@ describe("the outcome handler", () => {
       throw new Error("broken handler");
     });
     const ticket = demand.addWorkItem({ value: "a" });
-    link.tell(await ticket.id, result("A"));
+    link.sendOutcome(await ticket.id, result("A"));
     expect(await ticket.outcome).toMatchObject({ kind: "result" });
     await eventually(() => expect(host.warnings).toMatchObject([{ code: "HANDLER_FAILED" }]));
   });
@@ -232,7 +232,7 @@ describe("the outcome handler", () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     const error = { code: "NO", message: "no", retryable: false, details: '{"why":1}' };
-    link.tell(await ticket.id, { case: "error", value: error }, "node-b");
+    link.sendOutcome(await ticket.id, { case: "error", value: error }, "node-b");
     expect(await ticket.outcome).toEqual({
       run: 1,
       provider: "node-b",
@@ -244,7 +244,7 @@ describe("the outcome handler", () => {
   test("gets INVALID_RESULT for a result that cannot be decoded", async () => {
     const { demand, link } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
-    link.tell(await ticket.id, { case: "result", value: new Uint8Array([0xff]) });
+    link.sendOutcome(await ticket.id, { case: "result", value: new Uint8Array([0xff]) });
     expect(await ticket.outcome).toMatchObject({ system: { code: "INVALID_RESULT" } });
   });
 });
@@ -260,7 +260,7 @@ describe("Demand.close", () => {
     expect(await demand.addWorkItem({ value: "late" }).outcome).toMatchObject({
       system: { code: "DEMAND_CLOSED" },
     });
-    link.tell(id, result("A"));
+    link.sendOutcome(id, result("A"));
     await ticket.outcome;
     expect(link.closed).toBe(false);
     handled.resolve();
@@ -272,7 +272,7 @@ describe("Demand.close", () => {
     const { demand, link, told } = announced();
     const open = demand.addWorkItem({ value: "open" });
     await open.id;
-    link.autoAnswer = false;
+    link.autoAccept = false;
     const adding = demand.addWorkItem({ value: "adding" });
     await eventually(() => expect(link.adds).toHaveLength(2));
     await demand.close({ graceMs: 0 });
@@ -311,7 +311,7 @@ describe("Demand.close", () => {
       await using demand = new Demand({ request: Text, response: Text }, host);
       demand.announce();
     }
-    expect(host.demandLinks[0]?.closed).toBe(true);
+    expect(host.demandEndpoints[0]?.closed).toBe(true);
   });
 
   test("refuses a grace period that is out of range", () => {

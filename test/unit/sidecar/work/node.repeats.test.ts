@@ -1,6 +1,6 @@
 /** Repeated adds at whole nodes: when a node knows all pods, and what a hand-over carries. */
 import { expect, test } from "vitest";
-import { type ClusterNode, knowEachOther, NodeCluster } from "../../../support/node-cluster.ts";
+import { type ClusterNode, introducePeers, NodeCluster } from "../../../support/node-cluster.ts";
 
 const spec = { demands: [{ name: "echo" }], isControlled: true };
 const origin = { producerId: "p", number: 1, confirmedThrough: 0, isRepeat: false };
@@ -14,7 +14,7 @@ test("a repeat gets its ticket after a hand-over, from the old sidecar and from 
   const cluster = new NodeCluster();
   const [first, other] = [await cluster.start("web-0", spec), await cluster.start("web-1", spec)];
   await cluster.time.elapse(1_000);
-  knowEachOther(first, other);
+  introducePeers(first, other);
   const ticket = await cluster.add(first, "echo", { origin });
   await cluster.after(first.node.drain(), 10_000);
   expect(await cluster.after(repeatAt(first), 100)).toMatchObject({ value: { ticket } });
@@ -24,7 +24,7 @@ test("a repeat gets its ticket after a hand-over, from the old sidecar and from 
   // Before the operator has named any pod.
   const repeated = repeatAt(next);
   await cluster.time.elapse(2_000);
-  knowEachOther(next, other);
+  introducePeers(next, other);
   expect(await cluster.after(repeated, 10_000)).toMatchObject({ value: { ticket } });
   expect(next.node.demands.demands()).toMatchObject([{ counts: { ready: 0 } }]);
 });
@@ -36,7 +36,7 @@ test.each([
   const cluster = new NodeCluster();
   const only = await cluster.start("web-0", started);
   await cluster.time.elapse(100);
-  if (started === spec) knowEachOther(only);
+  if (started === spec) introducePeers(only);
   expect(await cluster.after(repeatAt(only), 100)).toMatchObject({ ok: true });
 });
 

@@ -137,7 +137,9 @@ describe("a node", () => {
     "returns outcomes to all waiting callers when %i outcomes are retained",
     async (kept) => {
       const cluster = new NodeCluster();
-      const producer = await cluster.start("producer", { demands: [{ ...demand, kept }] });
+      const producer = await cluster.start("producer", {
+        demands: [{ ...demand, retainedItems: kept }],
+      });
       const provider = await cluster.start("provider", {
         capabilities: [{ ...capability, concurrency: 100 }],
         peers: ["producer"],

@@ -72,7 +72,7 @@ test("keys, holds and schedule times survive a restart, and leave the log when t
       disk.setTicket(rig.queue.adoptedRecordSequence(record.ticket) ?? 0, record.ticket);
     }
     rig.queue.trackChanges(true);
-    rig.pass(0);
+    rig.elapse(0);
     const stop = async (): Promise<void> => {
       const records = [...rig.queue.takeChanges()].map((sequence) => ({
         $typeName: "spillway.queues.v1.Record" as const,
@@ -93,7 +93,7 @@ test("keys, holds and schedule times survive a restart, and leave the log when t
   first.rig.add({ fairnessKey: "held" });
   worker.fail(worker.lease(), { holdKeyMs: 600_000 });
   first.rig.add({ uniqueKey: "one", delayMs: 600_000 });
-  first.rig.pass(60_000);
+  first.rig.elapse(60_000);
   await first.stop();
 
   const { rig: second, stop, states } = start(2, 130_000);
@@ -104,7 +104,7 @@ test("keys, holds and schedule times survive a restart, and leave the log when t
     limited: { items: 1, by: ["holdKey"] },
     schedules: [{ added: 1, skipped: 1, lastEpochMs: 120_000 }],
   });
-  second.pass(25 * 3_600_000);
+  second.elapse(25 * 3_600_000);
   await stop();
 
   const third = start(3, 26 * 3_600_000);

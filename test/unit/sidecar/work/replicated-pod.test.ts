@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { createMetrics } from "../../../../runtime/index.ts";
 import { collectNodeMetrics, nodeMetrics } from "../../../../sidecar/work/metrics.ts";
-import { knowEachOther } from "../../../support/node-cluster.ts";
+import { introducePeers } from "../../../support/node-cluster.ts";
 import { echoResult, type Pod, ReplicatedPods } from "../../../support/replicated-pods.ts";
 
 const noBytes = new Uint8Array();
@@ -27,13 +27,13 @@ describe("a worker", () => {
     const pods = await ReplicatedPods.start();
     const tickets = [await pods.add(pods.role("backup")), await pods.add(pods.role("backup"))];
     const worker = await pods.worker({ peers: [], isControlled: true });
-    knowEachOther(worker, ...pods.all);
+    introducePeers(worker, ...pods.all);
     expect(await pods.work()).toBe(tickets[0]);
     const connected = worker.node.neighbourhood.connections().map(({ peer }) => peer.nodeId);
     expect(connected).toEqual([pods.role("primary").nodeId]);
     await pods.kill(pods.role("primary"));
     await pods.cluster.time.elapse(100);
-    knowEachOther(worker, ...pods.all);
+    introducePeers(worker, ...pods.all);
     const startedMs = pods.cluster.time.nowMs();
     expect(await pods.work()).toBe(tickets[1]);
     expect(pods.cluster.time.nowMs() - startedMs).toBeLessThan(500);
@@ -120,12 +120,12 @@ describe("an add", () => {
 
   test("is refused with the reason after 20 s without a primary", async () => {
     const pods = new ReplicatedPods({});
-    pods.cluster.authority.isAway = true;
+    pods.cluster.authority.isUnavailable = true;
     const { work } = await pods.startPod("web-0");
     expect(await pods.response(work.add("echo", noBytes, {}))).toMatchObject({
       refusal: { code: "QUEUE_AWAY", detail: expect.stringContaining("was not added") },
     });
-    pods.cluster.authority.isAway = false;
+    pods.cluster.authority.isUnavailable = false;
     await pods.add(pods.all[0] as Pod);
     expect(work.demands()[0]?.counts.ready).toBe(1);
   });

@@ -20,7 +20,7 @@ test("only the full namespace is paused, gets the reason, and resumes when its o
   server.put(shopPaths.demands, shopDemand("thumbnails"));
   server.put(shopPaths.pods, shopPod("web-0"));
   await rig.lead();
-  await rig.until(() => sidecars.told("web-0")?.length === 1, "the first Demand");
+  await rig.until(() => sidecars.assignedResources("web-0")?.length === 1, "the first Demand");
 
   const many = Array.from({ length: 200 }, (_, index) => `t${index}`);
   for (const name of many) server.put(shopPaths.tiers, shopTier(name));
@@ -30,17 +30,17 @@ test("only the full namespace is paused, gets the reason, and resumes when its o
   server.put(shopPaths.pods, shopPod("web-0", { app: "old" }));
   server.put(shopPaths.demands.replace("shop", "bank"), shopDemand("loans"));
   server.put(shopPaths.pods.replace("shop", "bank"), shopPod("bank-0"));
-  await rig.until(() => sidecars.told("bank-0")?.length === 1, "the other namespace");
+  await rig.until(() => sidecars.assignedResources("bank-0")?.length === 1, "the other namespace");
   await rig.until(() => JSON.stringify(server.requests).includes("NamespaceFull"), "the event");
   expect(await seriesOf(metrics, "reflector_items", "sessiontiers")).toBeLessThan(50);
-  expect(sidecars.told("web-0")).toContain("thumbnails");
+  expect(sidecars.assignedResources("web-0")).toContain("thumbnails");
 
   server.put(shopPaths.pods, shopPod("web-0"));
   await eventually(async () => {
     // Again each time: in this server, a late write of a status brings its object back.
     for (const name of many) server.remove(`${shopPaths.tiers}/${name}`);
     await rig.time.elapse(reloadMs / 30);
-    return sidecars.told("web-0")?.join() === "late,thumbnails";
+    return sidecars.assignedResources("web-0")?.join() === "late,thumbnails";
   });
   expect(await full()).toBeUndefined();
 });
@@ -54,7 +54,9 @@ test("a full namespace gets an event although none of its cached objects changes
   const isFull = async () => (await seriesOf(metrics, "reflector_namespace_full", '"shop"')) === 1;
   for (let index = 0; !(await isFull()); index += 1) {
     server.put(shopPaths.pods, shopPod(`idle-${index}`, { app: "idle" }));
-    await eventually(async () => sidecars.told(`idle-${index}`) !== undefined || (await isFull()));
+    await eventually(
+      async () => sidecars.assignedResources(`idle-${index}`) !== undefined || (await isFull()),
+    );
   }
   await eventually(() => JSON.stringify(server.requests).includes("NamespaceFull"));
 });

@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { webhookLimits } from "../../../../../operator/injection/webhook/webhook-limits.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { SilentCrowd } from "../../../../support/silent-crowd.ts";
+import { IdleConnections } from "../../../../support/idle-connections.ts";
 import { podReview, webhookRig } from "../../../../support/webhook-rig.ts";
 
 let rig: Awaited<ReturnType<typeof webhookRig>>;
@@ -30,7 +30,7 @@ async function dialAll(count: number): Promise<void> {
 async function freshReviews(count: number): Promise<number[]> {
   const statuses: number[] = [];
   for (let round = 0; round < count; round++) {
-    const { status } = await rig.ask(JSON.stringify(podReview()), { over: rig.freshAgent() });
+    const { status } = await rig.send(JSON.stringify(podReview()), { over: rig.freshAgent() });
     statuses.push(status);
   }
   return statuses;
@@ -55,7 +55,7 @@ test("140 clients that send one byte of a body block no review, and are disconne
 
 test("a client that pipelines reviews is disconnected after the first", async () => {
   let judged = 0;
-  rig.judgement.of = () => {
+  rig.decision.of = () => {
     judged += 1;
     return { type: "allowed", patch: [] };
   };
@@ -73,7 +73,7 @@ test("silent connections block no review, and evict no keep-alive connection", a
   const { serial } = await rig.review();
   rig.server.updateCertificate(await rig.certificate());
   // Without the handshake, which a busy machine would spread over more time than they are given.
-  const { size } = await SilentCrowd.open(rig.port);
+  const { size } = await IdleConnections.open(rig.port);
   const places = webhookLimits.maxConnections;
   await eventually(async () => (await rejected("connections")) >= size - places);
   expect(await freshReviews(11)).toEqual(Array(11).fill(200));
@@ -83,7 +83,7 @@ test("silent connections block no review, and evict no keep-alive connection", a
 
 test("reviews that arrive together are processed in separate ticks of the event loop", async () => {
   const startedMs: number[] = [];
-  rig.judgement.of = () => {
+  rig.decision.of = () => {
     startedMs.push(performance.now());
     while (performance.now() - (startedMs.at(-1) ?? 0) < 20);
     return { type: "allowed", patch: [] };

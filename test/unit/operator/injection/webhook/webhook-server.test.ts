@@ -23,7 +23,7 @@ afterEach(async () => {
 const add = { op: "add", path: "/metadata/labels", value: {} };
 
 test("the response to a pod carries the admission decision", async () => {
-  rig.judgement.of = ({ namespace, pod }) =>
+  rig.decision.of = ({ namespace, pod }) =>
     namespace === "shop" && "spec" in pod
       ? { type: "allowed", patch: [add] }
       : { type: "refused", message: "not here" };
@@ -38,7 +38,7 @@ test("the response to a pod carries the admission decision", async () => {
 });
 
 test("a request that does not create a pod is allowed without a decision", async () => {
-  rig.judgement.of = () => {
+  rig.decision.of = () => {
     throw new Error("nobody asked");
   };
   const { text } = await rig.review({ operation: "DELETE" });
@@ -46,27 +46,27 @@ test("a request that does not create a pod is allowed without a decision", async
 });
 
 test("a decision that throws gives a 500, and the next review succeeds", async () => {
-  rig.judgement.of = () => {
+  rig.decision.of = () => {
     throw new Error("a fault of this program");
   };
   const { status, text } = await rig.review();
   expect([status, text]).toEqual([500, expect.not.stringContaining("fault")]);
-  rig.judgement.of = () => ({ type: "allowed", patch: [] });
+  rig.decision.of = () => ({ type: "allowed", patch: [] });
   expect((await rig.review()).status).toBe(200);
 });
 
 test.each([
   ["another path", { path: "/other" }],
   ["another method", { method: "PUT" }],
-  ["a path that is none", { path: "//[" }],
+  ["an invalid path", { path: "//[" }],
 ])("%s gets a 404", async (_, options) => {
-  const { status } = await rig.ask("{}", options);
+  const { status } = await rig.send("{}", options);
   expect(status).toBe(404);
 });
 
 test("a body above the limit gets a 413, and the listener keeps serving", async () => {
   const body = Buffer.alloc(4 * 1_048_576 + 1, " ");
-  expect((await rig.ask(body)).status).toBe(413);
+  expect((await rig.send(body)).status).toBe(413);
   expect((await rig.review()).status).toBe(200);
 });
 
@@ -81,7 +81,7 @@ test("any body gets a response, and the listener keeps serving", async () => {
   const bodies = fc.oneof(fc.uint8Array({ maxLength: 200 }), mutated);
   await fc.assert(
     fc.asyncProperty(bodies, async (body) => {
-      expect([200, 400]).toContain((await rig.ask(body)).status);
+      expect([200, 400]).toContain((await rig.send(body)).status);
     }),
     { numRuns: 200 },
   );
@@ -109,7 +109,7 @@ test("new connections get a new certificate while open ones keep working", async
   })();
   for (let round = 0; round < 5; round++) {
     rig.server.updateCertificate(await rig.certificate());
-    const fresh = await rig.ask(JSON.stringify(podReview()), { over: rig.freshAgent() });
+    const fresh = await rig.send(JSON.stringify(podReview()), { over: rig.freshAgent() });
     expect([fresh.status, fresh.serial === before.serial]).toEqual([200, false]);
   }
   done = true;

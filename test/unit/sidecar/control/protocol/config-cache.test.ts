@@ -8,14 +8,14 @@ import {
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/index.ts";
 import { controlLimits } from "../../../../../sidecar/control/protocol/control-limits.ts";
-import { toldResource } from "../../../../support/told-resource.ts";
+import { controlResource } from "../../../../support/control-resource.ts";
 
 function version(number: number) {
   return { number: BigInt(number), digest: new Uint8Array([number & 255, number >> 8]) };
 }
 
 function demand(uid: string, generation = 1, descriptorSet = "set") {
-  return toldResource({ uid, generation, descriptorSet });
+  return controlResource({ uid, generation, descriptorSet });
 }
 
 function setOf(hash: string) {
@@ -55,10 +55,10 @@ describe("the cache of the operator's configuration", () => {
   it("changes, removes, retains and snapshots resources of every kind alike", () => {
     const held = new ConfigCache();
     const resources = [
-      toldResource({ uid: "a" }),
-      toldResource({ uid: "b", kind: "SessionTier" }),
-      toldResource({ uid: "c", kind: "Capability" }),
-      toldResource({ uid: "d", kind: "Later" }),
+      controlResource({ uid: "a" }),
+      controlResource({ uid: "b", kind: "SessionTier" }),
+      controlResource({ uid: "c", kind: "Capability" }),
+      controlResource({ uid: "d", kind: "Later" }),
     ];
     held.applyConfig(deltaOf({ version: version(1), resources }));
     expect(held.resources()).toEqual(resources);

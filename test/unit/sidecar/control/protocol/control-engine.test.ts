@@ -7,11 +7,11 @@ import {
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ControlEngineRig, version } from "../../../../support/control-engine-rig.ts";
 import { capabilityStatus, nodeStatus, tierState } from "../../../../support/node-status.ts";
-import { toldResource } from "../../../../support/told-resource.ts";
+import { controlResource } from "../../../../support/control-resource.ts";
 
 const work = {
   resources: [
-    toldResource({
+    controlResource({
       kind: "Capability",
       uid: "uid-work",
       name: "work",
@@ -44,7 +44,7 @@ describe("a sidecar's first start", () => {
     expect(rig.sent("certificateRequest")).toHaveLength(1);
     rig.config(1, work);
     expect(rig.all("configure")).toEqual([]);
-    rig.certified();
+    rig.issueCertificate();
     expect(rig.last("useCertificate")).toMatchObject({ identity, trustBundlePem: "CA" });
     expect(rig.last("configure").config).toMatchObject({ version: version(1), identity });
     rig.configured();
@@ -56,7 +56,7 @@ describe("a sidecar's first start", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
-    rig.say({ case: "certificate", value: { certificatePem: "LEAF", renewAfter: {} } });
+    rig.receive({ case: "certificate", value: { certificatePem: "LEAF", renewAfter: {} } });
     expect(rig.all("useCertificate")).toEqual([]);
     rig.config(1);
     expect(rig.last("useCertificate")).toMatchObject({
@@ -70,10 +70,10 @@ describe("a sidecar's first start", () => {
     rig.handle({ type: "start" });
     rig.welcome();
     rig.config(1, work);
-    rig.say({ case: "certificate", value: { certificatePem: "LEAF", renewAfter: {} } });
-    rig.used("its key is another");
+    rig.receive({ case: "certificate", value: { certificatePem: "LEAF", renewAfter: {} } });
+    rig.certificateUsed("its key is another");
     expect(rig.all("configure")).toEqual([]);
-    rig.pass(5_000);
+    rig.elapse(5_000);
     expect(rig.all("createRequest")).toHaveLength(2);
   });
 
@@ -87,11 +87,11 @@ describe("a sidecar's first start", () => {
   it("abandons a connection attempt that gets no response in 10 s", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
-    rig.pass(9_999);
+    rig.elapse(9_999);
     expect(rig.all("disconnect")).toEqual([]);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.all("disconnect")).toHaveLength(1);
-    rig.pass(30_000);
+    rig.elapse(30_000);
     expect(rig.all("connect").length).toBeGreaterThan(1);
   });
 });
@@ -101,7 +101,7 @@ describe("a sidecar's restart with stored state", () => {
     const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     expect(rig.last("useCertificate")).toMatchObject({ certificatePem: undefined, identity });
-    rig.used();
+    rig.certificateUsed();
     expect(rig.last("configure").config.resources).toHaveLength(1);
     rig.configured();
     const { hello } = rig.last("connect");
@@ -109,14 +109,14 @@ describe("a sidecar's restart with stored state", () => {
     rig.welcome();
     expect(rig.sent("acknowledgement")).toMatchObject([{ configVersion: version(4) }]);
     expect(rig.all("createRequest")).toEqual([]);
-    rig.pass(60_000);
+    rig.elapse(60_000);
     expect(rig.all("createRequest")).toHaveLength(1);
   });
 
   it("requests a certificate at once if the stored one is due for renewal", () => {
     const rig = new ControlEngineRig(kept(-1));
     rig.handle({ type: "start" });
-    rig.used();
+    rig.certificateUsed();
     rig.welcome();
     expect(rig.all("createRequest")).toHaveLength(1);
     expect(rig.all("configure")).toHaveLength(1);
@@ -126,10 +126,10 @@ describe("a sidecar's restart with stored state", () => {
     const rig = new ControlEngineRig(kept());
     rig.handle({ type: "start" });
     rig.welcome({ nodeId: "uid-2" });
-    expect(rig.session.attached).toBe(false);
+    expect(rig.engine.attached).toBe(false);
     expect(rig.all("disconnect")).toHaveLength(1);
     rig.config(9);
-    expect(rig.session.cache.configVersion).toEqual(version(4));
+    expect(rig.engine.cache.configVersion).toEqual(version(4));
   });
 });
 
@@ -138,10 +138,10 @@ describe("a running control stream", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome();
-    rig.say({ case: "peersDelta", value: { version: version(1), peers: [{ nodeId: "n" }] } });
+    rig.receive({ case: "peersDelta", value: { version: version(1), peers: [{ nodeId: "n" }] } });
     expect(rig.all("peers")).toEqual([]);
     rig.config(1, work);
-    rig.certified();
+    rig.issueCertificate();
     rig.configured();
     expect(rig.last("peers").peers).toMatchObject([{ nodeId: "n" }]);
     rig.config(2, { base: version(1), removed: ["uid-work"] });
@@ -153,28 +153,28 @@ describe("a running control stream", () => {
     rig.config(7, { base: version(6), removed: ["uid-work"] });
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("disconnect")).toHaveLength(1);
-    rig.pass(5_000);
+    rig.elapse(5_000);
     const { hello } = rig.last("connect");
     expect(hello.kind.value).not.toHaveProperty("configVersion", expect.anything());
   });
 
   it("acknowledges a tier once its table is created, and again when its state changes", () => {
     const rig = new ControlEngineRig();
-    const carts = toldResource({ kind: "SessionTier", uid: "uid-carts", name: "carts" });
+    const carts = controlResource({ kind: "SessionTier", uid: "uid-carts", name: "carts" });
     rig.running({ resources: [carts] });
     const told = () =>
       rig.sent("acknowledgement").map(({ resources }) => resources.map(({ applied }) => applied));
     expect(told()).toEqual([[]]);
     const refused = { code: "VOLUME_TOO_SMALL", message: "80 MiB are needed" } as const;
     rig.status = nodeStatus({ ...rig.status, tiers: [tierState({ refused })] });
-    rig.pass(250);
+    rig.elapse(250);
     expect(told()).toEqual([[], [Applied.VOLUME_TOO_SMALL]]);
     const again = { ...refused, message: "81 MiB are needed" };
     rig.status = nodeStatus({ ...rig.status, tiers: [tierState({ refused: again })] });
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(told()).toHaveLength(2);
     rig.status = nodeStatus({ ...rig.status, tiers: [tierState()] });
-    rig.pass(250);
+    rig.elapse(250);
     expect(told().slice(2)).toEqual([[Applied.IN_FORCE]]);
   });
 
@@ -188,16 +188,16 @@ describe("a running control stream", () => {
   it("renews its certificate when due or requested, and retries later after a refusal", () => {
     const rig = new ControlEngineRig().running();
     expect(rig.all("createRequest")).toHaveLength(1);
-    rig.pass(28_800_000);
+    rig.elapse(28_800_000);
     expect(rig.all("createRequest")).toHaveLength(2);
     const retryAfter = { seconds: 60n };
-    rig.say({ case: "refusal", value: { code: RefusalCode.CERTIFICATE_LIMIT, retryAfter } });
-    rig.pass(59_999);
+    rig.receive({ case: "refusal", value: { code: RefusalCode.CERTIFICATE_LIMIT, retryAfter } });
+    rig.elapse(59_999);
     expect(rig.all("createRequest")).toHaveLength(2);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.all("createRequest")).toHaveLength(3);
-    rig.certified();
-    rig.say({ case: "certificateWanted", value: {} });
+    rig.issueCertificate();
+    rig.receive({ case: "certificateWanted", value: {} });
     expect(rig.all("createRequest")).toHaveLength(4);
   });
 
@@ -209,7 +209,7 @@ describe("a running control stream", () => {
       trustBundlePem: "CA + NEW",
       renewAfterMs: undefined,
     });
-    rig.used();
+    rig.certificateUsed();
     expect(rig.all("createRequest")).toHaveLength(1);
   });
 
@@ -217,15 +217,15 @@ describe("a running control stream", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
-    rig.pass(79_999);
+    rig.elapse(79_999);
     expect(rig.all("readToken")).toEqual([]);
-    rig.pass(1);
+    rig.elapse(1);
     rig.handle({ type: "token", fresh: undefined });
-    rig.pass(5_000);
+    rig.elapse(5_000);
     expect(rig.all("readToken")).toHaveLength(2);
     rig.handle({ type: "token", fresh: { token: "t2", expiresInMs: 100_000 } });
     expect(rig.sent("authenticate")).toMatchObject([{ token: "t2" }]);
-    rig.pass(79_999);
+    rig.elapse(79_999);
     expect(rig.all("readToken")).toHaveLength(2);
   });
 
@@ -233,19 +233,19 @@ describe("a running control stream", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
     rig.welcome({ tokenSeconds: 100 });
-    rig.pass(80_000);
+    rig.elapse(80_000);
     expect(rig.last("readToken").resend).toBe(false);
     const fresh = { token: "t2", expiresInMs: 100_000 };
     rig.handle({ type: "token", fresh });
-    rig.say({ case: "refusal", value: { code: RefusalCode.REVIEW_UNAVAILABLE } });
-    expect(rig.session.attached).toBe(true);
-    rig.pass(4_999);
+    rig.receive({ case: "refusal", value: { code: RefusalCode.REVIEW_UNAVAILABLE } });
+    expect(rig.engine.attached).toBe(true);
+    rig.elapse(4_999);
     expect(rig.all("readToken")).toHaveLength(1);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.last("readToken").resend).toBe(true);
     rig.handle({ type: "token", fresh });
     expect(rig.sent("authenticate")).toMatchObject([{ token: "t2" }, { token: "t2" }]);
-    rig.pass(79_999);
+    rig.elapse(79_999);
     expect(rig.all("readToken")).toHaveLength(2);
   });
 
@@ -253,7 +253,7 @@ describe("a running control stream", () => {
     const rig = new ControlEngineRig();
     rig.status = nodeStatus({ demands: [] });
     rig.running(work);
-    rig.pass(250);
+    rig.elapse(250);
     expect(rig.sent("report").at(-1)?.capabilities).toMatchObject([
       { resource: { uid: "uid-work", generation: 2n } },
     ]);
@@ -264,20 +264,20 @@ describe("a running control stream", () => {
     rig.status = nodeStatus({ demands: [], capabilities: [capabilityStatus({ credit: 0 })] });
     rig.running(work);
     const ttl = { seconds: 30n };
-    rig.say({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
+    rig.receive({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
     expect([...rig.last("quiesce").capabilities]).toEqual(["work"]);
     expect(rig.sent("quiesceConfirmation")).toMatchObject([{ sequence: 5n }]);
-    rig.ended();
-    rig.pass(29_999);
+    rig.closeStream();
+    rig.elapse(29_999);
     expect(rig.all("quiesce")).toHaveLength(1);
-    rig.pass(1);
+    rig.elapse(1);
     expect([...rig.last("quiesce").capabilities]).toEqual([]);
   });
 
   it("also quiesces a requested capability that is applied later", () => {
     const rig = new ControlEngineRig().running();
     const ttl = { seconds: 30n };
-    rig.say({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
+    rig.receive({ case: "quiesce", value: { sequence: 5n, capabilityUids: ["uid-work"], ttl } });
     expect([...rig.last("quiesce").capabilities]).toEqual([]);
     rig.config(2, { base: version(1), ...work });
     rig.configured();
@@ -287,22 +287,22 @@ describe("a running control stream", () => {
   it("closes if the operator sends Welcome twice, or another message first", () => {
     const twice = new ControlEngineRig().running();
     twice.welcome();
-    expect(twice.session.attached).toBe(false);
+    expect(twice.engine.attached).toBe(false);
     const first = new ControlEngineRig();
     first.handle({ type: "start" });
     first.config(1);
     expect(first.all("disconnect")).toHaveLength(1);
-    expect(first.session.cache.configVersion).toBeUndefined();
+    expect(first.engine.cache.configVersion).toBeUndefined();
   });
 });
 
 describe("a control stream that closes", () => {
   it("is reopened, and leaves the applied configuration unchanged", () => {
     const rig = new ControlEngineRig().running(work);
-    rig.ended();
+    rig.closeStream();
     expect(rig.all("configure")).toHaveLength(1);
     expect(rig.all("connect")).toHaveLength(1);
-    rig.pass(5_000);
+    rig.elapse(5_000);
     expect(rig.all("connect")).toHaveLength(2);
     rig.welcome();
     expect(rig.sent("acknowledgement")).toHaveLength(2);
@@ -311,27 +311,27 @@ describe("a control stream that closes", () => {
   it("with NOT_LEADER is reopened to the leader at once", () => {
     const rig = new ControlEngineRig();
     rig.handle({ type: "start" });
-    rig.ended({ code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.7:17079" });
-    rig.pass(0);
+    rig.closeStream({ code: RefusalCode.NOT_LEADER, leaderAddress: "10.0.0.7:17079" });
+    rig.elapse(0);
     expect(rig.last("connect").address).toBe("10.0.0.7:17079");
-    rig.ended();
-    rig.pass(30_000);
+    rig.closeStream();
+    rig.elapse(30_000);
     expect(rig.last("connect").address).toBeUndefined();
   });
 
   it("because the sidecar stops is not reopened", () => {
     const rig = new ControlEngineRig().running();
     rig.handle({ type: "stop" });
-    rig.ended();
-    rig.pass(100_000);
+    rig.closeStream();
+    rig.elapse(100_000);
     expect(rig.all("connect")).toHaveLength(1);
-    expect(rig.session.nextDeadlineMs()).toBe(Infinity);
+    expect(rig.engine.nextDeadlineMs()).toBe(Infinity);
   });
 
   it("twice is logged as lost only once", () => {
     const rig = new ControlEngineRig().running();
-    rig.ended();
-    rig.ended();
+    rig.closeStream();
+    rig.closeStream();
     expect(rig.all("log").filter(({ event }) => event === "lost")).toHaveLength(1);
   });
 });

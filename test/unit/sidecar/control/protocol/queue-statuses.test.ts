@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { ControlEngineRig } from "../../../../support/control-engine-rig.ts";
-import { toldResource } from "../../../../support/told-resource.ts";
+import { controlResource } from "../../../../support/control-resource.ts";
 
-const resources = [toldResource({ kind: "Demand", uid: "uid-mails", name: "mails" })];
+const resources = [controlResource({ kind: "Demand", uid: "uid-mails", name: "mails" })];
 const primary = { nodeId: "uid-1", incarnation: 3 };
 const term = { number: 1, queueId: 100, primary, primarySince: 1, backup: undefined };
 const report = { term, replica: undefined, isCurrent: false };
@@ -24,17 +24,17 @@ test("a queue status is sent at once, and those that follow closely share one me
   say(rig, { request });
   say(rig);
   expect(requests(rig)).toEqual([false]);
-  rig.pass(100);
+  rig.elapse(100);
   expect(requests(rig)).toEqual([false, true]);
-  rig.pass(5_000);
+  rig.elapse(5_000);
   expect(requests(rig)).toHaveLength(2);
 });
 
 test("a new stream resends the report, but not a term request made while disconnected", () => {
   const rig = new ControlEngineRig().running({ resources });
-  rig.ended();
+  rig.closeStream();
   say(rig, { request });
-  rig.pass(5_000);
+  rig.elapse(5_000);
   rig.welcome();
   expect(rig.sent("queueStatuses")).toMatchObject([{ queues: [{ term: { number: 1 } }] }]);
   expect(requests(rig)).toEqual([false]);
@@ -44,7 +44,7 @@ test("a term notice waits until its Demand is applied, and one for another Deman
   const rig = new ControlEngineRig().running();
   rig.config(2, { resources });
   for (const demandUid of ["uid-mails", "uid-other"]) {
-    rig.say({ case: "termNotice", value: { demandUid, term } });
+    rig.receive({ case: "termNotice", value: { demandUid, term } });
   }
   expect(rig.all("termNotice")).toEqual([]);
   rig.configured();

@@ -51,9 +51,9 @@ describe("a sidecar's reports", () => {
 
   it.each([
     ["a count that leaves zero", { demands: [demandStatus({ ready: 1 })] }],
-    ["a provider that comes", { demands: [demandStatus({}, ["p"])] }],
+    ["a provider that joins", { demands: [demandStatus({}, ["p"])] }],
     ["an application that works", { capabilities: [capabilityStatus({ running: 1 })] }],
-    ["credit that is gone", { capabilities: [capabilityStatus({ credit: 0 })] }],
+    ["credit that is used up", { capabilities: [capabilityStatus({ credit: 0 })] }],
     ["a tier that evicts", { tiers: [tierState({ evictions: 1 })] }],
     ["an address", { peerAddress: { addresses: ["10.0.0.1"], port: 1 } }],
     ["a drain", { draining: true }],

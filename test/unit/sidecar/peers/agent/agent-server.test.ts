@@ -9,7 +9,7 @@ import { packetFrame } from "../../../../../sidecar/peers/agent/packet-frames.ts
 import { AgentRig } from "../../../../support/agent-rig.ts";
 import { createTestCluster, selfSignedLeaf } from "../../../../support/certificates.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { SilentCrowd } from "../../../../support/silent-crowd.ts";
+import { IdleConnections } from "../../../../support/idle-connections.ts";
 
 const refusedSeries = (reason: string): string =>
   `spillway_agent_server_refused_total{reason="${reason}"}`;
@@ -79,7 +79,7 @@ describe("the discovery agent refuses a client", () => {
 test("a sidecar that resets its connections does not affect other sidecars", async () => {
   const rig = await AgentRig.start();
   const honest = await rig.sidecar("honest");
-  await rig.connected(1);
+  await rig.waitForSidecars(1);
   const { secureContext } = await rig.security("evil");
   const reset = async (): Promise<void> => {
     for (let times = 0; times < 12; times += 1) {
@@ -92,18 +92,18 @@ test("a sidecar that resets its connections does not affect other sidecars", asy
   };
   await Promise.all(Array.from({ length: 12 }, reset));
   await rig.sidecar("late");
-  await rig.connected(2);
-  expect(honest.ups).toBe(1);
+  await rig.waitForSidecars(2);
+  expect(honest.connectCount).toBe(1);
 });
 
 test("idle connections neither block nor disconnect a sidecar", async () => {
   const rig = await AgentRig.start();
   const first = await rig.sidecar("first");
-  await rig.connected(1);
-  const crowd = await SilentCrowd.open(rig.port);
+  await rig.waitForSidecars(1);
+  const crowd = await IdleConnections.open(rig.port);
   await rig.sidecar("second");
-  await rig.connected(2);
-  expect(first.ups).toBe(1);
+  await rig.waitForSidecars(2);
+  expect(first.connectCount).toBe(1);
   const { unauthenticatedSockets } = agentLimits;
   await eventually(() => crowd.openCount <= unauthenticatedSockets);
   const refused = await rig.series(refusedSeries("TOO_MANY_SOCKETS"));
@@ -115,17 +115,17 @@ describe("the discovery agent disconnects only the offending sidecar", () => {
     ["for a packet that is too long", packetFrame(new Uint8Array(1_201)), "MALFORMED"],
     ["for an empty packet", packetFrame(new Uint8Array(0)), "PACKET_SIZE"],
     ["for a length of 4 GiB", Uint8Array.of(255, 255, 255, 255, 18, 0), "MALFORMED"],
-    ["for bytes that are no frames", Buffer.from("GET / HTTP/1.1\r\n\r\n"), "MALFORMED"],
+    ["for bytes that are not frames", Buffer.from("GET / HTTP/1.1\r\n\r\n"), "MALFORMED"],
   ])("%s", async (_, bytes, reason) => {
     const rig = await AgentRig.start();
     const good = await rig.sidecar("good");
-    await rig.connected(1);
+    await rig.waitForSidecars(1);
     const socket = await sidecarSocket(rig, "bad");
     socket.resume();
     socket.write(bytes);
     await ended(socket);
     expect(await rig.series(cutSeries(reason))).toBe(1);
-    rig.heard("still here");
+    rig.receiveAnnouncement("still here");
     await eventually(() => good.packets.includes("still here"));
     expect(rig.multicast).toEqual([]);
   });
@@ -133,19 +133,19 @@ describe("the discovery agent disconnects only the offending sidecar", () => {
   test("for not reading, so that its send buffer stays bounded", async () => {
     const rig = await AgentRig.start();
     const good = await rig.sidecar("good");
-    await rig.connected(1);
+    await rig.waitForSidecars(1);
     const socket = await sidecarSocket(rig, "slow");
     socket.pause();
-    await rig.connected(2);
+    await rig.waitForSidecars(2);
     // First the system's buffers are filled, some megabytes on loopback. Not at once: who reads
     // must get its turn.
     const full = "x".repeat(1_100);
     await eventually(async () => {
-      for (let n = 0; n < 100; n++) rig.heard(full);
+      for (let n = 0; n < 100; n++) rig.receiveAnnouncement(full);
       return (await rig.series(cutSeries("SLOW_READER"))) === 1;
     });
-    await rig.connected(1);
-    rig.heard("still here");
+    await rig.waitForSidecars(1);
+    rig.receiveAnnouncement("still here");
     await eventually(() => good.packets.includes("still here"));
   });
 
@@ -153,7 +153,7 @@ describe("the discovery agent disconnects only the offending sidecar", () => {
     const rig = await AgentRig.start();
     const socket = await sidecarSocket(rig, "a");
     socket.resume();
-    await rig.connected(1);
+    await rig.waitForSidecars(1);
     await rig.sidecar("a");
     await ended(socket);
     expect(await rig.series(cutSeries("SUPERSEDED"))).toBe(1);
@@ -164,13 +164,13 @@ test("junk packets and announcements from other namespaces reach no sidecar", as
   const rig = await AgentRig.start();
   const red = await rig.sidecar("a", "red");
   const test = await rig.sidecar("b");
-  await rig.connected(2);
+  await rig.waitForSidecars(2);
   rig.server.receiveFromNetwork(Buffer.alloc(1_200, 1));
-  rig.heard("refund-customers", { clusterId: "elsewhere" });
-  rig.heard("refund-customers");
+  rig.receiveAnnouncement("refund-customers", { clusterId: "elsewhere" });
+  rig.receiveAnnouncement("refund-customers");
   await eventually(() => test.packets.length > 0);
   expect(test.packets).toEqual(["refund-customers"]);
-  rig.heard("own", { namespace: "red" });
+  rig.receiveAnnouncement("own", { namespace: "red" });
   await eventually(() => red.packets.length > 0);
   expect(red.packets).toHaveLength(1);
   expect(red.packets[0]).toContain("own");
@@ -181,7 +181,7 @@ test("a sidecar is disconnected when its certificate expires, and cannot resume 
   const name = { clusterId: rig.cluster.clusterId, namespace: "test", nodeId: "thief" };
   // Certificates last a minute at least; this one has 3 s left.
   const validity = { nowMs: Date.now() - 57_000, validForMs: 60_000 };
-  const leaf = await issueLeaf(rig.cluster.authority, { name, ...validity });
+  const leaf = await issueLeaf(rig.cluster.ca, { name, ...validity });
   const options = { cert: leaf.certificatePem, key: leaf.privateKeyPem };
   const socket = await rig.rawSocket(options);
   let session: Buffer | undefined;
@@ -189,7 +189,7 @@ test("a sidecar is disconnected when its certificate expires, and cannot resume 
     session = ticket;
   });
   socket.resume();
-  await rig.connected(1);
+  await rig.waitForSidecars(1);
   await ended(socket);
   expect(await rig.series(cutSeries("CERTIFICATE_ENDED"))).toBe(1);
   const again = await rig.rawSocket({ ...options, ...(session === undefined ? {} : { session }) });
@@ -210,7 +210,7 @@ test("a flooding sidecar has its excess packets dropped, and stays connected", a
   expect(rig.multicast.length).toBeGreaterThanOrEqual(300);
   expect(rig.multicast.length + dropped).toBeLessThanOrEqual(2_000);
   await rig.sidecar("other");
-  await rig.connected(2);
+  await rig.waitForSidecars(2);
   expect(socket.destroyed).toBe(false);
 });
 
@@ -228,7 +228,7 @@ test("credentials without a CA, or with a mismatched key, are refused at once", 
     });
   }).toThrow(/used together/);
   await rig.sidecar("a");
-  await rig.connected(1);
+  await rig.waitForSidecars(1);
 });
 
 test("the discovery agent fails with LISTEN_FAILED on a port that is in use", async () => {

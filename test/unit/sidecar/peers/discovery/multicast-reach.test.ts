@@ -31,35 +31,39 @@ function settled(neighbours: readonly KnownNode[]): MulticastReach {
 
 describe("the multicast reach", () => {
   test.each<[string, readonly KnownNode[], MulticastReach]>([
-    ["nobody is known", [], { finding: "NOBODY_KNOWN", heard: 0, known: 0 }],
-    ["nobody is heard", [silent("here-1")], { finding: "NONE_HEARD", heard: 0, known: 1 }],
+    ["no peer is known", [], { finding: "NOBODY_KNOWN", heard: 0, known: 0 }],
     [
-      "everybody is heard",
+      "no announcement is received",
+      [silent("here-1")],
+      { finding: "NONE_HEARD", heard: 0, known: 1 },
+    ],
+    [
+      "every peer's announcement is received",
       [heard("here-1"), heard("there-1")],
       { finding: "ALL_HEARD", heard: 2, known: 2 },
     ],
     [
-      "those of the same machine are heard and those of others are not",
+      "announcements arrive from the same host but not from others",
       [heard("here-1"), silent("there-1"), silent("there-2")],
       { finding: "ONLY_SAME_NODE", heard: 1, known: 3 },
     ],
     [
-      "one of another machine is heard too",
+      "an announcement from another host arrives too",
       [heard("here-1"), heard("there-1"), silent("there-2")],
       { finding: "SOME_HEARD", heard: 2, known: 3 },
     ],
     [
-      "one of the same machine is not heard",
+      "an announcement from the same host is missing",
       [heard("here-1"), silent("here-2"), silent("there-1")],
       { finding: "SOME_HEARD", heard: 1, known: 3 },
     ],
     [
-      "it is not known where the silent one runs",
+      "the host of the unreachable peer is unknown",
       [heard("here-1"), silent("?-1")],
       { finding: "SOME_HEARD", heard: 1, known: 2 },
     ],
     [
-      "it is not known where the heard one runs",
+      "the host of the reachable peer is unknown",
       [heard("?-1"), silent("there-1")],
       { finding: "SOME_HEARD", heard: 1, known: 2 },
     ],

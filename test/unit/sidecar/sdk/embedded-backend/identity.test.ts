@@ -17,7 +17,7 @@ beforeAll(async () => {
   const leaf = await cluster.leaf("node-7", { namespace: "shop" });
   certificate = leaf.certificatePem;
   privateKey = leaf.privateKeyPem;
-  ca = cluster.authority.certificatePem;
+  ca = cluster.ca.certificatePem;
 });
 
 describe("identityOf", () => {
@@ -38,7 +38,7 @@ describe("identityOf", () => {
       identityOf({ certificate: pem, privateKey, ca: authority }, randomId).clusterKey;
     expect(key(leaf.certificatePem, ca)).toEqual(key(certificate, ca));
     const other = await createTestCluster("prod");
-    expect(key(certificate, other.authority.certificatePem)).not.toEqual(key(certificate, ca));
+    expect(key(certificate, other.ca.certificatePem)).not.toEqual(key(certificate, ca));
   });
 
   test("accepts a cluster key of 32 bytes", () => {

@@ -25,7 +25,7 @@ test("a running program picks up a change of the tier's TTL", async () => {
     [{ table, ttl: "5m", maxAge: "1h" }, 5],
   ] as const) {
     const calls = sidecar.calls.length;
-    sidecar.answer = () => ({ body });
+    sidecar.respond = () => ({ body });
     vi.advanceTimersByTime(10_000);
     await eventually(() => sidecar.calls.length > calls);
     await eventually(async () => (await lifeOf(`with ${String(minutes)}`)) === minutes);
@@ -50,7 +50,7 @@ test("a running program switches to a tier that was recreated", async () => {
   const sidecar = await tierSidecar(await tierWith("old"));
   const sessions = managerOf(sidecar);
   expect(String(await sessions.get("ann"))).toBe("old");
-  sidecar.answer = await tierWith("new");
+  sidecar.respond = await tierWith("new");
   vi.advanceTimersByTime(10_000);
   await eventually(async () => String(await sessions.get("ann")) === "new");
 });

@@ -157,9 +157,9 @@ describe("a session id in a path", () => {
   test.each([
     ["empty", ""],
     ["of 256 bytes", "%C3%AB".repeat(128)],
-    ["longer than the router looks", "secret".repeat(400)],
+    ["longer than the router's limit", "secret".repeat(400)],
     ["with a percent sign alone", "secret%"],
-    ["that is no UTF-8", "secret%FF"],
+    ["that is not UTF-8", "secret%FF"],
     ["with half of a surrogate pair", "secret%ED%A0%80"],
   ])("is refused and not echoed in the error: %s", async (_what, id) => {
     const fixture = await apiFixture();

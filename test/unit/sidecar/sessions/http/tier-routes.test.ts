@@ -76,7 +76,7 @@ describe("a revocation", () => {
   test.each([
     ["neither id nor tag", {}, "`id`"],
     ["both", { id: "a", tag: "b" }, "`id`"],
-    ["what is no handle", { handle: "ann" }, "handle"],
+    ["an invalid handle", { handle: "ann" }, "handle"],
     ["an empty tag", { tag: "" }, "tag has 0 bytes"],
     ["an id of 256 bytes", { id: "\u00eb".repeat(128) }, "id has 256 bytes"],
     ["half of a surrogate pair", '{"id": "\\ud800"}', "surrogate pair"],

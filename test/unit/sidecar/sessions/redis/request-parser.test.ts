@@ -63,8 +63,8 @@ test.each([
   ["a null array", "*-1\r\n", "malformed"],
   ["a null string", "*1\r\n$-1\r\n", "malformed"],
   ["a nested array", "*1\r\n*1\r\n", "malformed"],
-  ["a string that is longer than it says", "*1\r\n$1\r\nab\r\n", "malformed"],
-  ["a length without an end", `*1\r\n$${"0".repeat(11)}`, "malformed"],
+  ["a string that is longer than its declared length", "*1\r\n$1\r\nab\r\n", "malformed"],
+  ["an unterminated length", `*1\r\n$${"0".repeat(11)}`, "malformed"],
   ["one string too many", `*${requestLimits.strings + 1}\r\n`, "tooMany"],
   ["one byte too many", `*2\r\n$1\r\na\r\n$${requestLimits.bytes}\r\n`, "tooLarge"],
 ])("%s is refused at once", (_, text, failure) => {

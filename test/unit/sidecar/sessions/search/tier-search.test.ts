@@ -100,8 +100,8 @@ test("a search is complete without one owner, and fails without two", async () =
 test("a search that begins in an old epoch ends in the new one", async () => {
   const { rig, found } = await start();
   const epoch = { number: 2, members: reliefs.map((nodeId) => ({ nodeId })) };
-  for (const pod of reliefs) await rig.tell(pod, { epoch });
-  rig.cluster.time.after(3_000, () => void rig.tell("web-1", { epoch }));
+  for (const pod of reliefs) await rig.configurePod(pod, { epoch });
+  rig.cluster.time.after(3_000, () => void rig.configurePod("web-1", { epoch }));
   expect(await found("*")).toEqual(numbers);
 });
 

@@ -78,7 +78,7 @@ test("a pod whose store cannot be opened is not ready, and tries again", async (
   const rig = await start(open);
   expect(rig.reasonsOf("relief-0")).not.toEqual([]);
   open.mockImplementation(() => new MapStore().open());
-  await rig.tellAll({});
+  await rig.configureAll({});
   await rig.cluster.time.elapse(5_000);
   expect(await rig.write("web-0", "ann", "a")).toBe("ok");
 });

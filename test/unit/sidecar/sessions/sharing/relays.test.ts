@@ -19,7 +19,7 @@ function start(options: RigOptions = {}, reliefs = 1): Promise<SharedSessionsRig
 /** `web-0` depends on `relay-0`. `web-1` has no relays, and is connected to the relief pod. */
 async function startWithDirectWriter(): Promise<SharedSessionsRig> {
   const rig = await start({ relays: 1 });
-  await rig.tell("web-1", { relays: [] });
+  await rig.configurePod("web-1", { relays: [] });
   await rig.cluster.time.elapse(2_000);
   return rig;
 }
@@ -67,7 +67,7 @@ async function tryChannel(
   message = renewal,
 ): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
-  const channels = rig.linksOf(from);
+  const channels = rig.channelsOf(from);
   const handler = { onMessage: () => resolve("served"), onLost: () => resolve("closed") };
   const channel = channels.open(to, service, handler) ?? expect.fail("there is no connection");
   channels.send(channel, Buffer.from(firstMessage));
@@ -124,14 +124,14 @@ describe("a tier with relays", () => {
     await rig.kill("relief-0");
     const nodes = new Map([["relief-0", "successor"]]);
     await rig.startPod("successor", "relief-0", { nodes });
-    await rig.tellAll({ nodes });
+    await rig.configureAll({ nodes });
     expect(await rig.read("web-1", "ann")).toBe("a from relief");
   });
 
   test("serves a node that is a front, a relay and a relief pod at once", async () => {
     const rig = await start({ relays: 0 });
     const sharing = { relays: ["relief-0"], fronts: new Set(["web-0", "web-1", "relief-0"]) };
-    await rig.tellAll(sharing);
+    await rig.configureAll(sharing);
     await rig.write("web-0", "ann", "a");
     expect(await rig.read("relief-0", "ann")).toBe("a from relief");
     expect(channelsAt(rig, "relief-0")).toBe(2);
@@ -163,7 +163,9 @@ describe("a change of relays", () => {
     const [used, other] = byUse(rig);
     const { failures } = await underLoad(rig, async () => {
       for (const pod of order) {
-        await (pod === "used" ? rig.tell(used) : rig.tell(pod, { relays: [other] }));
+        await (pod === "used"
+          ? rig.configurePod(used)
+          : rig.configurePod(pod, { relays: [other] }));
         await rig.cluster.time.elapse(200);
       }
     });
@@ -174,11 +176,11 @@ describe("a change of relays", () => {
   test("fails no call when a tier gets its first relay, even one that is slow to start", async () => {
     const rig = await start({ relays: 0 });
     const sharing = { relays: ["relay-0"] };
-    await rig.tellAll(sharing);
+    await rig.configureAll(sharing);
     await rig.cluster.time.elapse(8_000);
     const { failures } = await underLoad(rig, async () => {
       await rig.startPod("relay-0", "relay-0", sharing);
-      await rig.tellAll(sharing);
+      await rig.configureAll(sharing);
       await rig.cluster.time.until(() => channelsAt(rig, "relay-0") === 2, 5_000, "the move");
     });
     expect(failures).toEqual([]);
@@ -189,7 +191,7 @@ describe("a change of relays", () => {
   test("fails no call when a tier loses its last relay", async () => {
     const rig = await start({ relays: 1 });
     const { failures } = await underLoad(rig, async () => {
-      for (const pod of ["relief-0", "web-0", "web-1"]) await rig.tell(pod, { relays: [] });
+      for (const pod of ["relief-0", "web-0", "web-1"]) await rig.configurePod(pod, { relays: [] });
       await rig.cluster.time.until(() => channelsAt(rig, "relay-0") === 0, 2_000, "the move");
       await rig.kill("relay-0");
     });
@@ -238,7 +240,7 @@ describe("a relay", () => {
     const rig = await start({ fronts: 8, relays: 1 });
     const sharing = { relays: ["relay-0", "relay-1"] };
     await rig.startPod("relay-1", "relay-1", sharing);
-    await rig.tellAll(sharing);
+    await rig.configureAll(sharing);
     await rig.cluster.time.elapse(3_000);
     for (const relay of sharing.relays) expect(channelsAt(rig, relay)).toBeGreaterThan(0);
   });
@@ -264,7 +266,7 @@ describe("a relay", () => {
     await rig.kill("relief-0");
     await rig.cluster.time.elapse(500);
     expect(rig.reasonsOf("relay-0")).toHaveLength(1);
-    await rig.tell("relay-0");
+    await rig.configurePod("relay-0");
     expect(rig.reasonsOf("relay-0")).toEqual([]);
   });
 
@@ -301,11 +303,11 @@ describe("a relayed channel", () => {
   test("is refused by a relief pod if its front is unknown, or its relay is removed and drained", async () => {
     const rig = await start({ relays: 1 });
     const open = (front: string) => tryChannel(rig, toRelief, [relayedService, `web ${front}`]);
-    await rig.tell("relief-0", { fronts: new Set(["shop~4f2a"]) });
+    await rig.configurePod("relief-0", { fronts: new Set(["shop~4f2a"]) });
     await rig.cluster.time.elapse(10);
     expect(channelsAt(rig, "relay-0")).toBe(0);
     expect([await open("shop~4f2a"), await open("web-0")]).toEqual(["served", "closed"]);
-    await rig.tell("relief-0", { relays: [] });
+    await rig.configurePod("relief-0", { relays: [] });
     await rig.cluster.time.elapse(relayDrainMs + 1_000);
     expect(await open("web-0")).toBe("closed");
   });

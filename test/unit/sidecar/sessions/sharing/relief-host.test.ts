@@ -10,7 +10,7 @@ import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
 test("a front cannot use the protocol between relief pods", async () => {
   const rig = await SharedSessionsRig.start(3);
   const isHeard = async (nodeId: string): Promise<boolean> => {
-    const links = rig.linksOf(nodeId);
+    const links = rig.channelsOf(nodeId);
     const onMessage = vi.fn<() => void>();
     const link = links.open("relief-0", peerService, { onMessage, onLost: () => undefined }) ?? 0;
     links.send(link, Buffer.from("web"));

@@ -27,7 +27,7 @@ test("only creating a session and deleting or revoking a live one emit events", 
   await rig.write("web-1", "short", "a", { ttlMs: 100 });
   await rig.write("web-1", "bea", "a", { tags: ["bea"] });
   // With a gateway, the revocation of a tag writes a record of its own.
-  await rig.tellAll({}, "http://127.0.0.1:1/");
+  await rig.configureAll({}, "http://127.0.0.1:1/");
   await rig.after(other.revoke({ tag: "bea" }));
   expect(await take(2_000)).toEqual(["arrive", "arrive", "revoke"]);
 });

@@ -14,7 +14,7 @@ async function tierWithGateway(createdAt: Readonly<Record<string, string>> = {})
   });
   onTestFinished(() => void vi.unstubAllGlobals());
   const rig = await SharedSessionsRig.start();
-  await rig.tellAll({}, "http://sign-in/session");
+  await rig.configureAll({}, "http://sign-in/session");
   const revoke = async (tag: string) => {
     expect(await rig.after(rig.sessionsOf("web-0").revoke({ tag }))).toMatchObject({ ok: true });
   };

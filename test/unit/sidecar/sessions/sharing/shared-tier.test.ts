@@ -352,7 +352,7 @@ describe("a session that pods share", () => {
       await rig.kill(member);
       nodes.set(member, `new-${member}`);
       await rig.startPod(`new-${member}`, `disk of new ${member}`, { nodes });
-      await rig.tellAll({ nodes });
+      await rig.configureAll({ nodes });
       await rig.cluster.time.elapse(5_000);
     }
     expect(await rig.read("web-1", "ann")).toBe("a from relief");
@@ -378,7 +378,7 @@ describe("a session that pods share", () => {
       vi.unstubAllGlobals();
     });
     const rig = await SharedSessionsRig.start();
-    await rig.tellAll({}, "http://sign-in/session");
+    await rig.configureAll({}, "http://sign-in/session");
     const late = rig.sessionsOf("web-0").read("ann");
     await rig.cluster.time.until(() => answers.length === 1, 1_000, "a call");
     // She signs out at another pod, which has not seen her.
@@ -399,7 +399,7 @@ describe("a session that pods share", () => {
       vi.unstubAllGlobals();
     });
     const rig = await SharedSessionsRig.start();
-    await rig.tellAll({}, "http://sign-in/session");
+    await rig.configureAll({}, "http://sign-in/session");
     const sessions = rig.sessionsOf("web-1");
     const isUnavailable = { refusal: { code: "SESSIONS_AWAY" } };
     expect(await rig.after(sessions.delete("ann"))).toMatchObject(isUnavailable);
@@ -408,7 +408,7 @@ describe("a session that pods share", () => {
 
   test("is not reported as revoked if the gateway lookup could not be run", async () => {
     const rig = await SharedSessionsRig.start();
-    await rig.tellAll({}, "http://sign-in/session");
+    await rig.configureAll({}, "http://sign-in/session");
     const { host } = rig.tiersOf("web-1").fronts.get("web") ?? expect.fail("it is no front");
     const unusable = { ok: false, refusal: { code: "TABLE_UNUSABLE", detail: "" } } as const;
     vi.spyOn(host, "run").mockResolvedValue(unusable);
@@ -419,7 +419,7 @@ describe("a session that pods share", () => {
     const rig = await SharedSessionsRig.start();
     const fileOf = () => rig.tiersOf("web-1").tiers()[0]?.sharedTable;
     const before = fileOf();
-    await rig.tellAll({ hashSeed: "fedcba9876543210" });
+    await rig.configureAll({ hashSeed: "fedcba9876543210" });
     expect(fileOf()).not.toBe(before);
     await rig.write("web-0", "ann", "a");
     expect(await rig.read("web-1", "ann")).toBe("a from relief");

@@ -41,7 +41,7 @@ const descriptors = (): number => readdirSync("/proc/self/fd").length;
 describe("a valid table", () => {
   const planted: Readonly<Record<string, (path: string) => unknown>> = {
     "a folder": (path) => mkdirSync(path),
-    "a link": (path) => symlinkSync("/etc/passwd", path),
+    "a symlink": (path) => symlinkSync("/etc/passwd", path),
     "a pipe": (path) => execFileSync("mkfifo", ["-m", "660", path]),
     "a socket": (path) =>
       new Promise<void>((resolve) => {

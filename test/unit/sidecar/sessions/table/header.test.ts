@@ -47,7 +47,7 @@ describe("an invalid header", () => {
     ["another header", 3, 64, "the header's length is 64, and would be 4096"],
     ["no set", 4, 0, "there is no table of 0 sets"],
     ["other ways", 5, 8, "the number of ways is 8, and would be 16"],
-    ["a slot of no whole words", 6, 321, "entries of 321 bytes"],
+    ["a slot that is not word-aligned", 6, 321, "entries of 321 bytes"],
     ["one that is being made", 7, 0, "the state is 0, and would be 1"],
   ])("is refused with the offending value: %s", (_, word, value, words) => {
     const memory = written();

@@ -21,7 +21,7 @@ function write(
   { atMs = 0, endMs = 1e9 } = {},
 ): void {
   const entry = { ...entryOf(new Uint8Array(1), endMs), hardExpiresAtMs: endMs };
-  rig.table.set(rig.taken(name), { ...entry, tags: tags.map((tag) => tagOf(rig, tag)) }, atMs);
+  rig.table.set(rig.keyOf(name), { ...entry, tags: tags.map((tag) => tagOf(rig, tag)) }, atMs);
 }
 
 const shape = { entryCount: 100, entrySizeBytes: 128 };
@@ -140,7 +140,7 @@ describe("a save concurrent with the revocation of its tag", () => {
   ])("does not restore the session (%s)", (_, tagsOfSet) => {
     const old = tableRig(shape);
     const entry = entryOf(Buffer.from("x"), 1e9);
-    const version = old.table.set(old.taken("session"), { ...entry, tags: [tagOf(old, "ann")] }, 1);
+    const version = old.table.set(old.keyOf("session"), { ...entry, tags: [tagOf(old, "ann")] }, 1);
     if (typeof version === "symbol") throw new Error("the session was not written");
     for (let tag = 0; tag < tagsOfSet * old.layout.revocationSets; tag += 1) {
       old.table.revokeTag(tagOf(old, `tag-${String(tag)}`), 1);
@@ -148,7 +148,7 @@ describe("a save concurrent with the revocation of its tag", () => {
     let answer: unknown;
     let revocations = 0;
     const save = (rig: Rig): void => {
-      rig.table.set(rig.taken("session"), entry, 5, version);
+      rig.table.set(rig.keyOf("session"), entry, 5, version);
     };
     const revoke = (rig: Rig): void => {
       answer = rig.table.revokeTag(tagOf(rig, "ann"), 5);
@@ -160,7 +160,7 @@ describe("a save concurrent with the revocation of its tag", () => {
         const other = tableRig({ ...shape, buffer: one.buffer, slot: 2 });
         isMet = false;
         one.memory.storesLeft = stores;
-        one.memory.atLast = () => {
+        one.memory.onCrash = () => {
           one.memory.storesLeft = Number.POSITIVE_INFINITY;
           isMet = true;
           inner(other);
@@ -191,7 +191,7 @@ test("a process killed at any point of a revocation leaves earlier revocations i
     } catch {
       // Killed.
     }
-    const rig = tableRig({ ...shape, slot: 2, buffer: dying.buffer, living: () => false });
+    const rig = tableRig({ ...shape, slot: 2, buffer: dying.buffer, isAlive: () => false });
     expect(rig.get("a", 4), `after ${String(stores)} stores`).toBeUndefined();
     expect(rig.get("b", 4)).toBeDefined();
     expect(rig.table.revokeTag(tagOf(rig, "bea"), 5)).toBeGreaterThanOrEqual(5);

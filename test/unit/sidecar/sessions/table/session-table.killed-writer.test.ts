@@ -6,16 +6,16 @@ import { describe, expect, test } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/session-table.ts";
 import {
   expectOthers,
-  onStage,
+  rigOf,
   snapshots,
-  tableScenes,
+  tableScenarios,
   valueOf,
-} from "../../../../support/table-scenes.ts";
+} from "../../../../support/table-scenarios.ts";
 
 /** More than a read makes; one that finds a set locked goes on to look at the same word. */
 const maxLooks = 12;
 
-describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_, scene) => {
+describe.each(tableScenarios.map((scene) => [scene.name, scene] as const))("%s", (_, scene) => {
   const all = snapshots(scene);
   const { subject, allowed, atMs, evicts } = scene;
   const allowedAfterKill = [...allowed, undefined];
@@ -23,13 +23,13 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
   test("takes several memory writes and evicts the expected number of entries", () => {
     expect(all.length).toBeGreaterThan(2);
     const evictedIn = (buffer = scene.base): number =>
-      onStage(scene, 2, { buffer: buffer.slice(0) }).table.counters.total.evict;
+      rigOf(scene, 2, { buffer: buffer.slice(0) }).table.counters.total.evict;
     expect(evictedIn(all.at(-1)) - evictedIn()).toBe(evicts);
   });
 
   test("loses at most its own entry and blocks no process, wherever the writer is killed", () => {
     for (const [stores, buffer] of all.entries()) {
-      const rig = onStage(scene, 2, { living: (slot) => slot !== 1, buffer: buffer.slice(0) });
+      const rig = rigOf(scene, 2, { isAlive: (slot) => slot !== 1, buffer: buffer.slice(0) });
       expect(allowedAfterKill, `after ${String(stores)} stores`).toContainEqual(
         rig.get(subject, atMs),
       );
@@ -43,7 +43,7 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
   });
 
   test("is atomic for a concurrent reader in every interleaving", () => {
-    const rig = onStage(scene, 3);
+    const rig = rigOf(scene, 3);
     const load = rig.memory.load.bind(rig.memory);
     for (const [stores, first] of all.entries()) {
       for (const second of all.slice(stores)) {
@@ -68,9 +68,9 @@ describe.each(tableScenes.map((scene) => [scene.name, scene] as const))("%s", (_
 
   test("blocks no process once the killed writer's slot is reused", () => {
     for (const buffer of all) {
-      const heir = onStage(scene, 1, { buffer: buffer.slice(0) });
+      const heir = rigOf(scene, 1, { buffer: buffer.slice(0) });
       heir.table.repairOwn(0, Number.POSITIVE_INFINITY);
-      const rig = onStage(scene, 3, { buffer: heir.buffer });
+      const rig = rigOf(scene, 3, { buffer: heir.buffer });
       expect(allowedAfterKill).toContainEqual(rig.get(subject, atMs));
       expect(scene.act(rig)).not.toBe(busy);
       expectOthers(rig, scene, evicts);

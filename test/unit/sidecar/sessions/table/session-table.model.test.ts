@@ -46,7 +46,7 @@ class Both {
     const expected =
       seen === undefined ? undefined : (this.#versions[seen % this.#versions.length] ?? noStamp);
     const written = this.rig.table.set(
-      this.rig.taken(key),
+      this.rig.keyOf(key),
       {
         value,
         expiresAtMs: this.#now + ttl,
@@ -89,7 +89,7 @@ class Both {
 
   revoke(key: string, maxAge: number): void {
     const until = this.#alive(key)?.hardEnd ?? this.#now + maxAge;
-    expect(this.rig.table.revoke(this.rig.taken(key), until, this.#now)).toBeTypeOf("number");
+    expect(this.rig.table.revoke(this.rig.keyOf(key), until, this.#now)).toBeTypeOf("number");
     this.#revokedUntil.set(key, until);
     this.#kept.delete(key);
   }

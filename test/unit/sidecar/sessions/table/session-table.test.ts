@@ -12,7 +12,7 @@ describe("an entry", () => {
     for (const name of ["a", "bb", "ccc"]) {
       rig.set(name, value);
       expect(rig.get(name)).toEqual(value);
-      expect(rig.table.get(rig.taken(name), 0, true)).toEqual(value);
+      expect(rig.table.get(rig.keyOf(name), 0, true)).toEqual(value);
     }
   });
 
@@ -20,10 +20,10 @@ describe("an entry", () => {
     const rig = tableRig({ entryCount: 10, entrySizeBytes: 128 });
     rig.set("ann", text("one"));
     const copy = rig.get("ann");
-    const view = rig.table.get(rig.taken("ann"), 0, true);
+    const view = rig.table.get(rig.keyOf("ann"), 0, true);
     rig.set("ann", text("two"));
     expect([copy, view]).toEqual([text("one"), text("one")]);
-    expect(rig.table.get(rig.taken("ann"), 0, true)).toBe(view);
+    expect(rig.table.get(rig.keyOf("ann"), 0, true)).toBe(view);
     expect([copy, view]).toEqual([text("one"), text("two")]);
   });
 
@@ -61,7 +61,7 @@ test("a full table evicts entries for new ones, but not those that are being rea
 
 describe("a version", () => {
   const write = (rig: ReturnType<typeof tableRig>, name: string, atMs = 5): Stamp =>
-    rig.table.set(rig.taken(name), entryOf(text("x"), 1_000), atMs) as Stamp;
+    rig.table.set(rig.keyOf(name), entryOf(text("x"), 1_000), atMs) as Stamp;
 
   test("is higher than all earlier versions of its key, whatever the writer or clock", () => {
     const one = tableRig({ entryCount: 10, entrySizeBytes: 128 });
@@ -79,8 +79,8 @@ describe("a version", () => {
 test("a revoked id stays revoked until its session would have expired", () => {
   const rig = tableRig({ entryCount: 10, entrySizeBytes: 64 });
   const entry = { ...entryOf(text("x"), 900), hardExpiresAtMs: 900 };
-  rig.table.set(rig.taken("ann"), entry, 0);
-  rig.table.revoke(rig.taken("ann"), 100, 0);
+  rig.table.set(rig.keyOf("ann"), entry, 0);
+  rig.table.revoke(rig.keyOf("ann"), 100, 0);
   expect(rig.get("ann", 899)).toBe(revoked);
   expect(rig.set("ann", text("y"), { atMs: 899 })).toBe(false);
   expect(rig.set("ann", text("y"), { atMs: 900 })).toBe(true);
@@ -100,7 +100,7 @@ test("a set locked by a live process returns busy, not a miss", () => {
 test("a revoked id is not evicted by new sessions", () => {
   const rig = tableRig({ entryCount: 100, entrySizeBytes: 64 });
   rig.set("ann", text("a"));
-  rig.table.revoke(rig.taken("ann"), 1_000, 0);
+  rig.table.revoke(rig.keyOf("ann"), 1_000, 0);
   for (let n = 0; n < 1_000; n += 1) rig.set(`new-${String(n)}`, text("x"));
   expect(rig.get("ann")).toBe(revoked);
 });
@@ -110,9 +110,9 @@ test("revoking unknown ids does not evict existing sessions", () => {
   const names = Array.from({ length: 100 }, (_, n) => `user-${String(n)}`);
   for (const name of names) rig.set(name, new Uint8Array(1));
   const outcomes = Array.from({ length: 5_000 }, (_, n) =>
-    rig.table.revoke(rig.taken(`made-up-${String(n)}`), 1_000, 0),
+    rig.table.revoke(rig.keyOf(`made-up-${String(n)}`), 1_000, 0),
   );
   expect(outcomes).toContain(full);
   expect(names.filter((name) => rig.get(name) === undefined)).toEqual([]);
-  expect(rig.table.revoke(rig.taken("user-1"), 1_000, 0)).toBeTypeOf("number");
+  expect(rig.table.revoke(rig.keyOf("user-1"), 1_000, 0)).toBeTypeOf("number");
 });

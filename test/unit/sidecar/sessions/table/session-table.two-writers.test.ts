@@ -7,29 +7,29 @@ import { describe, expect, test } from "vitest";
 import { busy, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import {
   expectOthers,
-  onStage,
+  rigOf,
   type TableRig,
-  type TableScene,
-  tableScenes,
-} from "../../../../support/table-scenes.ts";
+  type TableScenario,
+  tableScenarios,
+} from "../../../../support/table-scenarios.ts";
 
-const pairs = tableScenes.flatMap((first) =>
-  tableScenes.filter(({ base }) => base === first.base).map((second) => ({ first, second })),
+const pairs = tableScenarios.flatMap((first) =>
+  tableScenarios.filter(({ base }) => base === first.base).map((second) => ({ first, second })),
 );
 
 /** Makes the second change in the midst of the first, once after each number of stores. */
 function expectWhole(
-  { first, second }: { readonly first: TableScene; readonly second: TableScene },
+  { first, second }: { readonly first: TableScenario; readonly second: TableScenario },
   prepare: (other: TableRig) => void = () => undefined,
 ): void {
   for (let [stores, isMet] = [0, true]; isMet; stores += 1) {
-    const one = onStage(first, 1);
-    const other = onStage(first, 2, { buffer: one.buffer });
+    const one = rigOf(first, 1);
+    const other = rigOf(first, 2, { buffer: one.buffer });
     prepare(other);
     let answer: unknown;
     isMet = false;
     one.memory.storesLeft = stores;
-    one.memory.atLast = () => {
+    one.memory.onCrash = () => {
       one.memory.storesLeft = Number.POSITIVE_INFINITY;
       isMet = true;
       answer = second.act(other);
@@ -44,7 +44,7 @@ function expectWhole(
   }
 }
 
-function expectAfter(rig: TableRig, first: TableScene, second: TableScene): void {
+function expectAfter(rig: TableRig, first: TableScenario, second: TableScenario): void {
   const atMs = Math.max(first.atMs, second.atMs);
   const names = new Set([...first.others, first.subject, second.subject]);
   const there = [...names].filter((name) => rig.get(name, atMs) instanceof Uint8Array);

@@ -10,7 +10,7 @@ import { tableRig } from "../../../../support/table-rig.ts";
 
 /** A process with arm64's barriers that reads a table with the session "ann". */
 function recordingReader() {
-  const { layout, buffer, set, taken } = tableRig({ entryCount: 100, entrySizeBytes: 64 });
+  const { layout, buffer, set, keyOf } = tableRig({ entryCount: 100, entrySizeBytes: 64 });
   set("ann", Uint8Array.of(1, 2, 3));
   const operations: string[] = [];
   const memory = new TableMemory(buffer, { keepsOrder: false });
@@ -45,7 +45,7 @@ function recordingReader() {
   vi.spyOn(Atomics, "store").mockImplementation((() => operations.push("barrier")) as never);
   /** Returns the operations from the first load of a lock word to the last, without repeats. */
   const record = (id: string) => {
-    const key = taken(id);
+    const key = keyOf(id);
     operations.length = 0;
     const value = table.get(key, 0);
     const locked = operations.slice(operations.indexOf("lock"), operations.lastIndexOf("lock") + 1);

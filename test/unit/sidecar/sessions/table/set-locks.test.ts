@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/geometry.ts";
 import { control, isLocked, SetLocks } from "../../../../../sidecar/sessions/table/set-locks.ts";
 import { TableMemory } from "../../../../../sidecar/sessions/table/table-memory.ts";
-import { DeadlyMemory, Killed } from "../../../../support/table-rig.ts";
+import { CrashingMemory, Killed } from "../../../../support/table-rig.ts";
 
 function locksOf(
   slot: number,
@@ -99,7 +99,7 @@ test("an invalid way in a control word is reported as corruption and changes no 
 test("only one of two repairing processes gets a lock, even if one reuses the dead slot", () => {
   const gone = locksOf(1);
   gone.locks.acquire(gone.line);
-  const paused = new DeadlyMemory(gone.memory.words.buffer);
+  const paused = new CrashingMemory(gone.memory.words.buffer);
   let asked = 0;
   const { locks, line } = locksOf(8, gone.memory, () => {
     asked += 1;

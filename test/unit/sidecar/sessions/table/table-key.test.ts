@@ -31,7 +31,7 @@ describe("a key", () => {
 
   test.each([
     ["empty", "", /a key is empty.*1 to 255/],
-    ["of 256 letters", "a".repeat(256), /a key has at least 256 bytes.* 255/],
+    ["of 256 characters", "a".repeat(256), /a key has at least 256 bytes.* 255/],
     ["of 86 characters of 3 bytes", "日".repeat(86), /a key has at least 258 bytes/],
     ["half a pair", "a\ud800", /surrogate pair/],
   ])("that is %s is refused", (_, text, words) => {

@@ -70,7 +70,7 @@ describe.each([
     before.provider("worker", 1).fail(undefined, { delayMs: 100_000 });
     const after = move(move(before));
     expect(drain(after)).toEqual([]);
-    after.pass(100_000);
+    after.elapse(100_000);
     expect(drain(after)).toEqual([1, 2]);
   });
 
@@ -80,7 +80,7 @@ describe.each([
     addKeyed(before, 2);
     const after = move(before);
     expect(drain(after)).toEqual([]);
-    after.pass(5_000);
+    after.elapse(5_000);
     expect(drain(after)).toEqual([1, 2]);
   });
 
@@ -150,7 +150,7 @@ describe("the attempt number", () => {
     before.provider("worker", 1);
     const after = handOver(before);
     // The worker never starts it, so the lease ends without a failed attempt.
-    after.pass(60_000);
+    after.elapse(60_000);
     expect(attemptsOf(after)).toEqual([1]);
   });
 });

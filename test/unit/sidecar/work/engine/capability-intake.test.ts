@@ -6,7 +6,7 @@ describe("a provider's credit", () => {
   test("is zero without a pull", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
-    expect(demand.said("credit")).toEqual([]);
+    expect(demand.received("credit")).toEqual([]);
   });
 
   test("is limited by the pull's max and the free slots", () => {
@@ -25,7 +25,10 @@ describe("a provider's credit", () => {
     demand.deliver(1);
     rig.pull();
     expect(demand.limit()).toBe(1);
-    rig.verb(rig.pulled(call)[0]?.lease ?? "", { kind: "complete", result: new Uint8Array() });
+    rig.leaseAction(rig.pulled(call)[0]?.lease ?? "", {
+      kind: "complete",
+      result: new Uint8Array(),
+    });
     expect(demand.limit()).toBe(2);
   });
 
@@ -33,7 +36,7 @@ describe("a provider's credit", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     const call = rig.pull(3, 500);
-    rig.pass(500);
+    rig.elapse(500);
     expect(rig.pulled(call)).toEqual([]);
     expect(demand.limit()).toBe(0);
   });
@@ -42,12 +45,12 @@ describe("a provider's credit", () => {
     const rig = new CapabilityRig({ concurrency: 4, lingerMs: 50 });
     const demand = rig.join("web-0");
     rig.pull(3, 500);
-    rig.pass(549);
-    expect(demand.said("credit")).toHaveLength(1);
+    rig.elapse(549);
+    expect(demand.received("credit")).toHaveLength(1);
     rig.pull(3);
-    rig.pass(100);
-    expect(demand.said("credit")).toHaveLength(1);
-    rig.pass(1_000);
+    rig.elapse(100);
+    expect(demand.received("credit")).toHaveLength(1);
+    rig.elapse(1_000);
     expect(demand.limit()).toBe(0);
   });
 
@@ -72,11 +75,11 @@ describe("a delivery with invalid values from the demand", () => {
 
   test("occupies a slot for an hour at most, whatever lease duration the demand sets", () => {
     const rig = new CapabilityRig();
-    const demand = rig.meet("web-0");
-    demand.say({ case: "admit", value: { incarnation: 1n, leaseDurationMs: 0xffff_ffff } });
+    const demand = rig.connect("web-0");
+    demand.send({ case: "admit", value: { incarnation: 1n, leaseDurationMs: 0xffff_ffff } });
     rig.pull();
     demand.deliver(1);
-    rig.pass(3_600_000);
+    rig.elapse(3_600_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded" }));
   });
 });
@@ -95,22 +98,22 @@ describe("a pull", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
-    rig.pass(500);
+    rig.elapse(500);
     demand.deliver(1);
-    rig.pass(100);
+    rig.elapse(100);
     expect(rig.pulled(rig.pull())).toHaveLength(1);
-    expect(demand.said("release")).toEqual([]);
+    expect(demand.received("release")).toEqual([]);
   });
 
   test("that timed out has its late item released unstarted if no pull follows", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
-    rig.pass(500);
+    rig.elapse(500);
     demand.deliver(1);
-    rig.pass(200);
-    expect(demand.said("release")).toHaveLength(1);
-    expect(demand.said("started")).toEqual([]);
+    rig.elapse(200);
+    expect(demand.received("release")).toHaveLength(1);
+    expect(demand.received("started")).toEqual([]);
     expect(rig.snapshot().running).toBe(0);
   });
 

@@ -29,18 +29,18 @@ describe("a quiesced capability", () => {
   test("releases deliveries in flight without counting an attempt", () => {
     const { demand } = quiesced();
     demand.deliver(2);
-    expect(demand.said("release")).toMatchObject([{ lease: { sequence: 2n } }]);
-    expect(demand.said("fail")).toEqual([]);
+    expect(demand.received("release")).toMatchObject([{ lease: { sequence: 2n } }]);
+    expect(demand.received("fail")).toEqual([]);
   });
 
   test("finishes its running items, keeps its channels, and then is idle", () => {
     const { rig, demand, lease } = quiesced();
     demand.creditTaken();
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(rig.snapshot().idleMs).toBe(0);
-    rig.verb(lease, { kind: "complete", result: new Uint8Array() });
+    rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() });
     demand.settled(1);
-    rig.pass(3_000);
+    rig.elapse(3_000);
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 0, idleMs: 3_000 });
     expect(rig.effects.some(({ type }) => type === "closeChannel")).toBe(false);
   });

@@ -29,7 +29,7 @@ test("a Moved message that names unknown nodes adds no known demands", () => {
   const from = { sequence: 1n, delivery: 1 };
   for (let index = 0; index < 10; index++) {
     const value = { nodeId: `nowhere-${String(index)}`, incarnation: 1n, leases: [{ from }] };
-    demand.say({ case: "moved", value });
+    demand.send({ case: "moved", value });
   }
   expect(rig.snapshot().demands.length).toBe(known);
 });
@@ -37,19 +37,19 @@ test("a Moved message that names unknown nodes adds no known demands", () => {
 describe("a presence", () => {
   test("renews leases in time, also when the demand makes them shorter", () => {
     const { rig, demand } = present();
-    demand.say({ case: "admit", value: { leaseDurationMs: 3_000 } });
+    demand.send({ case: "admit", value: { leaseDurationMs: 3_000 } });
     // Not once for each such message of a tick.
-    expect(demand.said("renew")).toHaveLength(0);
-    rig.pass(0);
-    expect(demand.said("renew")).toHaveLength(1);
-    rig.pass(1_000);
-    expect(demand.said("renew")).toHaveLength(2);
+    expect(demand.received("renew")).toHaveLength(0);
+    rig.elapse(0);
+    expect(demand.received("renew")).toHaveLength(1);
+    rig.elapse(1_000);
+    expect(demand.received("renew")).toHaveLength(2);
   });
 
   test("renews its leases every third of their duration, with one message per channel", () => {
     const { rig, demand } = present(3);
-    rig.pass(60_000);
-    const renewals = demand.said("renew");
+    rig.elapse(60_000);
+    const renewals = demand.received("renew");
     expect(renewals).toHaveLength(12);
     for (const { leases, progress } of renewals) {
       expect(leases).toHaveLength(3);
@@ -61,7 +61,7 @@ describe("a presence", () => {
   test("fails its started items when it closes", () => {
     const { rig, demand } = present();
     rig.handle({ type: "presenceClosed", presence: "app" });
-    expect(demand.said("fail")).toMatchObject([
+    expect(demand.received("fail")).toMatchObject([
       { lease: { sequence: 1n }, error: { code: "APPLICATION_GONE", retryable: true } },
     ]);
     expect(rig.snapshot().running).toBe(0);
@@ -82,7 +82,7 @@ describe("a presence", () => {
     demand.cancel(1);
     rig.handle({ type: "presenceClosed", presence: "app" });
     expect(rig.snapshot().running).toBe(0);
-    expect(demand.said("fail")).toEqual([]);
+    expect(demand.received("fail")).toEqual([]);
   });
 });
 
@@ -90,13 +90,13 @@ describe("after a lost connection", () => {
   test("leases survive if the same incarnation returns, and STARTED is resent", () => {
     const { rig } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
-    rig.pass(3_000);
+    rig.elapse(3_000);
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastChannel("web-0");
-    expect(again.said("hello")).toMatchObject([{ held: [{ sequence: 1n }] }]);
+    expect(again.received("hello")).toMatchObject([{ held: [{ sequence: 1n }] }]);
     again.admit([firstDelivery(1)]);
-    expect(again.said("started")).toHaveLength(1);
-    rig.pass(14_000);
+    expect(again.received("started")).toHaveLength(1);
+    rig.elapse(14_000);
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
@@ -113,7 +113,7 @@ describe("after a lost connection", () => {
   test("leases are lost if the outage outlasts their duration", () => {
     const { rig } = present();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "LEASE_LOST" }));
   });
 
@@ -122,14 +122,14 @@ describe("after a lost connection", () => {
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
     expect(rig.effects).toContainEqual(expect.objectContaining({ reason: "QUEUE_LOST" }));
-    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([{ held: [] }]);
+    expect(rig.lastChannel("web-0").received("hello")).toMatchObject([{ held: [] }]);
   });
 
   test("items not yet handed out are dropped, since STARTED cannot be sent", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
-    rig.pass(500);
+    rig.elapse(500);
     demand.deliver(1);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     expect(rig.snapshot().running).toBe(0);
@@ -142,12 +142,12 @@ describe("after a lost connection", () => {
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastChannel("web-0");
     again.full();
-    expect(again.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }] }]);
-    const call = rig.verb(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
-    expect(again.said("leave")).toEqual([]);
+    expect(again.received("renew")).toMatchObject([{ leases: [{ sequence: 1n }] }]);
+    const call = rig.leaseAction(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
+    expect(again.received("leave")).toEqual([]);
     again.settled(1);
     expect(rig.reply(call)).toMatchObject({ kind: "settled" });
-    expect(again.said("leave")).toHaveLength(1);
+    expect(again.received("leave")).toHaveLength(1);
   });
 
   test("a lease ends when the demand reports it lost", () => {
@@ -167,10 +167,10 @@ describe("a draining pool", () => {
     rig.handle({ type: "drain" });
     expect(rig.pulled(waiting)).toEqual([]);
     expect(rig.reply(rig.pull())).toMatchObject({ refusal: { code: "DRAINING" } });
-    expect(demand.said("leave")).toEqual([]);
-    rig.verb(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
+    expect(demand.received("leave")).toEqual([]);
+    rig.leaseAction(leases[0] ?? "", { kind: "complete", result: new Uint8Array() });
     const effects = demand.settled(1);
-    expect(demand.said("leave")).toHaveLength(1);
+    expect(demand.received("leave")).toHaveLength(1);
     expect(effects).toContainEqual({ type: "drained" });
     expect(effects).toContainEqual({ type: "want", nodeIds: [] });
   });
@@ -179,21 +179,21 @@ describe("a draining pool", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
-    rig.pass(500);
+    rig.elapse(500);
     demand.deliver(1);
     rig.handle({ type: "drain" });
-    expect(demand.said("release")).toHaveLength(1);
+    expect(demand.received("release")).toHaveLength(1);
   });
 
   test("releases the remaining items with the reason when the grace period ends", () => {
     const { rig, demand, leases } = present();
     rig.handle({ type: "drain" });
     const effects = rig.handle({ type: "close", reason: "the grace is over" });
-    expect(demand.said("release")).toMatchObject([{ reason: "the grace is over" }]);
+    expect(demand.received("release")).toMatchObject([{ reason: "the grace is over" }]);
     expect(effects).toContainEqual(
       expect.objectContaining({ type: "leaseEnded", lease: leases[0], reason: "DRAINING" }),
     );
-    expect(demand.said("leave")).toHaveLength(1);
+    expect(demand.received("leave")).toHaveLength(1);
     expect(effects).toContainEqual({ type: "drained" });
   });
 
@@ -209,7 +209,7 @@ describe("a change of options", () => {
     rig.handle({ type: "configure", contract: rigContract, options });
     const again = rig.lastChannel("web-0");
     expect(again.channel).not.toBe(demand.channel);
-    expect(again.said("hello")).toMatchObject([{ capacity: 5, held: [{ sequence: 1n }] }]);
+    expect(again.received("hello")).toMatchObject([{ capacity: 5, held: [{ sequence: 1n }] }]);
   });
 });
 
@@ -217,7 +217,7 @@ describe("the pool's snapshot", () => {
   test("shows channels, slots and why no items arrive", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
-    const demand = rig.meet("web-0");
+    const demand = rig.connect("web-0");
     expect(rig.snapshot().demands).toMatchObject([{ state: "asking", leased: 0 }]);
     demand.admit();
     expect(rig.snapshot().notDelivering).toBe("the application does not pull");
@@ -246,7 +246,7 @@ describe("the application's not-ready reason", () => {
     tell(rig, obstacle);
     tell(rig, { ...obstacle });
     tell(rig, undefined);
-    expect(demand.said("obstacle").map(({ kind, port }) => [kind, port])).toEqual([
+    expect(demand.received("obstacle").map(({ kind, port }) => [kind, port])).toEqual([
       [ObstacleKind.NOT_LISTENING, 8_080],
       [ObstacleKind.UNSPECIFIED, 0],
     ]);
@@ -254,19 +254,19 @@ describe("the application's not-ready reason", () => {
 
   test("is sent to a demand that admits the provider later, only if there is one", () => {
     const rig = new CapabilityRig();
-    expect(rig.join("web-0").said("obstacle")).toEqual([]);
+    expect(rig.join("web-0").received("obstacle")).toEqual([]);
     tell(rig, obstacle);
-    const asked = rig.meet("web-1");
-    expect(asked.said("obstacle")).toEqual([]);
+    const asked = rig.connect("web-1");
+    expect(asked.received("obstacle")).toEqual([]);
     asked.admit();
-    expect(asked.said("obstacle")).toHaveLength(1);
+    expect(asked.received("obstacle")).toHaveLength(1);
     expect(rig.snapshot().notDelivering).toBe("not listening");
   });
 });
 
 test("extra calls of advance are harmless", () => {
   const { rig } = present();
-  rig.pass(7_000);
+  rig.elapse(7_000);
   expect(rig.pool.advance(rig.nowMs)).toEqual([]);
   expect(rig.pool.advance(rig.nowMs)).toEqual([]);
 });

@@ -65,7 +65,7 @@ describe("a tick of many inputs", () => {
     const [first, second] = rig.pulled(call);
     const effects = rig.tick(() => {
       for (const lease of [first?.lease ?? "", second?.lease ?? ""]) {
-        rig.verb(lease, { kind: "complete", result: new Uint8Array() });
+        rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() });
       }
       rig.pull(4, 60_000);
     });
@@ -78,9 +78,9 @@ describe("a tick of many inputs", () => {
     left.deliver(1, 2);
     const calls = rig
       .pulled(call)
-      .map(({ lease }) => rig.verb(lease, { kind: "complete", result: new Uint8Array() }));
+      .map(({ lease }) => rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() }));
     const leases = [1n, 2n].map((sequence) => ({ sequence, delivery: 1 }));
-    left.say({
+    left.send({
       case: "settled",
       value: { leases, status: SettledStatus.ACCEPTED, state: "done" },
     });
@@ -97,7 +97,7 @@ describe("a tick of many inputs", () => {
     left.deliver(1);
     const [item] = rig.pulled(call);
     const effects = rig.tick(() => {
-      rig.verb(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
+      rig.leaseAction(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
       rig.handle({ type: "close", reason: "the grace is over" });
     });
     expect(saidTo(effects, left)).toEqual(["complete", "leave"]);
@@ -185,8 +185,8 @@ function playStep(
   const wire: Partial<Lease> = { sequence: BigInt((which % 4) + 1), delivery: 1 };
   const sequence = Number(wire.sequence);
   if (demand === undefined || verb === undefined) return;
-  if (what === "verb") rig.verb(leases[which] ?? "", verb);
-  else if (what === "heartbeat") rig.verb(leases[which] ?? "", { kind: "heartbeat" });
+  if (what === "verb") rig.leaseAction(leases[which] ?? "", verb);
+  else if (what === "heartbeat") rig.leaseAction(leases[which] ?? "", { kind: "heartbeat" });
   else if (what === "accepted") demand.settled(sequence);
   else if (what === "stale") demand.settled(sequence, "ready", SettledStatus.STALE_LEASE);
   else if (what === "cancel") demand.cancel(sequence);

@@ -29,8 +29,8 @@ describe("a settlement", () => {
     [{ kind: "release", reason: "later" }, "release", "ready"],
   ] as const)("returns once the demand has recorded it: %o", (verb, name, state) => {
     const { rig, demand, lease } = working();
-    const call = rig.verb(lease, verb);
-    expect(demand.said(name)).toMatchObject([{ lease: { sequence: 1n, delivery: 1 } }]);
+    const call = rig.leaseAction(lease, verb);
+    expect(demand.received(name)).toMatchObject([{ lease: { sequence: 1n, delivery: 1 } }]);
     expect(rig.reply(call)).toBeUndefined();
     demand.settled(1, state);
     expect(rig.reply(call)).toEqual({ kind: "settled", state, cancelled: false });
@@ -42,46 +42,46 @@ describe("a settlement", () => {
     [NaN, undefined],
   ])("sends a hold of %d ms as %s", (holdKeyMs, sent) => {
     const { rig, demand, lease } = working();
-    rig.verb(lease, { kind: "fail", error, holdKeyMs });
-    expect(demand.said("fail")[0]?.holdKeyMs).toBe(sent);
+    rig.leaseAction(lease, { kind: "fail", error, holdKeyMs });
+    expect(demand.received("fail")[0]?.holdKeyMs).toBe(sent);
   });
 
   test("frees the slot at once", () => {
     const { rig, lease } = working();
     expect(rig.snapshot().running).toBe(1);
-    rig.verb(lease, complete);
+    rig.leaseAction(lease, complete);
     expect(rig.snapshot()).toMatchObject({ running: 0, unsettled: 1 });
   });
 
   test("is idempotent while in flight and afterwards", () => {
     const { rig, demand, lease } = working();
-    const calls = [rig.verb(lease, complete), rig.verb(lease, complete)];
-    expect(demand.said("complete")).toHaveLength(1);
+    const calls = [rig.leaseAction(lease, complete), rig.leaseAction(lease, complete)];
+    expect(demand.received("complete")).toHaveLength(1);
     demand.settled(1);
-    for (const call of [...calls, rig.verb(lease, complete)]) {
+    for (const call of [...calls, rig.leaseAction(lease, complete)]) {
       expect(rig.reply(call)).toEqual({ kind: "settled", state: "done", cancelled: false });
     }
   });
 
   test("is stale after a different settlement of the same lease", () => {
     const { rig, demand, lease } = working();
-    rig.verb(lease, complete);
+    rig.leaseAction(lease, complete);
     const stale = { kind: "refused", refusal: { code: "STALE_LEASE" } };
-    expect(rig.reply(rig.verb(lease, { kind: "reject", error }))).toMatchObject(stale);
+    expect(rig.reply(rig.leaseAction(lease, { kind: "reject", error }))).toMatchObject(stale);
     demand.settled(1);
-    expect(rig.reply(rig.verb(lease, { kind: "reject", error }))).toMatchObject(stale);
+    expect(rig.reply(rig.leaseAction(lease, { kind: "reject", error }))).toMatchObject(stale);
   });
 
   test("is refused if the demand reports it stale", () => {
     const { rig, demand, lease } = working();
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     demand.settled(1, "leased", SettledStatus.STALE_LEASE);
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE", value: "leased" } });
   });
 
   test("in flight when the lease is lost waits for its response, as the result may count", () => {
     const { rig, demand, lease } = working();
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     demand.settled(1, "ready", SettledStatus.LEASE_LOST);
     expect(rig.reply(call)).toBeUndefined();
     demand.settled(1, "done");
@@ -90,7 +90,7 @@ describe("a settlement", () => {
 
   test("is refused if its result is invalid", () => {
     const { rig, demand, lease } = working();
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     demand.settled(1, "delayed", SettledStatus.INVALID_RESULT);
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "INVALID_PAYLOAD" } });
     expect(rig.snapshot().refusedResults).toMatch(/^1 result was refused.* Demand thumbs .*large/);
@@ -98,7 +98,7 @@ describe("a settlement", () => {
 
   test("with a result above the size limit changes nothing", () => {
     const { rig, lease } = working({ maxResultBytes: 10 });
-    const call = rig.verb(lease, { kind: "complete", result: new Uint8Array(11) });
+    const call = rig.leaseAction(lease, { kind: "complete", result: new Uint8Array(11) });
     expect(rig.reply(call)).toMatchObject({
       refusal: { code: "PAYLOAD_TOO_LARGE", bound: 10, value: 11 },
     });
@@ -107,32 +107,32 @@ describe("a settlement", () => {
 
   test("is resent after a reconnect", () => {
     const { rig, demand, lease } = working();
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     const again = rig.lastChannel("web-0");
     expect(again.channel).not.toBe(demand.channel);
-    expect(again.said("hello")).toMatchObject([
+    expect(again.received("hello")).toMatchObject([
       { held: [{ sequence: 1n, delivery: 1 }], heldOfIncarnation: 1n },
     ]);
     again.admit();
-    expect(again.said("complete")).toHaveLength(1);
+    expect(again.received("complete")).toHaveLength(1);
     again.settled(1);
     expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "done" });
   });
 
   test("is abandoned when the demand is unreachable for too long", () => {
     const { rig, lease } = working({ settlementTimeoutMs: 5_000 });
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
-    rig.pass(5_000);
+    rig.elapse(5_000);
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
     expect(rig.snapshot().unsettled).toBe(0);
   });
 
   test("is lost with the queue when the demand's node restarts", () => {
     const { rig, lease } = working();
-    const call = rig.verb(lease, complete);
+    const call = rig.leaseAction(lease, complete);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 2 });
     expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE" } });
@@ -147,13 +147,13 @@ describe("a settlement", () => {
     ],
   ])("on %s is refused", (_what, lease, code) => {
     const { rig } = working();
-    expect(rig.reply(rig.verb(lease, complete))).toMatchObject({ refusal: { code } });
+    expect(rig.reply(rig.leaseAction(lease, complete))).toMatchObject({ refusal: { code } });
   });
 
   test("is refused when too many calls wait for the same response", () => {
     const { rig, lease } = working();
-    for (let index = 0; index < 16; index++) rig.verb(lease, complete);
-    expect(rig.reply(rig.verb(lease, complete))).toMatchObject({
+    for (let index = 0; index < 16; index++) rig.leaseAction(lease, complete);
+    expect(rig.reply(rig.leaseAction(lease, complete))).toMatchObject({
       refusal: { code: "TOO_MANY_WAITERS", bound: 16 },
     });
   });
@@ -163,7 +163,7 @@ describe("a settlement", () => {
     const demand = rig.join("web-0");
     const call = rig.pull(1_000);
     demand.deliver(...Array.from({ length: 1_000 }, (_, index) => index + 1));
-    for (const { lease } of rig.pulled(call)) rig.verb(lease, complete);
+    for (const { lease } of rig.pulled(call)) rig.leaseAction(lease, complete);
     rig.pull(1);
     expect(demand.limit()).toBe(1_000);
     demand.settled(1);
@@ -182,12 +182,12 @@ describe("a cancellation", () => {
       detail: "cancelled",
     });
     expect(rig.snapshot().running).toBe(1);
-    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toEqual({
+    expect(rig.reply(rig.leaseAction(lease, { kind: "heartbeat" }))).toEqual({
       kind: "settled",
       state: "cancelled",
       cancelled: true,
     });
-    expect(rig.reply(rig.verb(lease, complete))).toMatchObject({
+    expect(rig.reply(rig.leaseAction(lease, complete))).toMatchObject({
       refusal: { code: "STALE_LEASE" },
     });
     expect(rig.snapshot().running).toBe(0);
@@ -196,7 +196,7 @@ describe("a cancellation", () => {
   test("frees the slot after the lease duration if the application never responds", () => {
     const { rig, demand } = working();
     demand.cancel(1);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.snapshot().running).toBe(0);
   });
 
@@ -204,7 +204,7 @@ describe("a cancellation", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
-    rig.pass(500);
+    rig.elapse(500);
     demand.deliver(1);
     demand.cancel(1);
     expect(rig.snapshot().running).toBe(0);
@@ -215,18 +215,22 @@ describe("a cancellation", () => {
 describe("a lease", () => {
   test("is renewed by a heartbeat, which also reports progress", () => {
     const { rig, demand, lease } = working();
-    rig.pass(10_000);
-    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ state: "leased" });
-    expect(demand.said("renew")).toMatchObject([{ leases: [{ sequence: 1n }], progress: true }]);
-    rig.pass(10_000);
+    rig.elapse(10_000);
+    expect(rig.reply(rig.leaseAction(lease, { kind: "heartbeat" }))).toMatchObject({
+      state: "leased",
+    });
+    expect(demand.received("renew")).toMatchObject([
+      { leases: [{ sequence: 1n }], progress: true },
+    ]);
+    rig.elapse(10_000);
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
   test("carries progress text only in the renewal whose heartbeat supplied it", () => {
     const { rig, demand, lease } = working();
-    rig.verb(lease, { kind: "heartbeat", progress: "half" });
-    rig.verb(lease, { kind: "heartbeat" });
-    expect(demand.said("renew")).toMatchObject([
+    rig.leaseAction(lease, { kind: "heartbeat", progress: "half" });
+    rig.leaseAction(lease, { kind: "heartbeat" });
+    expect(demand.received("renew")).toMatchObject([
       { leases: [{ sequence: 1n }], progressText: "half" },
       { leases: [{ sequence: 1n }], progressText: "" },
     ]);
@@ -234,8 +238,8 @@ describe("a lease", () => {
 
   test("expires after its duration without a heartbeat or a presence", () => {
     const { rig, demand, lease } = working();
-    rig.pass(15_000);
-    expect(demand.said("renew")).toEqual([]);
+    rig.elapse(15_000);
+    expect(demand.received("renew")).toEqual([]);
     expect(rig.effects).toContainEqual(
       expect.objectContaining({ type: "leaseEnded", lease, reason: "LEASE_LOST" }),
     );
@@ -243,23 +247,23 @@ describe("a lease", () => {
 
   test("that expired long ago refuses a result, and explains how to renew it", () => {
     const { rig, lease } = working();
-    rig.pass(15_000);
-    rig.pass(15_000);
+    rig.elapse(15_000);
+    rig.elapse(15_000);
     expect(rig.pool.holds(lease)).toBe(true);
-    const refusal = rig.reply(rig.verb(lease, complete));
+    const refusal = rig.reply(rig.leaseAction(lease, complete));
     expect(refusal).toMatchObject({ refusal: { code: "STALE_LEASE" } });
     expect(JSON.stringify(refusal)).toMatch(/it lasts 15s .*heartbeat/);
     expect(rig.snapshot().lostLeases).toMatch(/^1 lease of 15s ended .* 15s ago/);
-    rig.pass(300_000);
+    rig.elapse(300_000);
     expect(rig.snapshot().lostLeases).toBeUndefined();
   });
 
   test("that expires while its Demand is unreachable is not blamed on the worker", () => {
     const { rig, lease } = working();
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
-    rig.pass(10_000);
-    rig.verb(lease, { kind: "heartbeat" });
-    rig.pass(5_000);
+    rig.elapse(10_000);
+    rig.leaseAction(lease, { kind: "heartbeat" });
+    rig.elapse(5_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
   });
@@ -268,8 +272,8 @@ describe("a lease", () => {
     const { rig, demand, lease } = working({ concurrency: 2 });
     const call = rig.pull();
     demand.deliver(2);
-    rig.verb(rig.pulled(call)[0]?.lease ?? "", complete);
-    rig.pass(15_000);
+    rig.leaseAction(rig.pulled(call)[0]?.lease ?? "", complete);
+    rig.elapse(15_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
   });
@@ -278,26 +282,30 @@ describe("a lease", () => {
     const { rig, lease } = working();
     const reason = "No valid Picture: field width: expected number (int32).";
     rig.handle({ type: "resultRefused", lease, reason });
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.effects).toContainEqual(expect.objectContaining({ type: "leaseEnded", lease }));
     expect(rig.snapshot()).not.toHaveProperty("lostLeases");
     expect(rig.snapshot().refusedResults).toMatch(/^1 result was .* 15s ago\. No valid .*width/);
-    rig.pass(285_000);
+    rig.elapse(285_000);
     expect(rig.snapshot()).not.toHaveProperty("refusedResults");
   });
 
   test("that just expired still forwards a result for the demand to decide", () => {
     const { rig, demand, lease } = working();
-    rig.pass(15_000);
-    const call = rig.verb(lease, complete);
+    rig.elapse(15_000);
+    const call = rig.leaseAction(lease, complete);
     demand.settled(1);
     expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "done" });
   });
 
   test("that has expired refuses any settlement but a result as stale", () => {
     const { rig, lease } = working();
-    rig.pass(15_000);
-    expect(rig.reply(rig.verb(lease, { kind: "heartbeat" }))).toMatchObject({ kind: "refused" });
-    expect(rig.reply(rig.verb(lease, { kind: "fail", error }))).toMatchObject({ kind: "refused" });
+    rig.elapse(15_000);
+    expect(rig.reply(rig.leaseAction(lease, { kind: "heartbeat" }))).toMatchObject({
+      kind: "refused",
+    });
+    expect(rig.reply(rig.leaseAction(lease, { kind: "fail", error }))).toMatchObject({
+      kind: "refused",
+    });
   });
 });

@@ -25,9 +25,9 @@ function scene(): Scene {
 describe("a demand that hoards credit", () => {
   test("loses it after 10 s if it reports a backlog but delivers nothing", () => {
     const { rig, other } = scene();
-    rig.pass(9_999);
+    rig.elapse(9_999);
     expect(other.limit()).toBe(0);
-    rig.pass(1);
+    rig.elapse(1);
     expect(other.limit()).toBe(1);
   });
 
@@ -38,7 +38,7 @@ describe("a demand that hoards credit", () => {
     const other = rig.join("other");
     other.backlog(5);
     expect([keeper.limit(), other.limit()]).toEqual([0, 0]);
-    rig.pass(10_000);
+    rig.elapse(10_000);
     expect(other.limit()).toBe(1);
   });
 });
@@ -52,13 +52,13 @@ test("a node with seven hoarding queues holds the credit for 10 s in total, not 
   const other = rig.join("other");
   other.backlog(5);
   for (let sequence = 1; sequence <= 5; sequence++) {
-    rig.pass(sequence === 1 ? 10_000 : 0);
+    rig.elapse(sequence === 1 ? 10_000 : 0);
     expect(other.limit()).toBe(sequence);
     other.deliver(sequence);
     const replies = rig.effects.filter((it) => it.type === "reply");
     const reply = replies.at(-1)?.reply;
     const lease = reply?.kind === "pulled" ? (reply.items[0]?.lease ?? "") : "";
-    rig.verb(lease, { kind: "complete", result: new Uint8Array() });
+    rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() });
     other.settled(sequence);
     rig.pull(1, 300_000);
   }
@@ -66,12 +66,12 @@ test("a node with seven hoarding queues holds the credit for 10 s in total, not 
 
 test("a demand that lost its credit is rejoined after a minute", () => {
   const { rig, keeper } = scene();
-  rig.pass(69_999);
+  rig.elapse(69_999);
   expect(rig.lastChannel("keeper").channel).toBe(keeper.channel);
-  rig.pass(1);
+  rig.elapse(1);
   const again = rig.lastChannel("keeper");
   expect(again.channel).not.toBe(keeper.channel);
-  expect(again.said("hello")).toHaveLength(1);
+  expect(again.received("hello")).toHaveLength(1);
 });
 
 test("leases from a hoarding demand are still renewed and settled", () => {
@@ -85,24 +85,24 @@ test("leases from a hoarding demand are still renewed and settled", () => {
   rig.pull(1, 300_000);
   const other = rig.join("other");
   other.backlog(5);
-  rig.pass(10_000);
+  rig.elapse(10_000);
   expect(other.limit()).toBe(1);
-  const renewals = keeper.said("renew").length;
-  rig.pass(10_000);
-  expect(keeper.said("renew").length).toBeGreaterThan(renewals);
-  rig.verb(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
-  expect(keeper.said("complete")).toHaveLength(1);
+  const renewals = keeper.received("renew").length;
+  rig.elapse(10_000);
+  expect(keeper.received("renew").length).toBeGreaterThan(renewals);
+  rig.leaseAction(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
+  expect(keeper.received("complete")).toHaveLength(1);
 });
 
 test("a demand that has long had credit still gets 10 s to confirm its revocation", () => {
   const rig = new CapabilityRig();
   const idle = rig.join("idle");
   rig.pull(1, 300_000);
-  rig.pass(60_000);
+  rig.elapse(60_000);
   const other = rig.join("other");
   other.backlog(5);
-  rig.pass(9_999);
+  rig.elapse(9_999);
   idle.creditTaken();
   expect(other.limit()).toBe(1);
-  expect(idle.said("leave")).toEqual([]);
+  expect(idle.received("leave")).toEqual([]);
 });

@@ -19,7 +19,7 @@ describe("splitting credit", () => {
       got.push(index);
       demands[index]?.deliver(round);
       const lease = rig.pulled(call)[0]?.lease ?? "";
-      rig.verb(lease, { kind: "complete", result: new Uint8Array() });
+      rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() });
     }
     expect(got.toSorted()).toEqual([0, 0, 1, 1]);
     expect(got[0]).not.toBe(got[1]);

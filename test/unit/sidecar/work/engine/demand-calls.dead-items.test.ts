@@ -13,7 +13,7 @@ function rigOfDead(options: ConstructorParameters<typeof DemandRig>[0] = {}): De
     rig.add();
     worker.started();
     worker.reject();
-    rig.pass(1_000);
+    rig.elapse(1_000);
   }
   return rig;
 }
@@ -34,7 +34,7 @@ describe("the last dead item", () => {
     const rig = rigOfDead();
     const { ticket } = rig.item(5);
     expect(lastDead(rig)).toMatchObject({ ticket, code: "BAD", ageMs: 1_000 });
-    rig.pass(299_000);
+    rig.elapse(299_000);
     expect(lastDead(rig)).toBeUndefined();
   });
 
@@ -53,7 +53,7 @@ describe("dropped dead items", () => {
   test("are reported for 5 minutes if they were dropped for capacity", () => {
     const rig = rigOfDead({ deadLetter: { maxItems: 4 } });
     expect(dropped(rig)).toMatch(/^the last one 1s ago.*raise deadLetter\.maxItems/i);
-    rig.pass(299_000);
+    rig.elapse(299_000);
     expect(dropped(rig)).toBeUndefined();
   });
 
@@ -73,13 +73,13 @@ describe("a dead item", () => {
     const worker = rig.provider("worker-0", 20);
     const sequence = rig.add({}, new Uint8Array([7, 8]));
     worker.started();
-    rig.pass(1_000);
+    rig.elapse(1_000);
     for (let attempt = 2; attempt <= 12; attempt++) {
       worker.started();
       const facts = { code: `E${String(attempt)}`, message: "x".repeat(4_000), retryable: true };
       const error = create(ApplicationErrorSchema, facts);
-      worker.say({ case: "fail", value: { lease: worker.lease(), error } });
-      rig.pass(0);
+      worker.send({ case: "fail", value: { lease: worker.lease(), error } });
+      rig.elapse(0);
     }
     const letter = rig.queue.details(sequence, rig.nowMs);
     expect(letter?.request).toEqual(new Uint8Array([7, 8]));
@@ -94,7 +94,7 @@ describe("a dead item", () => {
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
     worker.started();
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(rig.queue.details(sequence, rig.nowMs)?.attempts).toMatchObject([
       { code: undefined, message: "its lease ran out" },
     ]);
@@ -105,14 +105,14 @@ describe("a dead item", () => {
     const worker = rig.provider("worker-0", 1);
     const old = rig.add({ deadlineMs: 5_000 });
     worker.reject();
-    rig.pass(3_600_000);
+    rig.elapse(3_600_000);
     const waiting = rig.add();
     rig.redrive(old);
-    rig.pass(4_000);
+    rig.elapse(4_000);
     expect(rig.item(old).state).toBe("ready");
     worker.credit(1);
     expect(rig.item(waiting).state).toBe("leased");
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(rig.item(old).state).toBe("expired");
   });
 });

@@ -10,7 +10,7 @@ test("with the defaults, an item is still retried after an outage of an hour", (
   const sequence = rig.add();
   const worker = rig.provider("worker-0", 100);
   let failed = 0;
-  for (const endMs = rig.nowMs + 3_600_000; rig.nowMs < endMs; rig.pass(1_000)) {
+  for (const endMs = rig.nowMs + 3_600_000; rig.nowMs < endMs; rig.elapse(1_000)) {
     worker.renew([]);
     if (worker.deliveries().length === failed) continue;
     worker.started();
@@ -34,6 +34,6 @@ test.each([
     rig.add();
     worker.reject();
   }
-  rig.pass(1_000);
+  rig.elapse(1_000);
   expect(rig.queue.snapshot(rig.nowMs).counts.dead).toBe(row.dead);
 });

@@ -17,7 +17,7 @@ test("keys of finished items are retained only within the retention limits", () 
     for (let count = from; count < to; count++) {
       const key = String(count);
       rig.effects.length = 0;
-      rig.pass(1);
+      rig.elapse(1);
       worker.credit(1);
       const inLine = count % 2 === 0 ? { uniqueKey: key } : { orderingKey: key };
       rig.cancel(rig.add({ fairnessKey: key, idempotencyKey: key, ...inLine }));
@@ -60,7 +60,7 @@ test("the oldest retained keys are evicted when memory is short", () => {
   const rig = new DemandRig({ retention: { maxItems: 0 } });
   for (const idempotencyKey of "abcd") {
     rig.cancel(rig.add({ idempotencyKey }));
-    rig.pass(1);
+    rig.elapse(1);
   }
   const dropBytes = rig.queue.bytes.ended / 2;
   rig.queue.handle({ type: "memory", isShort: true, dropBytes }, rig.nowMs);

@@ -9,9 +9,9 @@ describe("delay and deadline", () => {
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add({ delayMs: 1_000 });
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", delayedUntilMs: 2_000 });
-    rig.pass(999);
+    rig.elapse(999);
     expect(worker.deliveries()).toHaveLength(0);
-    rig.pass(1);
+    rig.elapse(1);
     expect(worker.deliveries()).toHaveLength(1);
   });
 
@@ -20,7 +20,7 @@ describe("delay and deadline", () => {
     const sequence = rig.add({ deadlineMs: 500 });
     if (state === "delayed") rig.provider("worker-0", 1).fail(undefined, { delayMs: 9_000 });
     expect(rig.item(sequence).state).toBe(state);
-    rig.pass(500);
+    rig.elapse(500);
     expect(rig.item(sequence)).toMatchObject({
       state: "expired",
       outcome: { kind: "system", system: { code: "DEADLINE_EXCEEDED" } },
@@ -33,19 +33,19 @@ describe("delay and deadline", () => {
       rig.add(options),
     );
     const states = () => [usual, delayed, own].map((it) => rig.item(it ?? 0).state);
-    rig.pass(500);
+    rig.elapse(500);
     expect(states()).toEqual(["expired", "ready", "ready"]);
-    rig.pass(100);
+    rig.elapse(100);
     expect(states()).toEqual(["expired", "expired", "ready"]);
   });
 
   test("the provider gets the remaining time, and a cancellation at the deadline", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ deadlineMs: 500 });
-    rig.pass(200);
+    rig.elapse(200);
     const worker = rig.provider("worker-0", 1);
     expect(worker.deliveries()[0]?.deadlineMs).toBe(300);
-    rig.pass(300);
+    rig.elapse(300);
     expect(rig.item(sequence).state).toBe("expired");
     expect(worker.received().at(-1)).toMatchObject({ case: "cancel" });
   });
@@ -104,7 +104,7 @@ describe("dead letters and outcomes", () => {
       rig.add();
       worker[verb]();
     }
-    rig.pass(1);
+    rig.elapse(1);
   }
 
   test("dead letters are visible and limited; the oldest are dropped first and counted", () => {
@@ -137,10 +137,10 @@ describe("dead letters and outcomes", () => {
     endAll(rig, 1, "complete");
     rig.add();
     rig.provider("worker-1", 1).reject();
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(rig.queue.item(1)).toBeUndefined();
     expect(rig.queue.item(2)?.state).toBe("dead");
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(rig.queue.item(2)).toBeUndefined();
     expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
   });
@@ -151,7 +151,7 @@ describe("dead letters and outcomes", () => {
     const sequence = rig.add();
     worker.complete();
     expect(rig.item(sequence).outcome?.kind).toBe("result");
-    rig.pass(0);
+    rig.elapse(0);
     expect(rig.queue.item(sequence)).toBeUndefined();
   });
 
@@ -306,7 +306,7 @@ describe("the queue's snapshot", () => {
     for (let index = 0; index < 5; index++) rig.add();
     worker.complete();
     rig.add({ delayMs: 100 });
-    rig.pass(50);
+    rig.elapse(50);
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
       counts: { ready: 3, leased: 1, delayed: 1, done: 1 },
       pendingItems: 5,
@@ -331,7 +331,7 @@ test("extra calls of advance are harmless", () => {
   const rig = new DemandRig();
   rig.provider("worker-0", 1);
   rig.add();
-  rig.pass(1_000);
+  rig.elapse(1_000);
   expect(rig.queue.advance(rig.nowMs)).toEqual([]);
   expect(rig.queue.advance(rig.nowMs)).toEqual([]);
 });

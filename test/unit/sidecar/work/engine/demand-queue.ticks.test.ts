@@ -152,7 +152,7 @@ describe("a channel that closes in the same tick as its settlements", () => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
-      left.say({ case: "leave", value: { reason: "" } });
+      left.send({ case: "leave", value: { reason: "" } });
     });
     expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
@@ -161,7 +161,7 @@ describe("a channel that closes in the same tick as its settlements", () => {
     const { rig, left } = twoProviders(1);
     const effects = rig.tick(() => {
       left.complete();
-      left.say({ case: "credit", value: { limit: 1n, revision: 0 } });
+      left.send({ case: "credit", value: { limit: 1n, revision: 0 } });
     });
     expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
@@ -245,7 +245,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   const last = rig.open("worker-9");
   if (last.hello()?.case !== "admit") throw new Error("worker-9 was not let in");
   last.credit(1_000);
-  rig.pass(60_000);
+  rig.elapse(60_000);
   const granted = last.deliveries().map(({ lease, attempt }) => ({ lease, attempt }));
   return { said, others, granted, items: rig.queue.list({ limit: 1_000 }).items };
 }
@@ -286,7 +286,7 @@ function playStep(played: Played, step: Step | undefined, index: number): void {
     const request = new Uint8Array([how]);
     rig.handle({ type: "add", call, request, options: { idempotencyKey: `key${String(at)}` } });
   } else if (what === "lost" || what === "left") chosen.lost(what === "left");
-  else if (what === "leave") chosen.say({ case: "leave", value: { reason: "" } });
+  else if (what === "leave") chosen.send({ case: "leave", value: { reason: "" } });
   else if (what === "return") {
     const named = leases.filter((_, of) => Math.floor(of / 4) === at).slice(0, how + 1);
     const returned = rig.open(homes[at] ?? "", 1);

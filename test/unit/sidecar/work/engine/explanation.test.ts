@@ -22,7 +22,7 @@ describe("the explanation of a delayed item", () => {
   test("shows the remaining delay and no failed attempts", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ delayMs: 1_000 });
-    rig.pass(400);
+    rig.elapse(400);
     expect(why(rig, sequence)).toEqual([{ code: "DELAYED", remainingMs: 600, failed: 0 }]);
   });
 
@@ -84,7 +84,7 @@ describe("providers in an explanation", () => {
     const sequence = rig.add();
     const detail = "application not listening on port 8080";
     const obstacle = { kind: ObstacleKind.NOT_LISTENING, port: 8_080, detail };
-    pushing.say({ case: "obstacle", value: obstacle });
+    pushing.send({ case: "obstacle", value: obstacle });
     expect(why(rig, sequence)).toEqual([
       { code: "NO_CREDIT", connected: 1, slots: 4, leased: 0 },
       {
@@ -95,13 +95,13 @@ describe("providers in an explanation", () => {
         detail,
       },
     ]);
-    pushing.say({ case: "obstacle", value: { ...obstacle, detail: "not\u001b[2J\nlistening" } });
+    pushing.send({ case: "obstacle", value: { ...obstacle, detail: "not\u001b[2J\nlistening" } });
     expect(why(rig, sequence)).toContainEqual(
       expect.objectContaining({ detail: "not [2J listening" }),
     );
-    pushing.say({ case: "obstacle", value: { ...obstacle, kind: ObstacleKind.NOT_READY } });
+    pushing.send({ case: "obstacle", value: { ...obstacle, kind: ObstacleKind.NOT_READY } });
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT", "APPLICATION_NOT_READY"]);
-    pushing.say({ case: "obstacle", value: {} });
+    pushing.send({ case: "obstacle", value: {} });
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
@@ -110,7 +110,7 @@ describe("providers in an explanation", () => {
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
     const value = { kind: ObstacleKind.NOT_LISTENING, port: 80, detail: "x".repeat(4_000) };
-    worker.say({ case: "obstacle", value });
+    worker.send({ case: "obstacle", value });
     const [reason] = why(rig, sequence);
     expect(reason?.code === "APPLICATION_NOT_LISTENING" && reason.detail).toHaveLength(257);
     rig.provider("worker-0");
@@ -119,7 +119,7 @@ describe("providers in an explanation", () => {
 
   test("lose their channel if they send a not-ready reason before Hello", () => {
     const rig = new DemandRig();
-    rig.open("worker-0").say({ case: "obstacle", value: {} });
+    rig.open("worker-0").send({ case: "obstacle", value: {} });
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);
   });
 });
@@ -130,7 +130,7 @@ describe("a type mismatch", () => {
     const sequence = rig.add();
     const refused = rig.open("worker-0");
     refused.hello({ contract: otherContract });
-    refused.say({ case: "leave", value: { reason: "nothing is held any more" } });
+    refused.send({ case: "leave", value: { reason: "nothing is held any more" } });
     const [none, mismatch] = why(rig, sequence);
     expect(none).toEqual({ code: "NO_PROVIDER" });
     expect(mismatch).toMatchObject({
@@ -139,9 +139,9 @@ describe("a type mismatch", () => {
       capability: "resize",
       detail: "all of it",
     });
-    rig.pass(89_999);
+    rig.elapse(89_999);
     expect(codes(rig, sequence)).toEqual(["NO_PROVIDER", "TYPE_MISMATCH"]);
-    rig.pass(1);
+    rig.elapse(1);
     expect(codes(rig, sequence)).toEqual(["NO_PROVIDER"]);
   });
 
@@ -184,7 +184,7 @@ describe("the explanation of a leased item", () => {
     const sequence = rig.add();
     expect(why(rig, sequence)).toEqual([{ code: "LEASED", provider: "worker-0" }]);
     worker.started();
-    rig.pass(400);
+    rig.elapse(400);
     expect(why(rig, sequence)).toEqual([{ code: "LEASED", provider: "worker-0", runningMs: 400 }]);
   });
 
@@ -192,7 +192,7 @@ describe("the explanation of a leased item", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
-    rig.pass(5_000);
+    rig.elapse(5_000);
     worker.lost();
     expect(why(rig, sequence)).toEqual([
       { code: "PROVIDER_LOST", provider: "worker-0", remainingMs: 10_000 },

@@ -26,8 +26,8 @@ class Failing {
     this.#worker.started();
     const lease = this.#worker.lease();
     const { ticket } = this.rig.item(Number(lease.sequence));
-    this.rig.pass(code === "ATTEMPTS_EXHAUSTED" ? 1_000 : 10);
-    this.#worker.say({ case: "fail", value: { lease, error: { code, retryable: true } } });
+    this.rig.elapse(code === "ATTEMPTS_EXHAUSTED" ? 1_000 : 10);
+    this.#worker.send({ case: "fail", value: { lease, error: { code, retryable: true } } });
     this.#deaths.set(ticket, { code: code || "UNKNOWN", atMs: this.rig.nowMs });
   }
 
@@ -72,7 +72,7 @@ describe("dead items by code", () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: code.map((it) => (queue: Failing) => queue.kill(it)) },
       fc.tuple(action, code, fc.nat(3)).map((it) => (queue: Failing) => queue.change(...it)),
-      fc.nat(15_000).map((ms) => (queue: Failing) => queue.rig.pass(ms)),
+      fc.nat(15_000).map((ms) => (queue: Failing) => queue.rig.elapse(ms)),
       fc.constant((queue: Failing) => queue.move()),
       fc.constant(({ rig }: Failing) =>
         rig.handle({ type: "memory", isShort: false, dropBytes: 1 }),
@@ -85,7 +85,7 @@ describe("dead items by code", () => {
         const queue = new Failing();
         for (const run of steps) {
           run(queue);
-          queue.rig.pass(0);
+          queue.rig.elapse(0);
           queue.rig.queue.advance(queue.rig.nowMs);
           const groups = queue.rig.queue.deadGroups();
           expect(new Set(groups)).toEqual(new Set(queue.recount()));
@@ -105,7 +105,7 @@ describe("dead items by code", () => {
     const worker = rig.provider("worker", 200);
     for (const code of [...Array.from({ length: 150 }, (_, index) => `E${index}`), "E120"]) {
       rig.add();
-      worker.say({ case: "reject", value: { lease: worker.lease(), error: { code } } });
+      worker.send({ case: "reject", value: { lease: worker.lease(), error: { code } } });
     }
     expect(rig.queue.deadGroups()).toHaveLength(100);
     expect(rig.queue.deadGroups()[0]).toMatchObject({ code: "E120", count: 2 });
@@ -120,17 +120,17 @@ describe("attempts by worker", () => {
       const sequence = rig.add();
       worker.credit(1);
       if (starts) worker.started();
-      rig.pass(100);
+      rig.elapse(100);
       end(sequence);
       rig.cancel(sequence);
     };
     run(() => worker.complete());
     run(() => worker.fail());
     run(() => worker.reject());
-    run(() => rig.pass(900));
+    run(() => rig.elapse(900));
     run((sequence) => rig.cancel(sequence));
     run(() => worker.release());
-    run(() => rig.pass(900), false);
+    run(() => rig.elapse(900), false);
     expect(rig.queue.workerCounts()).toEqual([
       { id: "worker", capability: "resize", attempts: 5, failed: 3, runMs: 1_400 },
     ]);
@@ -148,7 +148,7 @@ describe("attempts by worker", () => {
     for (let index = 0; index < 120; index++) run(`worker-${index}`, "complete");
     expect(rig.queue.workerCounts()).toHaveLength(100);
     expect(rig.queue.workerCounts()[0]).toMatchObject({ id: "failing", failed: 1 });
-    rig.pass(3_600_000);
+    rig.elapse(3_600_000);
     run("new", "complete");
     expect(rig.queue.workerCounts().map(({ id }) => id)).not.toContain("failing");
   });

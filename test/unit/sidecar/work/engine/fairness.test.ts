@@ -57,7 +57,7 @@ test("a small tenant's item is the second grant behind 10,000 of another", () =>
 test("a new item of another key does not reset the aging of its priority", () => {
   const rig = new DemandRig();
   for (const priority of [4, 4, 3]) rig.add({ priority, fairnessKey: "old" });
-  rig.pass(90_000);
+  rig.elapse(90_000);
   rig.add({ fairnessKey: "new" });
   const granted = rig.provider("worker-0", 4).deliveries();
   expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, 4, 2, 3]);

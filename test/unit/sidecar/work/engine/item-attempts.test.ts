@@ -14,7 +14,7 @@ function rig() {
       demand.effects.length = 0;
       provider.credit(1);
       const value = { lease: provider.lease(), error, delayMs: left === 0 ? 60_000 : 0 };
-      provider.say({ case: "fail", value });
+      provider.send({ case: "fail", value });
     }
     return sequence;
   };
@@ -46,26 +46,26 @@ test("an item shows each attempt's worker, start and duration, also after a redr
   const demand = new DemandRig();
   const [sequence, first, second] = [demand.add(), demand.provider("a", 1), demand.provider("b")];
   first.started();
-  demand.pass(30);
+  demand.elapse(30);
   first.reject();
   demand.redrive(sequence);
   second.credit(1);
-  demand.pass(5);
+  demand.elapse(5);
   expect(attemptsOf(demand, sequence)).toHaveLength(1);
   second.started();
-  demand.pass(20);
+  demand.elapse(20);
   const failed = { worker: "a", startedAtMs: 1_000, durationMs: 30, end: "failed", code: "BAD" };
   const last = { worker: "b", startedAtMs: 1_035, durationMs: 20, code: undefined };
   expect(attemptsOf(demand, sequence)).toMatchObject([failed, { ...last, end: "running" }]);
   second.complete();
-  demand.pass(1_000);
+  demand.elapse(1_000);
   expect(attemptsOf(demand, sequence)).toMatchObject([failed, { ...last, end: "done" }]);
 });
 
 test("the successful attempt counts towards the ten retained attempts", () => {
   const { demand, failOne } = rig();
   const sequence = failOne();
-  demand.pass(60_000);
+  demand.elapse(60_000);
   demand.provider("last", 1).complete();
   expect(attemptsOf(demand, sequence)).toHaveLength(10);
   expect(attemptsOf(demand, sequence)?.at(-1)).toMatchObject({ worker: "last", end: "done" });
@@ -75,7 +75,7 @@ test("a late result marks its expired attempt as done", () => {
   const demand = new DemandRig({ lease: { durationMs: 1_000 } });
   const [sequence, worker] = [demand.add(), demand.provider("a", 1)];
   worker.started();
-  demand.pass(1_200);
+  demand.elapse(1_200);
   expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", durationMs: 1_000 }]);
   worker.complete();
   expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "done", durationMs: 1_200 }]);
@@ -95,14 +95,14 @@ test("a finished item's attempts count towards the retention bytes until it is d
   const { demand, failOne } = rig();
   demand.cancel(failOne());
   expect(demand.queue.bytes.ended).toBeGreaterThan(10 * 2 * 1_024);
-  demand.pass(86_400_000);
+  demand.elapse(86_400_000);
   expect(demand.queue.bytes.ended).toBe(0);
 });
 
 test("a redrive while memory is short retains only the last attempt", () => {
   const { demand, failOne } = rig();
   const sequence = failOne();
-  demand.pass(60_000);
+  demand.elapse(60_000);
   demand.provider("last", 1).reject();
   demand.handle({ type: "memory", isShort: true, dropBytes: 0 });
   demand.redrive(sequence);

@@ -94,7 +94,7 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   worker.credit(-1);
   if (action === "grant" || worker.deliveries().length === 0) return;
   worker.started();
-  rig.pass(3);
+  rig.elapse(3);
   const settlement = settlements.find((it) => it === action);
   if (settlement !== undefined) worker[settlement]();
 }
@@ -156,7 +156,7 @@ function run({ adds, steps }: History) {
   const [before, after]: [object[], object[]] = [[], []];
   for (const [index, { action, thenMs }] of steps.entries()) {
     act(rig, action, `worker-${index}`);
-    rig.pass(thenMs);
+    rig.elapse(thenMs);
     before.push(...itemsOf(rig));
     rig = failOver(rig, `web-${index}`);
     after.push(...itemsOf(rig));

@@ -57,9 +57,9 @@ test("an adopted item is listed by its age, not by its time of adoption", () => 
     new DemandRig(),
   ];
   const oldest = rig.add();
-  other.pass(10);
+  other.elapse(10);
   const record = other.queue.record(other.add(), other.nowMs);
-  rig.pass(20);
+  rig.elapse(20);
   const newest = rig.add();
   if (record !== undefined)
     rig.queue.adopt([{ record, recordedAtMs: other.nowMs, lease: undefined }], rig.nowMs);

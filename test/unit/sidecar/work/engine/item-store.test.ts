@@ -167,7 +167,7 @@ test("the store matches a plain list model after any sequence of operations", ()
       const model = new Model();
       for (const action of steps) {
         // Every step at a moment of its own.
-        rig.pass(7);
+        rig.elapse(7);
         model.pass(rig.nowMs);
         switch (action.kind) {
           case "add": {
@@ -187,7 +187,7 @@ test("the store matches a plain list model after any sequence of operations", ()
             model.credit += action.by;
             break;
           case "pass":
-            rig.pass(action.ms);
+            rig.elapse(action.ms);
             model.pass(rig.nowMs);
             break;
           default:

@@ -12,11 +12,11 @@ describe("the times of items", () => {
   test("waiting begins after the delay, and running begins when the worker starts", () => {
     const { rig, provider } = recording();
     rig.add({ delayMs: 1_000 });
-    rig.pass(1_300);
+    rig.elapse(1_300);
     provider.credit(1);
-    rig.pass(20);
+    rig.elapse(20);
     provider.started();
-    rig.pass(700);
+    rig.elapse(700);
     provider.complete();
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [300], ranMs: [700] });
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [], ranMs: [] });
@@ -27,14 +27,14 @@ describe("the times of items", () => {
     const sequence = rig.add();
     provider.credit(2);
     provider.started();
-    rig.pass(100);
+    rig.elapse(100);
     provider.fail(provider.lease(), { delayMs: 1_000 });
-    rig.pass(1_000);
+    rig.elapse(1_000);
     provider.started();
-    rig.pass(200);
+    rig.elapse(200);
     provider.reject();
     rig.redrive(sequence);
-    rig.pass(50);
+    rig.elapse(50);
     provider.credit(1);
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [0, 50], ranMs: [100, 200] });
   });
@@ -44,7 +44,7 @@ describe("the times of items", () => {
     const sequences = [rig.add(), rig.add()];
     provider.credit(2);
     provider.started();
-    rig.pass(40);
+    rig.elapse(40);
     for (const sequence of sequences) rig.cancel(sequence);
     expect(rig.queue.takeTimes().ranMs).toEqual([40]);
   });

@@ -101,7 +101,7 @@ test("grants that wait for the backup obey the rate when they are sent, and all 
     for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
     const sentAtMs: number[] = [];
     for (const [waitMs, behind] of [...waits, ...Array<[number, number]>(21).fill([500, 0])]) {
-      rig.pass(waitMs);
+      rig.elapse(waitMs);
       const through = rig.queue.grantCount - behind;
       rig.queue.grantsSent(through, rig.nowMs);
       while (sentAtMs.length < through) sentAtMs.push(rig.nowMs);
@@ -116,7 +116,7 @@ test.each(["demand", "perKey"])("a timer grants at the full rate of %s", (scope)
   const rig = new DemandRig({ rateLimit: { [scope]: { perSecond: 7, burst: 3 } } });
   const worker = rig.provider("worker-0", 100);
   for (let count = 0; count < 100; count++) rig.add();
-  rig.pass(10_001);
+  rig.elapse(10_001);
   expect(worker.deliveries()).toHaveLength(70);
 });
 
@@ -125,20 +125,20 @@ test("a queue that has long been idle has no tokens after an adoption", () => {
   const [from, to] = [new DemandRig(options), new DemandRig(options)];
   const worker = to.provider("worker-0", 9);
   from.add({ fairnessKey: "a" });
-  to.pass(60_000);
-  moveQueue(from, to).pass(999);
+  to.elapse(60_000);
+  moveQueue(from, to).elapse(999);
   expect(worker.deliveries()).toHaveLength(0);
-  to.pass(1);
+  to.elapse(1);
   expect(worker.deliveries()).toHaveLength(1);
 });
 
 test("a key that was evicted by a flood of other keys gets no new burst", () => {
   const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 0.001, burst: 1 } } });
   const worker = rig.provider("worker-0", 9);
-  rig.pass(1_000_000);
+  rig.elapse(1_000_000);
   rig.add({ fairnessKey: "a" });
   worker.complete();
-  rig.pass(1);
+  rig.elapse(1);
   for (let count = 0; count < maxIdleKeys; count++) {
     rig.effects.length = 0;
     worker.credit(1);
@@ -146,9 +146,9 @@ test("a key that was evicted by a flood of other keys gets no new burst", () => 
   }
   const again = rig.add({ fairnessKey: "a" });
   const unknown = rig.add({ fairnessKey: "b" });
-  rig.pass(999_998);
+  rig.elapse(999_998);
   expect([rig.item(again).state, rig.item(unknown).state]).toEqual(["ready", "ready"]);
-  rig.pass(1);
+  rig.elapse(1);
   expect(rig.item(again).state).toBe("leased");
 });
 
@@ -171,7 +171,7 @@ test("an explanation names each limit that stops the item", () => {
   rig.provider("worker-0", 9);
   rig.add();
   const second = rig.add();
-  rig.pass(1_400);
+  rig.elapse(1_400);
   expect(rig.queue.explain(second, rig.nowMs)?.reasons).toEqual([
     { code: "MAX_RUNNING", scope: "perKey", limit: 1 },
     { code: "RATE_LIMITED", scope: "demand", remainingMs: 600 },
@@ -192,11 +192,11 @@ describe("fail with holdKey", () => {
     const { rig, worker } = held();
     expect(worker.fail(worker.lease(), { holdKeyMs: 10_000 }).status).toBe(SettledStatus.ACCEPTED);
     worker.credit(9);
-    rig.pass(9_999);
+    rig.elapse(9_999);
     expect(rig.queue.explain(2, rig.nowMs)?.reasons).toEqual([
       { code: "KEY_HELD", remainingMs: 1 },
     ]);
-    rig.pass(1);
+    rig.elapse(1);
     const granted = worker
       .deliveries()
       .map(({ lease, attempt }) => `${lease?.sequence}/${attempt}`);
@@ -218,20 +218,20 @@ describe("fail with holdKey", () => {
     const [first, second] = worker.deliveries();
     worker.fail(first?.lease, { holdKeyMs: 5_000 });
     worker.fail(second?.lease, { holdKeyMs: 1_000 });
-    rig.pass(4_999);
+    rig.elapse(4_999);
     expect(worker.deliveries()).toHaveLength(2);
   });
 
   test.each([moveQueue, restoreQueue])("survives $name, even without items of its key", (move) => {
     const { rig } = held();
     for (const sequence of [1, 2, 3]) rig.cancel(sequence);
-    rig.pass(4_000);
+    rig.elapse(4_000);
     const next = move(rig, new DemandRig());
     next.provider("worker-0", 9);
     const later = next.add({ fairnessKey: "a" });
-    next.pass(5_999);
+    next.elapse(5_999);
     expect(next.item(later).state).toBe("ready");
-    next.pass(1);
+    next.elapse(1);
     expect(next.item(later).state).toBe("leased");
   });
 });

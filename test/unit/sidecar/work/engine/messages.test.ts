@@ -16,7 +16,7 @@ test("every message from a demand round-trips through the wire format", () => {
   demand.add();
   worker.renew([leaseOf(99, 1)]);
   worker.credit(-1);
-  demand.pass(500);
+  demand.elapse(500);
   demand.open("worker-1").hello();
   demand.open("worker-2").hello({ contract: { ...rigContract, request: "" } });
   demand.handle({ type: "drain" });
@@ -56,7 +56,7 @@ test("every message from a provider round-trips through the wire format", () => 
     { kind: "release", reason: "x".repeat(5_000) },
     { kind: "heartbeat", progress: "half" },
   ] as const;
-  for (const [index, verb] of verbs.entries()) rig.verb(leases[index] ?? "", verb);
+  for (const [index, verb] of verbs.entries()) rig.leaseAction(leases[index] ?? "", verb);
   const notReady = { kind: "notReady", port: 80, detail: "503" } as const;
   rig.handle({ type: "notReady", notReady });
   rig.handle({ type: "close", reason: "over" });
@@ -79,5 +79,5 @@ test("every message from a provider round-trips through the wire format", () => 
     "renew",
     "started",
   ]);
-  expect(demand.said("release")[0]?.reason).toHaveLength(4_096);
+  expect(demand.received("release")[0]?.reason).toHaveLength(4_096);
 });

@@ -18,7 +18,7 @@ describe("a provider that joins demands", () => {
     expect(wanted(rig)).toEqual(["web-0"]);
     expect(rig.openedChannels()).toBe(0);
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
-    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([
+    expect(rig.lastChannel("web-0").received("hello")).toMatchObject([
       { demand: "thumbs", request: "test.Request", capability: "resize", capacity: 1 },
     ]);
   });
@@ -64,9 +64,9 @@ describe("a provider that joins demands", () => {
     rig.announce("web-0");
     rig.handle({ type: "connectionUp", nodeId: "web-0", incarnation: 1 });
     expect(rig.openedChannels()).toBe(0);
-    rig.pass(399);
+    rig.elapse(399);
     expect(rig.openedChannels()).toBe(0);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.openedChannels()).toBe(1);
   });
 
@@ -91,11 +91,11 @@ describe("a provider that joins demands", () => {
 describe("an unsuccessful Hello", () => {
   test("with FULL lowers the estimated deficit, and is retried after its delay", () => {
     const rig = new CapabilityRig();
-    const demand = rig.meet("web-0");
+    const demand = rig.connect("web-0");
     demand.full(1_500);
     expect(rig.snapshot().demands[0]).toMatchObject({ state: "full" });
     expect(rig.snapshot().demands[0]?.reason).toContain("it has its 1 providers");
-    rig.pass(10_000);
+    rig.elapse(10_000);
     expect(rig.openedChannels()).toBe(1);
     rig.announce("web-0");
     expect(rig.openedChannels()).toBe(2);
@@ -103,17 +103,17 @@ describe("an unsuccessful Hello", () => {
 
   test("is not retried early because of an announcement", () => {
     const rig = new CapabilityRig();
-    rig.meet("web-0").full(1_500);
+    rig.connect("web-0").full(1_500);
     rig.announce("web-0");
-    rig.pass(1_499);
+    rig.elapse(1_499);
     expect(rig.openedChannels()).toBe(1);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.openedChannels()).toBe(2);
   });
 
   test("with FULL lets the provider join another demand", () => {
     const rig = new CapabilityRig({ maxDemands: 1 });
-    const first = rig.meet("web-0");
+    const first = rig.connect("web-0");
     rig.announce("web-1");
     expect(wanted(rig)).toEqual(["web-0"]);
     first.full();
@@ -125,19 +125,19 @@ describe("an unsuccessful Hello", () => {
     ["incompatible", 30_000],
   ] as const)("with %s is retried after %d ms, and the reason is shown", (kind, retryMs) => {
     const rig = new CapabilityRig();
-    rig.meet("web-0").say({ case: kind, value: { reason: "because" } });
+    rig.connect("web-0").send({ case: kind, value: { reason: "because" } });
     expect(rig.snapshot().demands[0]).toMatchObject({ state: kind });
     expect(rig.snapshot().demands[0]?.reason).toContain("because");
-    rig.pass(retryMs - 1);
+    rig.elapse(retryMs - 1);
     expect(rig.openedChannels()).toBe(1);
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.openedChannels()).toBe(2);
   });
 
   test("without a response times out after 5 s", () => {
     const rig = new CapabilityRig();
-    const demand = rig.meet("web-0");
-    rig.pass(5_000);
+    const demand = rig.connect("web-0");
+    rig.elapse(5_000);
     expect(rig.effects).toContainEqual(
       expect.objectContaining({ type: "closeChannel", channelId: demand.channel }),
     );
@@ -150,12 +150,12 @@ describe("lost nodes and demands", () => {
     rig.announce("web-0");
     rig.handle({ type: "dialFailed", nodeId: "web-0" });
     expect(wanted(rig)).toEqual([]);
-    rig.pass(2_000);
+    rig.elapse(2_000);
     expect(wanted(rig)).toEqual(["web-0"]);
     rig.handle({ type: "dialFailed", nodeId: "web-0" });
-    rig.pass(2_000);
+    rig.elapse(2_000);
     expect(wanted(rig)).toEqual([]);
-    rig.pass(30_000);
+    rig.elapse(30_000);
     expect(wanted(rig)).toEqual(["web-0"]);
   });
 
@@ -172,11 +172,11 @@ describe("lost nodes and demands", () => {
     const rig = new CapabilityRig();
     rig.join("web-0");
     rig.announce("web-1");
-    rig.silence("web-0");
-    rig.silence("web-1");
+    rig.withdraw("web-0");
+    rig.withdraw("web-1");
     expect(rig.snapshot().demands.map(({ nodeId }) => nodeId)).toEqual(["web-0"]);
     rig.handle({ type: "connectionDown", nodeId: "web-0" });
-    rig.pass(60_000);
+    rig.elapse(60_000);
     expect(rig.snapshot().demands).toEqual([]);
   });
 });
@@ -203,20 +203,20 @@ describe("a demand that does not know the contract", () => {
     const demand = rig.join("web-0");
     rig.pull();
     demand.deliver(1);
-    demand.say(ask);
-    expect(rig.lastChannel("web-0").said("hello")).toMatchObject([
+    demand.send(ask);
+    expect(rig.lastChannel("web-0").received("hello")).toMatchObject([
       { descriptorSet: rigContract.descriptorSet, held: [{ sequence: 1n, delivery: 1 }] },
     ]);
   });
 
   test("is retried only after a delay if it requests the descriptors again", () => {
     const rig = new CapabilityRig();
-    rig.meet("web-0").say(ask);
-    rig.lastChannel("web-0").say(ask);
+    rig.connect("web-0").send(ask);
+    rig.lastChannel("web-0").send(ask);
     expect(rig.openedChannels()).toBe(2);
-    rig.pass(29_000);
+    rig.elapse(29_000);
     expect(rig.openedChannels()).toBe(2);
-    rig.pass(2_000);
+    rig.elapse(2_000);
     expect(rig.openedChannels()).toBe(3);
   });
 });

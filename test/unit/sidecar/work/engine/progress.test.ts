@@ -11,7 +11,7 @@ function working() {
   const [first, second] = worker.deliveries().flatMap(({ lease }) => lease ?? []);
   if (first === undefined || second === undefined) throw new Error("not delivered");
   worker.started(first);
-  rig.pass(10);
+  rig.elapse(10);
   worker.started(second);
   return { rig, worker, sequences, first, second };
 }
@@ -24,7 +24,7 @@ test("progress belongs to one item, and stays until the application reports new 
   const { rig, worker, sequences, first } = working();
   say(worker, first, "1 of 3");
   const saidAtMs = rig.nowMs;
-  rig.pass(100);
+  rig.elapse(100);
   worker.renew([first], true);
   expect(sequences.map((sequence) => rig.item(sequence).progress)).toEqual([
     { text: "1 of 3", reportedAtMs: saidAtMs },
@@ -52,7 +52,7 @@ test("progress text is one line of limited length, whatever a peer sends", () =>
 test("an explanation shows the progress, its age and the running time", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "half");
-  rig.pass(300);
+  rig.elapse(300);
   expect(rig.queue.explain(sequences[0], rig.nowMs)?.reasons).toEqual([
     {
       code: "LEASED",

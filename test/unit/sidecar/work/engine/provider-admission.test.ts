@@ -108,9 +108,9 @@ describe("maxProviders", () => {
     const back = rig.open("worker-0");
     expect(back.hello({ held: [lease] })).toMatchObject({ case: "full" });
     back.credit(5);
-    rig.pass(10_000);
+    rig.elapse(10_000);
     back.renew([lease]);
-    rig.pass(10_000);
+    rig.elapse(10_000);
     rig.add();
     expect(back.deliveries()).toHaveLength(0);
     back.complete(lease);
@@ -154,7 +154,7 @@ describe("maxProviders", () => {
             living.set(node, channel);
           } else if (provider !== undefined) {
             if (kind === "lose") provider.lost();
-            else provider.say({ case: "leave", value: { reason: "" } });
+            else provider.send({ case: "leave", value: { reason: "" } });
             living.delete(node);
             admitted.delete(node);
           }
@@ -177,7 +177,7 @@ describe("announcements of provider counts", () => {
     rig.provider("worker-1");
     rig.provider("worker-2");
     expect(changes()).toBe(1);
-    rig.pass(200);
+    rig.elapse(200);
     expect(changes()).toBe(2);
     expect(first.received().at(-1)).toMatchObject({ case: "providers", value: { connected: 3 } });
   });
@@ -203,14 +203,14 @@ describe("protocol enforcement", () => {
       "a revision that does not grow",
       (channel: RigProvider) => {
         channel.hello();
-        channel.say({ case: "credit", value: { limit: 1n, revision: 0 } });
+        channel.send({ case: "credit", value: { limit: 1n, revision: 0 } });
       },
     ],
     [
-      "a verb without a lease",
+      "a settlement without a lease",
       (channel: RigProvider) => {
         channel.hello();
-        channel.say({ case: "complete", value: { result: new Uint8Array() } });
+        channel.send({ case: "complete", value: { result: new Uint8Array() } });
       },
     ],
     [
@@ -234,7 +234,7 @@ describe("protocol enforcement", () => {
   test("ignores a message of a later version", () => {
     const rig = new DemandRig();
     const channel = rig.provider("worker-0");
-    expect(channel.say({ case: undefined })).toEqual([]);
+    expect(channel.send({ case: undefined })).toEqual([]);
   });
 
   test("limits the number of channels", () => {

@@ -19,12 +19,12 @@ describe("priority", () => {
   test("30 s of waiting add one point, so that no item starves", () => {
     const rig = new DemandRig();
     rig.add({ priority: 3 });
-    rig.pass(29_999);
+    rig.elapse(29_999);
     rig.add({ priority: 4 });
     expect(order(rig, 1)).toEqual([2]);
     const later = new DemandRig();
     later.add({ priority: 3 });
-    later.pass(30_000);
+    later.elapse(30_000);
     later.add({ priority: 4 });
     expect(order(later, 2)).toEqual([1, 2]);
   });
@@ -67,7 +67,7 @@ describe("ordering key", () => {
       "delayed",
       "ready",
     ]);
-    rig.pass(1_000);
+    rig.elapse(1_000);
     worker.fail();
     expect([first, second].map((sequence) => rig.item(sequence).state)).toEqual(["dead", "leased"]);
   });
@@ -78,7 +78,7 @@ describe("ordering key", () => {
     const first = rig.add({ orderingKey: "a", delayMs: 1_000 });
     rig.add({ orderingKey: "a" });
     expect(worker.deliveries()).toEqual([]);
-    rig.pass(1_000);
+    rig.elapse(1_000);
     expect(worker.deliveries().map(({ lease }) => Number(lease?.sequence))).toEqual([first]);
   });
 

@@ -29,12 +29,12 @@ test("a receipt outlives its item's outcome, until it is confirmed or 10 minutes
   const sequences = [rig.add(first(1)), rig.add(first(2))];
   const tickets = sequences.map((it) => rig.item(it).ticket);
   for (const sequence of sequences) rig.cancel(sequence);
-  rig.pass(599_000);
+  rig.elapse(599_000);
   expect(rig.queue.item(1)).toBeUndefined();
   expect([1, 2].map((number) => ticketOf(rig.tryAdd(repeat(number))))).toEqual(tickets);
   rig.tryAdd(first(2, { isRepeat: true, confirmedThrough: 1 }));
   expect(rig.queue.sequences()).toEqual([2]);
-  rig.pass(1_000);
+  rig.elapse(1_000);
   expect(rig.queue.size).toBe(0);
   expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
 });
@@ -45,7 +45,7 @@ test("a repeat of a deduplicated add gets the same ticket after its idempotency 
   const ticket = ticketOf(rig.tryAdd(keyed));
   expect(rig.tryAdd({ ...keyed, ...first(1) })).toMatchObject({ ticket });
   rig.cancel(1);
-  rig.pass(2_000);
+  rig.elapse(2_000);
   const next = new DemandRig();
   const records = rig.queue.sequences().flatMap((it) => rig.queue.record(it, 0) ?? []);
   next.queue.adopt(

@@ -38,17 +38,17 @@ test("a key gives one ticket through evictions, replacements and hand-overs", ()
 test("a key lasts for maxAge from its add, wherever the queue moves", () => {
   const rig = new DemandRig(options);
   const ticket = ticketOf(rig, "k");
-  rig.pass(keys.maxAgeMs - 1);
+  rig.elapse(keys.maxAgeMs - 1);
   const next = moveQueue(rig, new DemandRig(options, { self: { nodeId: "b", incarnation: 1 } }));
   expect(ticketOf(next, "k")).toBe(ticket);
-  next.pass(1_001);
+  next.elapse(1_001);
   expect(next.queue.size).toBe(0);
   expect(ticketOf(next, "k")).not.toBe(ticket);
 });
 
 test("the oldest keys are evicted beyond maxItems", () => {
   const rig = new DemandRig({ retention: { maxItems: 0, keys: { ...keys, maxItems: 2 } } });
-  const tickets = ["a", "b", "c"].map((key) => (rig.pass(1), ticketOf(rig, key)));
+  const tickets = ["a", "b", "c"].map((key) => (rig.elapse(1), ticketOf(rig, key)));
   expect(["c", "b", "a"].map((key) => tickets.includes(ticketOf(rig, key)))).toEqual([
     true,
     true,
@@ -65,7 +65,7 @@ test("replaying the change log restores a key under the ticket that the log reco
   const rig = new DemandRig(options);
   rig.queue.trackChanges(true);
   const ticket = ticketOf(rig, "k");
-  rig.pass(1);
+  rig.elapse(1);
   const changed = [...rig.queue.takeChanges()];
   const log: ItemRecord[] = changed.flatMap((it) => rig.queue.record(it, rig.nowMs) ?? []);
   const next = new DemandRig(options, { self: { nodeId: "web-0", incarnation: 8 } });
@@ -75,6 +75,6 @@ test("replaying the change log restores a key under the ticket that the log reco
   const sequence = next.queue.adoptedRecordSequence(log[0]?.ticket ?? "") ?? 0;
   expect(next.queue.record(sequence, next.nowMs)).toEqual(log[0]);
   next.queue.trackChanges(true);
-  next.pass(2 * keys.maxAgeMs);
+  next.elapse(2 * keys.maxAgeMs);
   expect([...next.queue.takeChanges()]).toEqual([sequence]);
 });

@@ -35,11 +35,11 @@ test("through outages and wrong clocks, each occurrence adds one item or counts 
   const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     let clock = { offsetMs: 0 };
     let rig = rigOf(options, clock);
-    rig.pass(0);
+    rig.elapse(0);
     const model = { lastMinute: 0, items: 0, isOpen: false };
     let earlierItems = 0;
     for (const { is, ms, offsetMs } of steps) {
-      if (is === "pass") rig.pass(ms);
+      if (is === "pass") rig.elapse(ms);
       else if (is === "end") {
         for (const { sequence } of rig.queue.list({ limit: 9, state: "ready" }).items) {
           rig.cancel(sequence);
@@ -69,7 +69,7 @@ test("the last run time is updated in the tick that adds the item, even to a ful
   const rig = rigOf({ ...options, queue: { maxItems: 1 } });
   rig.add();
   rig.queue.trackChanges(true);
-  rig.pass(minuteMs - rig.nowMs - 1);
+  rig.elapse(minuteMs - rig.nowMs - 1);
   expect(rig.queue.takeChanges().size).toBe(0);
   rig.queue.advance(++rig.nowMs);
   const records = [...rig.queue.takeChanges()].map((it) => rig.queue.record(it, rig.nowMs));
@@ -77,7 +77,7 @@ test("the last run time is updated in the tick that adds the item, even to a ful
     { state: "ready", request: schedule.request },
     { state: "schedule", scheduleEpochMs: minuteMs, receiptFor: records[0]?.ticket },
   ]);
-  rig.pass(minuteMs);
+  rig.elapse(minuteMs);
   expect(rig.queue.explain(3, rig.nowMs)?.reasons.slice(-1)).toEqual([
     { code: "SCHEDULED", schedule: "tick", skipped: 1 },
   ]);
@@ -93,9 +93,9 @@ test("after a gap of any length, the last missed occurrence is found in few step
     const clock = { offsetMs: 0 };
     let calls = 0;
     const rig = rigOf(options, clock, (rule, afterMs) => (calls++, uneven(rule, afterMs)));
-    rig.pass(0);
+    rig.elapse(0);
     clock.offsetMs = (minutes - 1) * minuteMs + ms;
-    rig.pass(minuteMs - rig.nowMs);
+    rig.elapse(minuteMs - rig.nowMs);
     const lastMinute = minutes - Math.max(0, (minutes % 1_000) - 199);
     expect(rig.queue.schedules()).toMatchObject([{ lastEpochMs: lastMinute * minuteMs }]);
     expect(added(rig)).toBe(1);
@@ -108,9 +108,9 @@ test("a jump of the wall clock is noticed within a minute", () => {
   const clock = { offsetMs: Date.parse("2027-03-27T12:00Z") };
   const nightly = { ...schedule, cron: "30 2 * * *", timeZone: "Europe/Berlin" };
   const rig = rigOf({ schedules: [nightly] }, clock, nextCronEpochMs);
-  rig.pass(0);
+  rig.elapse(0);
   clock.offsetMs = Date.parse("2027-03-29T12:00Z");
-  rig.pass(minuteMs);
+  rig.elapse(minuteMs);
   const lastEpochMs = Date.parse("2027-03-29T00:30Z");
   expect(rig.queue.schedules()).toMatchObject([{ lastEpochMs, skipped: 1 }]);
 });
@@ -119,7 +119,7 @@ test("a changed expression has no missed runs, and a removed schedule leaves no 
   const rig = rigOf({ schedules: [{ ...schedule, cron: "1000" }] });
   const configure = (over: PartialDemandOptions) =>
     rig.handle({ type: "configure", contract: rigContract, options: queueOptions(over) });
-  rig.pass(10 * minuteMs);
+  rig.elapse(10 * minuteMs);
   configure(options);
   expect([added(rig), rig.queue.size]).toEqual([0, 1]);
   configure({});
@@ -128,12 +128,12 @@ test("a changed expression has no missed runs, and a removed schedule leaves no 
 
 test("a draining queue leaves due runs to its successor, even one that is already running", () => {
   const [rig, next] = [rigOf(options), rigOf(options)];
-  rig.pass(0);
+  rig.elapse(0);
   rig.handle({ type: "drain" });
-  rig.pass(minuteMs);
+  rig.elapse(minuteMs);
   rig.queue.advance(rig.nowMs);
   next.nowMs = rig.nowMs;
-  next.pass(0);
+  next.elapse(0);
   moveQueue(rig, next);
   expect([added(rig), added(next), next.queue.size]).toEqual([0, 1, 2]);
 });

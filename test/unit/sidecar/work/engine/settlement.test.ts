@@ -38,48 +38,48 @@ describe("counting failed attempts", () => {
   test("exceeding maxRuntime counts, however often the lease was renewed", () => {
     const { rig, worker, sequence } = leased(true, { lease: { maxRuntimeMs: 20_000 } });
     for (let elapsed = 0; elapsed < 19_000; elapsed += 5_000) {
-      rig.pass(4_900);
+      rig.elapse(4_900);
       worker.renew();
     }
     expect(rig.item(sequence).failed).toBe(0);
-    rig.pass(400);
+    rig.elapse(400);
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
   test("maxRuntime counts from STARTED, not from the grant", () => {
     const { rig, worker, sequence } = leased(false, { lease: { maxRuntimeMs: 10_000 } });
-    rig.pass(9_000);
+    rig.elapse(9_000);
     worker.started();
-    rig.pass(5_000);
+    rig.elapse(5_000);
     worker.renew();
-    rig.pass(4_900);
+    rig.elapse(4_900);
     expect(rig.item(sequence).state).toBe("leased");
-    rig.pass(200);
+    rig.elapse(200);
     expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 1 });
   });
 
   test("exceeding progressTimeout counts, and a renewal alone is not progress", () => {
     const { rig, worker, sequence } = leased(true, { lease: { progressTimeoutMs: 8_000 } });
-    rig.pass(5_000);
+    rig.elapse(5_000);
     worker.renew(undefined, true);
-    rig.pass(5_000);
+    rig.elapse(5_000);
     worker.renew();
     expect(rig.item(sequence).state).toBe("leased");
-    rig.pass(2_999);
+    rig.elapse(2_999);
     expect(rig.item(sequence).state).toBe("leased");
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
   test("expiry after the start counts", () => {
     const { rig, sequence } = leased(true);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
   test("a lease that never started does not count, and the item is ready at once", () => {
     const { rig, sequence } = leased(false);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 0, acquired: 1 });
   });
 
@@ -101,14 +101,14 @@ describe("counting failed attempts", () => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     worker.lost();
-    rig.pass(10_000);
+    rig.elapse(10_000);
     const back = rig.open("worker-0");
     const answer = back.hello({ held: [lease] });
     expect(answer).toMatchObject({
       case: "admit",
       value: { kept: [{ sequence: 1n, delivery: 1 }] },
     });
-    rig.pass(10_000);
+    rig.elapse(10_000);
     expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 1 });
     expect(back.complete(lease)).toEqual({ status: ACCEPTED, state: "done" });
   });
@@ -152,7 +152,7 @@ describe("a stale lease token", () => {
     (verb) => {
       const { rig, worker, sequence } = leased(false);
       const old = worker.lease();
-      rig.pass(15_000);
+      rig.elapse(15_000);
       rig.provider("worker-1", 1);
       expect(rig.item(sequence).state).toBe("leased");
       expect(worker[verb](old).status).toBe(STALE_LEASE);
@@ -162,7 +162,7 @@ describe("a stale lease token", () => {
 
   test("is refused on fail, reject and release after expiry, even while the item waits", () => {
     const { rig, worker, sequence } = leased(true);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     for (const verb of ["fail", "reject", "release"] as const) {
       expect(worker[verb]()).toEqual({ status: STALE_LEASE, state: "delayed" });
     }
@@ -176,7 +176,7 @@ describe("a stale lease token", () => {
 
   test("gets LEASE_LOST on renewal", () => {
     const { rig, worker } = leased(true);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     const [answer] = sentTo(worker.renew(), worker.channel);
     expect(answer).toMatchObject({ case: "settled", value: { status: LEASE_LOST } });
   });
@@ -188,7 +188,7 @@ describe("late results", () => {
     { started: true, state: "delayed" },
   ])("complete is accepted while the item is $state", ({ started, state }) => {
     const { rig, worker, sequence } = leased(started);
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.item(sequence).state).toBe(state);
     expect(worker.complete()).toEqual({ status: ACCEPTED, state: "done" });
     expect(rig.item(sequence).outcome?.kind).toBe("result");
@@ -198,7 +198,7 @@ describe("late results", () => {
     const { rig, worker } = leased(true);
     const lease = worker.lease();
     worker.lost();
-    rig.pass(15_000);
+    rig.elapse(15_000);
     const back = rig.open("worker-0");
     back.hello({ held: [lease] });
     expect(back.complete(lease).status).toBe(ACCEPTED);
@@ -268,7 +268,7 @@ describe("attempt limits", () => {
     const sequence = rig.add();
     for (let incarnation = 1; incarnation <= 3; incarnation++) {
       const worker = rig.provider("worker-0", 1, incarnation);
-      rig.pass(1_000);
+      rig.elapse(1_000);
       worker.started();
     }
     rig.provider("worker-0", 1, 4);
@@ -305,18 +305,18 @@ describe("backoff", () => {
     worker.fail();
     expect(rig.item(sequence).delayedUntilMs).toBe(rig.nowMs + 1_000);
     worker.credit(1);
-    rig.pass(1_000);
+    rig.elapse(1_000);
     worker.started();
-    rig.pass(15_000);
+    rig.elapse(15_000);
     expect(rig.item(sequence).delayedUntilMs).toBe(rig.nowMs + 2_000);
   });
 
   test("an explicit delay overrides the backoff", () => {
     const { rig, worker, sequence } = leased(true);
     worker.fail(undefined, { delayMs: 30_000 });
-    rig.pass(29_999);
+    rig.elapse(29_999);
     expect(rig.item(sequence).state).toBe("delayed");
-    rig.pass(1);
+    rig.elapse(1);
     expect(rig.item(sequence).state).toBe("ready");
   });
 });
@@ -324,9 +324,9 @@ describe("backoff", () => {
 test("expiry is driven by a timer, and the item goes at once to a provider that waits", () => {
   const { rig, sequence } = leased(false);
   const idle = rig.provider("worker-1", 1);
-  rig.pass(14_999);
+  rig.elapse(14_999);
   expect(idle.deliveries()).toHaveLength(0);
-  rig.pass(1);
+  rig.elapse(1);
   expect(idle.deliveries().map(({ lease }) => lease)).toMatchObject([
     { sequence: BigInt(sequence), delivery: 2 },
   ]);

@@ -33,7 +33,7 @@ test("a unique key has one running item and one waiting item, with the latest re
     }
     // No item stays blocked.
     for (let round = 0; round < 7; round++) {
-      player.rig.pass(600_000);
+      player.rig.elapse(600_000);
       pull();
       player.play({ is: "complete", pick: 0 });
     }
@@ -54,7 +54,7 @@ test("a debounced item starts one delay after the last add, and at most after te
       rig.add(options);
       for (const [index, gapMs] of gaps.entries()) {
         if (rig.nowMs + gapMs >= latestMs) break;
-        rig.pass(gapMs);
+        rig.elapse(gapMs);
         if (index === moveAt) rig = moveQueue(rig, new DemandRig());
         expect(rig.item(rig.add(options))).toMatchObject({
           sequence: 1,

@@ -6,7 +6,11 @@ import { apiFixture, type ApiFixture } from "../../../../support/api-fixture.ts"
 import { eventually } from "../../../../support/eventually.ts";
 import { open, openStream, socketCall } from "../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { escapedPayload, longPayload, turnsOfJson } from "../../../../support/turns-of-json.ts";
+import {
+  escapedPayload,
+  longPayload,
+  recordDecodeTicks,
+} from "../../../../support/json-decode-ticks.ts";
 
 const json = { "content-type": "application/json" };
 
@@ -67,7 +71,7 @@ describe("pull", () => {
   test("yields to the event loop between large requests that it converts to JSON", async () => {
     const fixture = await apiFixture();
     for (let item = 0; item < 5; item++) await fixture.node.add("pictures", longPayload, {});
-    const turns = turnsOfJson(fixture.node);
+    const turns = recordDecodeTicks(fixture.node);
     expect((await pull(fixture, { max: 5 })).json().items).toHaveLength(5);
     expect(new Set(turns).size).toBe(5);
   });

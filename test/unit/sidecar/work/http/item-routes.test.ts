@@ -431,7 +431,7 @@ test("a large integer keeps all its digits from the add to the result", async ()
 test("with overflow wait, an add returns once the queue has capacity", async () => {
   const fixture = await apiFixture();
   fixture.node.maxItems = 1;
-  fixture.node.waitForRoom = true;
+  fixture.node.waitsWhenFull = true;
   await add(fixture);
   let answered = false;
   const second = add(fixture).then((answer) => {

@@ -23,7 +23,7 @@ import { eventually } from "../../../../support/eventually.ts";
 import {
   type ClusterNode,
   type ClusterNodeSpec,
-  knowEachOther,
+  introducePeers,
   NodeCluster,
 } from "../../../../support/node-cluster.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
@@ -70,7 +70,7 @@ async function rig(spec: ClusterNodeSpec = { demands }) {
   const other = await cluster.start("web-1", { demands });
   const worker = await cluster.start("worker", { capabilities: demands, peers: ["web-0"] });
   await cluster.time.elapse(10_000);
-  knowEachOther(web, other);
+  introducePeers(web, other);
   await cluster.time.elapse(1_000);
   const settle = async (how: Parameters<typeof worker.node.capabilities.settle>[1]) => {
     const { lease } = await cluster.pull(worker, "echo");

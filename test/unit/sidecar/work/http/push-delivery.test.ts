@@ -16,10 +16,10 @@ import {
 } from "../../../../../runtime/index.ts";
 import { memoryNode } from "../../../../support/api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { escapedPayload } from "../../../../support/turns-of-json.ts";
+import { escapedPayload } from "../../../../support/json-decode-ticks.ts";
 import type { MemoryNode } from "../../../../support/memory-node.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
-import { longPayload, turnsOfJson } from "../../../../support/turns-of-json.ts";
+import { longPayload, recordDecodeTicks } from "../../../../support/json-decode-ticks.ts";
 
 type Handle = (request: IncomingMessage, response: ServerResponse, body: string) => void;
 
@@ -130,7 +130,7 @@ describe("a delivery", () => {
   test("yields to the event loop between large requests that it converts to JSON", async () => {
     const app = await application((_request, response) => response.end());
     const { node, delivery } = deliverTo(app.port, { concurrency: 5 });
-    const turns = turnsOfJson(node);
+    const turns = recordDecodeTicks(node);
     await Promise.all(Array.from({ length: 5 }, () => node.add("pictures", longPayload, {})));
     await eventually(() => turns.length === 5);
     await delivery.close(1_000);
@@ -302,7 +302,7 @@ describe("the memory budget", () => {
       return pulled;
     };
     for (let n = 0; n < 4; n++) void node.add("pictures", escapedPayload(), {});
-    const turns = turnsOfJson(node);
+    const turns = recordDecodeTicks(node);
     await eventually(() => node.demands()[0]?.counts.leased === 4);
     for (let n = 0; n < 5; n++) await new Promise(setImmediate);
     other.resize(budget.requests.limitBytes - 10 * 2 ** 20);
@@ -342,7 +342,7 @@ describe("the memory budget", () => {
 });
 
 function obstacleOf(node: MemoryNode): string | undefined {
-  return node.obstacles.at(-1)?.detail;
+  return node.notReadyReasons.at(-1)?.detail;
 }
 
 describe("the application's readiness", () => {
@@ -350,16 +350,16 @@ describe("the application's readiness", () => {
     const reserved = await application(() => undefined);
     await reserved.stop();
     const { node, metrics } = deliverTo(reserved.port);
-    expect(node.obstacles).toMatchObject([{ kind: "notReady", port: reserved.port }]);
+    expect(node.notReadyReasons).toMatchObject([{ kind: "notReady", port: reserved.port }]);
     await node.add("pictures", job, {});
     const notListening = { kind: "notListening", port: reserved.port };
-    await eventually(() => expect(node.obstacles.at(-1)).toMatchObject(notListening));
+    await eventually(() => expect(node.notReadyReasons.at(-1)).toMatchObject(notListening));
     expect(node.waitingPulls).toBe(0);
     expect(node.presences.size).toBe(0);
     expect(await metrics.expose()).toContain('spillway_push_accepting{capability="resizer"} 0');
     await application((_request, response) => void response.end(), reserved.port);
     await eventually(() => node.demands()[0]?.counts.done === 1);
-    expect(node.obstacles.at(-1)).toBeUndefined();
+    expect(node.notReadyReasons.at(-1)).toBeUndefined();
   });
 
   test("a ready path must return 2xx", async () => {
@@ -408,7 +408,7 @@ describe("a path that the application does not have", () => {
       expect(node.settled.every(({ verb }) => verb.kind === "release")).toBe(true);
       routed = true;
       await eventually(() => node.demands()[0]?.counts.done === 20);
-      expect(node.obstacles.at(-1)).toBeUndefined();
+      expect(node.notReadyReasons.at(-1)).toBeUndefined();
       await node.add("pictures", new Uint8Array([0x0a, 3, 0x62, 0x61, 0x64]), {});
       await eventually(() => node.demands()[0]?.counts.dead === 1);
     },
@@ -458,7 +458,7 @@ describe("closing push delivery", () => {
     const { node, delivery } = deliverTo(1);
     expect(obstacleOf(node)).toBeDefined();
     void delivery.close(0);
-    expect(node.obstacles).toHaveLength(2);
+    expect(node.notReadyReasons).toHaveLength(2);
     expect(obstacleOf(node)).toBeUndefined();
   });
 

@@ -220,7 +220,7 @@ describe("the hand-written codec of work messages", () => {
     ["leases of a start", decodeToDemand, 3, [0x0a, 0]],
     ["leases of a greeting", decodeToDemand, 1, [0x3a, 0]],
     ["items", decodeToProvider, 5, [0x0a, 2, 0x0a, 0]],
-    ["answered leases", decodeToProvider, 6, [0x0a, 0]],
+    ["settled leases", decodeToProvider, 6, [0x0a, 0]],
   ])("millions of empty %s are refused before they take memory", (_, decode, kind, entry) => {
     // A length of 15 MiB, as a varint.
     const head = Buffer.from([(kind << 3) | 2, 0x80, 0x80, 0xc0, 0x07]);
@@ -244,7 +244,7 @@ describe("the hand-written codec of work messages", () => {
 
   test.each<[string, NonNullable<ToProviderInit["kind"]>]>([
     [
-      "an incarnation that is not kept exactly",
+      "an incarnation that is not a safe integer",
       { case: "admit", value: { incarnation: 2n ** 53n } },
     ],
     ["a long state", { case: "settled", value: { state: "x".repeat(513) } }],

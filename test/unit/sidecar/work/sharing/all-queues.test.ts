@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
 import { createWorkService } from "../../../../../sidecar/work/node.ts";
-import { type ClusterNode, knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
+import { type ClusterNode, introducePeers, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
 const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
@@ -18,7 +18,7 @@ async function withDeadItems() {
   const pods = [await start("web-0"), await start("web-1"), await start("web-2")] as const;
   const worker = await cluster.start("worker", { capabilities: demands, peers });
   await cluster.time.elapse(10_000);
-  knowEachOther(...pods);
+  introducePeers(...pods);
   await cluster.time.elapse(1_000);
   const valueOf = async <T>(call: Promise<Result<T>>): Promise<T> => {
     const result = await cluster.after(call, 20_000);
@@ -76,7 +76,7 @@ test("a hand-over between two pages neither hides nor repeats an item", async ()
   const before = await list(first, 4);
   await cluster.after(second.node.drain(), 5_000);
   await second.kill();
-  knowEachOther(first, third);
+  introducePeers(first, third);
   const after = await list(third, 100, before.items.at(-1));
   expect([...before.items, ...after.items]).toEqual(tickets);
 });
@@ -106,7 +106,7 @@ test("pods that do not respond are named, also after discovery has forgotten the
   const [first, second, third] = pods;
   await Promise.all([second.kill(), third.kill()]);
   await list(first, 1);
-  knowEachOther(first, second);
+  introducePeers(first, second);
   const unavailablePods = ["web-1", "web-2"];
   const page = await list(first, 100);
   expect(page).toEqual({ items: tickets.slice(0, 3), more: false, unavailablePods });

@@ -12,7 +12,7 @@ import { QueueClient, queuesService } from "../../../../../sidecar/work/sharing/
 import {
   type ClusterNode,
   type ClusterNodeSpec,
-  knowEachOther,
+  introducePeers,
   NodeCluster,
 } from "../../../../support/node-cluster.ts";
 
@@ -27,7 +27,7 @@ async function twoPods() {
   const second = await cluster.start("web-1", { demands });
   const worker = await cluster.start("worker", { capabilities, peers: ["web-0", "web-1"] });
   await cluster.time.elapse(10_000);
-  knowEachOther(first, second);
+  introducePeers(first, second);
   const ticket = await cluster.add(first, "echo");
   const at = <T>(call: Promise<Result<T>>) => cluster.after(call, 20_000);
   return { cluster, first, second, worker, ticket, at };
@@ -95,7 +95,7 @@ describe("an item of another pod of the Demand", () => {
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     const again = await cluster.start("web-0", { demands });
     await cluster.time.elapse(10_000);
-    knowEachOther(again, second);
+    introducePeers(again, second);
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
   });
 
@@ -115,7 +115,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.time.elapse(10_000);
     const { items } = stranger.node.sharing;
     expect(await at(items.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
-    knowEachOther(first, stranger);
+    introducePeers(first, stranger);
     expect(await at(items.item(ticket))).toMatchObject({ value: { state: "ready" } });
   });
 
@@ -139,7 +139,7 @@ describe("an item of another pod of the Demand", () => {
     const first = await cluster.start("web-0", { demands: both });
     const second = await cluster.start("web-1", { demands });
     await cluster.time.elapse(1_000);
-    knowEachOther(first, second);
+    introducePeers(first, second);
     const { items } = second.node.sharing;
     const tickets = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
     const found = tickets.map((ticket) => cluster.after(items.item(ticket), 20_000));
@@ -177,7 +177,7 @@ describe("an item of another pod of the Demand", () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const away = await cluster.start("web-2", { demands });
     await cluster.time.elapse(1_000);
-    knowEachOther(first, second, away);
+    introducePeers(first, second, away);
     await away.kill();
     await cluster.time.elapse(10_000);
     const { items } = second.node.sharing;
@@ -239,7 +239,7 @@ async function podsOf(count: number, spec: ClusterNodeSpec = { demands }) {
   const pods: ClusterNode[] = [];
   while (pods.length < count) pods.push(await cluster.start(`web-${pods.length}`, spec));
   await cluster.time.elapse(10_000);
-  knowEachOther(...pods);
+  introducePeers(...pods);
   await cluster.time.elapse(1_000);
   return { cluster, pods: pods as [ClusterNode, ClusterNode, ClusterNode] };
 }
@@ -310,11 +310,11 @@ describe("an item is not reported lost", () => {
     await stop(cluster, first);
     const third = await cluster.start("web-2", { demands });
     await cluster.time.elapse(1_000);
-    knowEachOther(second, third);
+    introducePeers(second, third);
     await cluster.time.elapse(1_000);
     const fourth = await cluster.start("web-3", { demands });
     await cluster.time.elapse(10_000);
-    knowEachOther(third, fourth);
+    introducePeers(third, fourth);
     await cluster.time.elapse(3_600_000);
     for (const { node } of [third, fourth]) node.sharing.directory.confirmTerminated(["web-0"]);
     expect(await lookUp(cluster, third, ticket)).toBe("QUEUE_AWAY");
@@ -359,7 +359,7 @@ describe("an item is not reported lost", () => {
   });
 
   test("if it has finished and was dropped, before or after a hand-over", async () => {
-    const { cluster, pods } = await podsOf(3, { demands: [{ name: "echo", kept: 1 }] });
+    const { cluster, pods } = await podsOf(3, { demands: [{ name: "echo", retainedItems: 1 }] });
     const [first, ...others] = pods;
     const cancel = (pod: ClusterNode, ticket: string) =>
       cluster.after(pod.node.sharing.items.cancel(ticket), 20_000);
@@ -368,7 +368,7 @@ describe("an item is not reported lost", () => {
     const [last = "", after = "", before = ""] = tickets;
     for (const ticket of [before, after]) await cancel(first, ticket);
     await stop(cluster, first);
-    knowEachOther(...others);
+    introducePeers(...others);
     await cancel(pods[1], last);
     for (const pod of others) {
       pod.node.sharing.directory.confirmTerminated(["web-0"]);

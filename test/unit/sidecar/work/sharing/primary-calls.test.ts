@@ -58,12 +58,12 @@ describe("while the primary is cut off", () => {
     const pods = await ReplicatedPods.start();
     const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
-    pods.cluster.authority.isAway = true;
+    pods.cluster.authority.isUnavailable = true;
     pods.cutOff(primary);
     const calls = [primary.work.cancel(ticket), primary.work.item(ticket)];
     for (const call of calls) expect(await pods.code(call)).toBe("QUEUE_AWAY");
     expect(primary.work.demands()[0]?.replication).toMatchObject({ isStalled: true });
-    pods.cluster.authority.isAway = false;
+    pods.cluster.authority.isUnavailable = false;
     const later = await pods.add(other);
     expect(await pods.code(primary.work.item(later))).toBe("QUEUE_AWAY");
     pods.cutOff(primary, "heal");

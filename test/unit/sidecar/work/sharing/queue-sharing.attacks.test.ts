@@ -8,7 +8,7 @@ import {
   TakenSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { type HandOverRequest, Tickets } from "../../../../../sidecar/work/engine/index.ts";
-import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
+import { introducePeers, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const tooLarge = 2n ** 64n;
 
@@ -18,7 +18,7 @@ async function threePods() {
   const start = (name: string) => cluster.start(name, { demands: [{ name: "echo" }] });
   const [evil, victim, third] = [await start("web-0"), await start("web-1"), await start("web-2")];
   await cluster.time.elapse(10_000);
-  knowEachOther(evil, victim, third);
+  introducePeers(evil, victim, third);
   await cluster.time.elapse(1_000);
   const ask = (request: HandOverRequest) => {
     const asked = evil.node.sharing.requestPod({ demand: "echo", nodeId: victim.nodeId }, request);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
 import type { MemoryLevel } from "../../../../../runtime/pure/ports.ts";
-import { knowEachOther, NodeCluster } from "../../../../support/node-cluster.ts";
+import { introducePeers, NodeCluster } from "../../../../support/node-cluster.ts";
 
 const demands = [{ name: "echo" }];
 const capabilities = [{ name: "echo", concurrency: 2 }];
@@ -19,7 +19,7 @@ async function threePods() {
   const peers = webs.map(({ nodeId }) => nodeId);
   const worker = await cluster.start("worker", { capabilities, peers });
   await cluster.time.elapse(10_000);
-  knowEachOther(...webs);
+  introducePeers(...webs);
   await cluster.time.elapse(1_000);
   const at = <T>(call: Promise<Result<T>>) => cluster.after(call, 20_000);
   return { cluster, first, second, third, worker, at };
@@ -101,12 +101,12 @@ test("a backup is at another pod, though the operator names this one too", async
   const only = await cluster.start("web-0", { demands });
   await cluster.add(only, "echo");
   await cluster.after(only.node.stopping(), 1_000);
-  knowEachOther(only);
+  introducePeers(only);
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.backup).toBeUndefined();
   const second = await cluster.start("web-1", { demands });
   await cluster.time.elapse(1_000);
-  knowEachOther(only, second);
+  introducePeers(only, second);
   await cluster.time.elapse(20_000);
   expect(only.node.demands.hosts.get("echo")?.backup).toMatchObject({ nodeId: "web-1" });
 });
@@ -117,7 +117,7 @@ describe("a pod that was deleted by force, and still runs", () => {
     await cluster.add(deleted, "echo");
     await cluster.after(deleted.node.stopping(), 1_000);
     await cluster.time.elapse(3_000);
-    knowEachOther(second, third);
+    introducePeers(second, third);
     await cluster.time.elapse(2_000);
     return { cluster, deleted, second, at };
   }

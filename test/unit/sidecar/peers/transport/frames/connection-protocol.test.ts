@@ -190,7 +190,7 @@ describe("an open connection", () => {
       }),
     ],
     ["a ping of 3 bytes", frameType.ping, new Uint8Array(3)],
-    ["a GOODBYE that is none", frameType.goodbye, Uint8Array.of(0xff)],
+    ["a malformed GOODBYE", frameType.goodbye, Uint8Array.of(0xff)],
     ["a data frame", frameType.message, new Uint8Array(0)],
   ])("closes with MALFORMED on %s", (_what, type, body) => {
     const effects = open().handle({ type: "frame", frameType: type, body }, 0);

@@ -8,7 +8,7 @@ test.each([
   ["a segment that no frame holds", { maxFrameBytes: 65_536 }],
   ["a window that two segments do not fit into", { segmentBytes: 131_072 }],
   ["a message smaller than a segment", { maxMessageBytes: 1_000 }],
-  ["a bound of 0", { maxChannels: 0 }],
+  ["a limit of 0", { maxChannels: 0 }],
 ])("%s is refused", (_what, change) => {
   expect(() => checkWireLimits({ ...wireLimits, ...change })).toThrow(RangeError);
 });

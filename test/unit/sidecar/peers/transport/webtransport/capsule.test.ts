@@ -168,7 +168,7 @@ describe("CapsuleReader", () => {
 
   it.each([
     ["a stream capsule without an id", Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 0, 1])],
-    ["a kept capsule that is too long", skipped(capsuleType.closeSession, 2_000)],
+    ["a buffered capsule that is too long", skipped(capsuleType.closeSession, 2_000)],
     ["a close without a code", skipped(capsuleType.closeSession, 3)],
     ["a limit without a number", skipped(capsuleType.maxData, 0)],
     ["a stream limit without its second number", encodeCapsule(capsuleType.maxStreamData, [1])],

@@ -20,7 +20,7 @@ beforeAll(async () => {
   right = {
     certificate: { pem: leaf.certificatePem },
     privateKey: { pem: leaf.privateKeyPem },
-    authorities: [{ pem: cluster.authority.certificatePem }],
+    authorities: [{ pem: cluster.ca.certificatePem }],
   };
 });
 
@@ -42,7 +42,7 @@ describe("readCredentials", () => {
 
   it("reads both CAs from concatenated PEM, with or without a newline between them", async () => {
     const other = await createTestCluster("other");
-    const [one, two] = [cluster.authority.certificatePem, other.authority.certificatePem];
+    const [one, two] = [cluster.ca.certificatePem, other.ca.certificatePem];
     for (const pem of [one + two, one.trimEnd() + two]) {
       const { secureContext } = await readCredentials({ ...right, authorities: [{ pem }] });
       expect(secureContext.ca).toEqual([one, two]);
@@ -57,7 +57,7 @@ describe("readCredentials", () => {
   it.each<[string, () => Promise<Partial<CredentialOptions>>, RegExp]>([
     ["a missing file", async () => ({ certificate: { file: "/no/such" } }), /certificate: ENOENT/],
     ["no PEM", async () => ({ certificate: { pem: "x" } }), /not PEM/],
-    ["no authority", async () => ({ authorities: [{ pem: "x" }] }), /authority.* no certificate/],
+    ["no CA", async () => ({ authorities: [{ pem: "x" }] }), /authority.* no certificate/],
     [
       "another leaf's key",
       async () => ({ privateKey: { pem: (await cluster.leaf("b")).privateKeyPem } }),
@@ -65,7 +65,7 @@ describe("readCredentials", () => {
     ],
     [
       "a leaf that names no node",
-      async () => ({ certificate: { pem: cluster.authority.certificatePem } }),
+      async () => ({ certificate: { pem: cluster.ca.certificatePem } }),
       /spiffe:/,
     ],
   ])("refuses %s", async (_case, over, message) => {

@@ -181,7 +181,7 @@ describe("sending on a DirectSession", () => {
   });
 
   it.each([
-    ["the lane", 64],
+    ["the stream", 64],
     ["HTTP/2", 1_000_000],
   ])("retains few slabs while a peer keeps the window of %s closed", (_what, windowBytes) => {
     const [near, far] = [new Rig(true, windowBytes), new Rig(false, 1_000_000)];

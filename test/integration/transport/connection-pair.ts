@@ -24,7 +24,7 @@ export async function factoryIn(
     credentials: {
       certificate: { pem: leaf.certificatePem },
       privateKey: { pem: leaf.privateKeyPem },
-      authorities: [{ pem: cluster.authority.certificatePem }],
+      authorities: [{ pem: cluster.ca.certificatePem }],
     },
     logger: silentLogger,
   });
@@ -100,7 +100,7 @@ export class CarrierPair {
     return {
       port: this.listener.address.port,
       leaf: await this.#cluster.leaf("raw"),
-      authorityPem: this.#cluster.authority.certificatePem,
+      caPem: this.#cluster.ca.certificatePem,
     };
   }
 

@@ -1,12 +1,14 @@
-/** An authority that is due for replacement, as it stands in its Secret. */
+/** Builds the Secret of a CA that is due for rotation. */
 import { randomBytes } from "node:crypto";
 import { encodeCaState } from "../../operator/control/ca-state.ts";
 import { createCa } from "../../runtime/certificate.ts";
 
 const dayMs = 86_400_000;
 
-/** @returns the Secret's data: of 365 days 300 are over. */
-export async function dueAuthority(clusterId: string): Promise<Readonly<Record<string, string>>> {
+/** @returns the Secret's data. The CA is valid for 365 days, of which 300 have passed. */
+export async function expiringCaSecret(
+  clusterId: string,
+): Promise<Readonly<Record<string, string>>> {
   const nowMs = Date.now() - 300 * dayMs;
   const state = {
     current: await createCa({ clusterId, nowMs, validForMs: 365 * dayMs }),

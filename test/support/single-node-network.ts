@@ -1,4 +1,4 @@
-/** The network of a node that has no neighbours: its channels lead to itself. */
+/** The network of a node that has no neighbours. Its channels connect only to itself. */
 import { Channels } from "../../sidecar/peers/channels.ts";
 import type { SharingNetwork } from "../../sidecar/sessions/sharing/reliefs.ts";
 import {
@@ -10,8 +10,8 @@ import {
   type Timers,
 } from "../../runtime/index.ts";
 
-/** @param stateFolder for what outlives the node. */
-export function loneNetwork(
+/** @param stateFolder holds the files that outlive the node. */
+export function singleNodeNetwork(
   stateFolder: string,
   timers: Timers,
   logger: Logger = silentLogger,

@@ -1,15 +1,15 @@
-/** Control groups that bound the memory of processes, made and removed by a test. */
+/** Creates and removes cgroups that limit the memory of test processes. */
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { onTestFinished } from "vitest";
 import { isRoot } from "./skip-unless.ts";
 
-/** Where groups are made, and the file that has a group's limit: version 1, version 2. */
+/** The root folder and the limit file of cgroups version 1 and version 2. */
 const kinds = [
   { root: "/sys/fs/cgroup/memory", limit: "memory.limit_in_bytes" },
   { root: "/sys/fs/cgroup", limit: "memory.max" },
 ] as const;
 
-function makeGroup(): { readonly folder: string; readonly limit: string } | undefined {
+function createCgroup(): { readonly folder: string; readonly limit: string } | undefined {
   for (const { root, limit } of kinds) {
     const folder = `${root}/spillway-test-${String(process.pid)}`;
     try {
@@ -23,21 +23,21 @@ function makeGroup(): { readonly folder: string; readonly limit: string } | unde
   return undefined;
 }
 
-/** @returns whether this process can bound the memory of others. */
-export function canBoundMemory(): boolean {
+/** @returns whether this process can limit the memory of other processes. */
+export function canLimitMemory(): boolean {
   if (!isRoot()) return false;
-  const group = makeGroup();
+  const group = createCgroup();
   if (group === undefined) return false;
   rmdirSync(group.folder);
   return true;
 }
 
 /**
- * A group of its own for the test.
- * @returns a shell command that puts the shell into it.
+ * Creates a cgroup that is removed when the test ends.
+ * @returns a shell command that moves the shell into it.
  */
-export function boundMemory(limitBytes: number): string {
-  const group = makeGroup();
+export function limitMemory(limitBytes: number): string {
+  const group = createCgroup();
   if (group === undefined) throw new Error("no control group can be made");
   onTestFinished(() => {
     rmdirSync(group.folder);

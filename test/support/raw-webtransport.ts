@@ -1,6 +1,6 @@
 /**
- * `@fails-components/webtransport` as it comes, for probes of its defects and for comparison: typed
- * by what a user sees, TLS by certificate hash.
+ * Uses `@fails-components/webtransport` without our wrappers, to reproduce its defects and to
+ * compare with it. The types cover only its public API. TLS trusts a certificate by its hash.
  */
 import { randomBytes, X509Certificate } from "node:crypto";
 import type { ReadableStream, WritableStream } from "node:stream/web";
@@ -23,10 +23,10 @@ export interface BareSession {
   close(info?: { readonly closeCode: number; readonly reason: string }): void;
 }
 
-/** What a test may ask of the package beyond its defaults. */
+/** Options of the package that a test can set. */
 export type BareOptions = Readonly<Record<string, unknown>>;
 
-/** Windows as ours: initial = limit, powers of two. */
+/** The flow control windows that Spillway uses. Each is a power of two and starts at its limit. */
 export const largeWindows: BareOptions = {
   initialStreamFlowControlWindow: 4 << 20,
   streamFlowControlWindowSizeLimit: 4 << 20,
@@ -37,7 +37,7 @@ export const largeWindows: BareOptions = {
 /** A listening server of the package. */
 export interface BareServer {
   readonly port: number;
-  /** The leaf, DER: whoever dials trusts it by its hash. */
+  /** The leaf certificate in DER. Clients trust it by its hash. */
   readonly certificate: Buffer;
   /** The package's own object. */
   readonly inner: object;

@@ -15,7 +15,7 @@ async function node(cluster: TestCluster, nodeId: string, leaf: IssuedCertificat
     credentials: {
       certificate: { pem: leaf.certificatePem },
       privateKey: { pem: leaf.privateKeyPem },
-      authorities: [{ pem: cluster.authority.certificatePem }],
+      authorities: [{ pem: cluster.ca.certificatePem }],
     },
     logger: silentLogger,
   });
@@ -54,13 +54,13 @@ it("an expired certificate closes its connection, and cannot resume a TLS sessio
   const address = await far.listen({ host: "127.0.0.1", port: 0 });
   // Certificates last a minute at least; this one has 4 s left.
   const validity = { nowMs: Date.now() - 56_000, validForMs: 60_000 };
-  const short = await issueLeaf(cluster.authority, { name, ...validity });
+  const short = await issueLeaf(cluster.ca, { name, ...validity });
   const endsAtMs = new X509Certificate(short.certificatePem).validToDate.getTime();
   const thief = await node(cluster, "thief", short);
   await thief.dial({ nodeId: "far", ...address });
   const options: ConnectionOptions = {
     ...address,
-    ca: [cluster.authority.certificatePem],
+    ca: [cluster.ca.certificatePem],
     cert: short.certificatePem,
     key: short.privateKeyPem,
     checkServerIdentity: () => undefined,

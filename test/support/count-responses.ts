@@ -1,16 +1,19 @@
 import type { ClientHttp2Session, OutgoingHttpHeaders } from "node:http2";
 
-const most = 20;
+const maxRequests = 20;
 
-/** Asks one after the other, 20 times at most. @returns answers until the connection ended. */
-export async function answeredRequests(
+/**
+ * Sends up to 20 requests, one at a time.
+ * @returns the number of responses before the connection closed.
+ */
+export async function countResponses(
   connection: ClientHttp2Session,
   headers: OutgoingHttpHeaders,
 ): Promise<number> {
   connection.on("error", () => undefined);
-  for (let count = 0; count < most; count += 1) {
+  for (let count = 0; count < maxRequests; count += 1) {
     if (connection.destroyed || connection.closed) return count;
-    const isAnswered = await new Promise<boolean>((resolve) => {
+    const hasResponse = await new Promise<boolean>((resolve) => {
       const stream = connection.request(headers).resume();
       stream.on("response", () => {
         resolve(true);
@@ -21,7 +24,7 @@ export async function answeredRequests(
         });
       }
     });
-    if (!isAnswered) return count;
+    if (!hasResponse) return count;
   }
-  return most;
+  return maxRequests;
 }

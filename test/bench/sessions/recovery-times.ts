@@ -1,8 +1,8 @@
 /**
  * The longest wait of a program after each kind of fault, beside the bound that docs/sessions.md
- * promises. test/torture/session-waits.ts has the faults and the load.
+ * promises. test/torture/session-recovery-times.ts has the faults and the load.
  */
-import { measureWaits } from "../../torture/session-waits.ts";
+import { measureWaits } from "../../torture/session-recovery-times.ts";
 import { ratio } from "../report.ts";
 import { type Part, sdkSystem } from "./part.ts";
 

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { AuditEvent } from "../cluster/audit-log.ts";
-import { isExcused, longestMs, timesWithoutRights } from "./times-without-rights.ts";
+import { isExcused, maxGapMs, permissionGaps } from "./permission-gaps.ts";
 
 const prefix = "spillway-operator";
 const system = "spillway-system";
 const begin = Date.parse("2026-01-01T00:00:00Z");
 
-/** What a request is of. */
-interface Place {
+/** The object that a request refers to. */
+interface Target {
   readonly name?: string;
   readonly namespace?: string;
 }
@@ -17,8 +17,8 @@ function at(ms: number): string {
 }
 
 /** A request for a binding that took 10 ms. */
-function written(verb: string, ms: number, place: Place = {}, code = 200): AuditEvent {
-  const { name = prefix, namespace } = place;
+function written(verb: string, ms: number, target: Target = {}, code = 200): AuditEvent {
+  const { name = prefix, namespace } = target;
   return {
     auditID: "",
     stage: "ResponseComplete",
@@ -39,12 +39,15 @@ function written(verb: string, ms: number, place: Place = {}, code = 200): Audit
 
 /** Whether a refusal at a time is excused by a log. */
 function excuses(log: readonly AuditEvent[], ms: number, namespace?: string): boolean {
-  const asked = { ...written("get", ms), objectRef: namespace === undefined ? {} : { namespace } };
-  return isExcused(asked, timesWithoutRights(log, prefix));
+  const request = {
+    ...written("get", ms),
+    objectRef: namespace === undefined ? {} : { namespace },
+  };
+  return isExcused(request, permissionGaps(log, prefix));
 }
 
 const gone = written("delete", 100_000);
-/** Of Helm, which applies: what is not there is made by a patch as well. */
+/** Helm uses server-side apply, so a patch also creates a missing object. */
 const given = written("patch", 110_000);
 
 describe("a denied request of the operator is excused", () => {
@@ -58,7 +61,7 @@ describe("a denied request of the operator is excused", () => {
   );
 
   test("only for a limited time if the binding is not restored", () => {
-    const times = [100_000 + longestMs, 100_001 + longestMs];
+    const times = [100_000 + maxGapMs, 100_001 + maxGapMs];
     expect(times.map((ms) => excuses([gone], ms))).toEqual([true, false]);
   });
 
@@ -92,7 +95,7 @@ test("for a minute after an upgrade, only for the permissions that it removed", 
     role(200_000, ["pods"]),
     role(300_000, ["pods"]),
   ];
-  const times = timesWithoutRights(log, prefix);
+  const times = permissionGaps(log, prefix);
   const isFree = (ms: number, resource: string): boolean =>
     isExcused({ ...written("get", ms), objectRef: { resource } }, times);
   expect([199_999, 200_000, 260_000, 260_001, 300_000].map((ms) => isFree(ms, "secrets"))).toEqual([
@@ -121,7 +124,7 @@ describe("a denied request of the operator is not excused", () => {
   test("when one binding is restored and the other was never deleted", () => {
     const own = { namespace: system };
     const log = [gone, written("patch", 105_000, own), given, written("patch", 120_000, own)];
-    const times = timesWithoutRights(log, prefix);
+    const times = permissionGaps(log, prefix);
     const toMs = begin + 112_010;
     expect(times).toEqual([{ namespace: undefined, fromMs: begin + 100_000, toMs }]);
   });
@@ -134,6 +137,6 @@ describe("a denied request of the operator is not excused", () => {
       { ...gone, stage: "ResponseStarted" as const },
       pod,
     ];
-    expect(timesWithoutRights(log, prefix)).toEqual([]);
+    expect(permissionGaps(log, prefix)).toEqual([]);
   });
 });

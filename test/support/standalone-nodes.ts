@@ -15,21 +15,21 @@ import { temporaryFolder } from "./temporary-folder.ts";
 export const command = join(repository, "dist/cli/main.js");
 export const members = ["r1", "r2", "r3"];
 
-export interface PlainProcess {
+export interface NodeProcess {
   readonly child: ChildProcess;
   /** Both of its output streams. */
   readonly output: () => string;
   readonly exited: Promise<number | null>;
 }
 
-export class PlainNodes {
+export class StandaloneNodes {
   readonly folder = temporaryFolder();
   readonly ports = new Map<string, number>();
-  readonly #running = new Map<string, PlainProcess>();
+  readonly #running = new Map<string, NodeProcess>();
 
   /** Makes the certificates and files of relief nodes, and the service certificate `web`. */
-  static async create(names = members, spec: object = {}): Promise<PlainNodes> {
-    const nodes = new PlainNodes();
+  static async create(names = members, spec: object = {}): Promise<StandaloneNodes> {
+    const nodes = new StandaloneNodes();
     mkdirSync(nodes.path("node_modules"));
     symlinkSync(repository, nodes.path("node_modules/spillway"));
     await makeCertificates(nodes.folder, names, { days: 1 }, Date.now());
@@ -67,7 +67,7 @@ export class PlainNodes {
   }
 
   /** Runs Node in the folder until the test ends. */
-  spawn(...args: string[]): PlainProcess {
+  spawn(...args: string[]): NodeProcess {
     const child = spawn(process.execPath, args, { cwd: this.folder });
     const exited = once(child, "close").then(([code]) => code as number | null);
     let output = "";
@@ -80,15 +80,17 @@ export class PlainNodes {
   }
 
   /** Runs a command of `spillway` to its end. */
-  async cli(words: string): Promise<{ readonly code: number | null; readonly output: string }> {
-    const { exited, output } = this.spawn(command, ...words.split(" "));
+  async cli(
+    commandLine: string,
+  ): Promise<{ readonly code: number | null; readonly output: string }> {
+    const { exited, output } = this.spawn(command, ...commandLine.split(" "));
     return { code: await exited, output: output() };
   }
 
   /** @param program The arguments before the node's file. */
   async start(names: readonly string[], program = [command, "run"]): Promise<void> {
     for (const name of names) this.#running.set(name, this.spawn(...program, `${name}.yaml`));
-    for (const name of names) await prints(this.node(name), '"started"');
+    for (const name of names) await waitForOutput(this.node(name), '"started"');
   }
 
   async startRing(program?: string[]): Promise<void> {
@@ -96,7 +98,7 @@ export class PlainNodes {
     expect(await this.cli(`ring init r1.yaml ${members.join(" ")}`)).toMatchObject({ code: 0 });
   }
 
-  node(name: string): PlainProcess {
+  node(name: string): NodeProcess {
     return this.#running.get(name) ?? expect.unreachable(`${name} was not started`);
   }
 
@@ -122,6 +124,6 @@ export function removeNodeFolder(folder: string): void {
   rmSync(folder, { recursive: true, force: true });
 }
 
-export async function prints({ output }: PlainProcess, text: string): Promise<void> {
+export async function waitForOutput({ output }: NodeProcess, text: string): Promise<void> {
   await eventually(() => expect(output()).toContain(text) ?? true);
 }

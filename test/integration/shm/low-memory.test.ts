@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { boundMemory, canBoundMemory } from "../../support/memory-group.ts";
+import { limitMemory, canLimitMemory } from "../../support/memory-cgroup.ts";
 import { shmTable } from "../../support/shm-folder.ts";
 import { smallVolume } from "../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
@@ -43,11 +43,11 @@ skipUnless(isRoot(), "needs root: it mounts a volume")("a volume that is nearly 
   });
 });
 
-skipUnless(canBoundMemory(), "needs root and control groups: it bounds a process's memory")(
+skipUnless(canLimitMemory(), "needs root and control groups: it bounds a process's memory")(
   "a container's memory limit",
   () => {
     test("refuses a table that would exceed it, and reports both sizes", () => {
-      const before = boundMemory(160 * mib);
+      const before = limitMemory(160 * mib);
       const file = shmTable();
       expect(make(file, 200, before)).toMatch(
         /^MEMORY_LIMIT_TOO_SMALL: .*20\d\.\d MiB .* \d+\.\d MiB/,

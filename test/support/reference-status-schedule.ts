@@ -1,27 +1,27 @@
-/** What `StatusSchedule` promises, said plainly: everything is sorted and searched each time. */
+/** A reference implementation of `StatusSchedule`. It sorts and searches all entries each time. */
 import { type DueWrite, statusRates, type WritableStatus } from "../../operator/reconcile/index.ts";
 import { differenceOf } from "../../operator/reconcile/status-difference.ts";
 
-interface PlainEntry<Status> {
+interface ReferenceEntry<Status> {
   readonly key: string;
   written: Status | undefined;
-  wanted: Status;
-  /** How many others began to differ before; undefined: it does not differ. */
-  turn: number | undefined;
+  desired: Status;
+  /** The order in which entries became dirty. Undefined if this entry is clean. */
+  dirtyOrder: number | undefined;
   writing: boolean;
   writtenAtMs: number;
   failures: number;
   failedAtMs: number;
 }
 
-/** As slow as it is plain. Counts only: `countsPerSecond` whole writes in any second at most. */
-export class PlainStatusSchedule<Status extends WritableStatus> {
+/** Simple but slow. Writes that change only counts are limited to `countsPerSecond`. */
+export class ReferenceStatusSchedule<Status extends WritableStatus> {
   readonly #countsPerSecond: number;
-  #entries: PlainEntry<Status>[] = [];
+  #entries: ReferenceEntry<Status>[] = [];
   /** Tokens that are there, in thousandths. */
   #tokens: number;
   #refilledAtMs = 0;
-  #lastTurn = 0;
+  #lastDirtyOrder = 0;
 
   constructor(countsPerSecond: number) {
     this.#countsPerSecond = countsPerSecond;
@@ -29,31 +29,31 @@ export class PlainStatusSchedule<Status extends WritableStatus> {
   }
 
   get dirtyCount(): number {
-    return this.#entries.filter(({ turn }) => turn !== undefined).length;
+    return this.#entries.filter(({ dirtyOrder }) => dirtyOrder !== undefined).length;
   }
 
-  want(key: string, wanted: Status): void {
+  setDesired(key: string, desired: Status): void {
     const known = this.#find(key);
     const entry = known ?? {
       key,
       written: undefined,
-      wanted,
-      turn: undefined,
+      desired,
+      dirtyOrder: undefined,
       writing: false,
       writtenAtMs: Number.NEGATIVE_INFINITY,
       failures: 0,
       failedAtMs: 0,
     };
     if (known === undefined) this.#entries.push(entry);
-    entry.wanted = wanted;
-    this.#judge(entry);
+    entry.desired = desired;
+    this.#updateDirty(entry);
   }
 
   observe(key: string, stored: Status): void {
     const entry = this.#find(key);
     if (entry === undefined || entry.writing) return;
     entry.written = stored;
-    this.#judge(entry);
+    this.#updateDirty(entry);
   }
 
   forget(key: string): void {
@@ -64,14 +64,15 @@ export class PlainStatusSchedule<Status extends WritableStatus> {
     this.#refill(nowMs);
     const inOrder = this.#entries.toSorted(
       (left, right) =>
-        Number(isUrgent(right)) - Number(isUrgent(left)) || (left.turn ?? 0) - (right.turn ?? 0),
+        Number(isUrgent(right)) - Number(isUrgent(left)) ||
+        (left.dirtyOrder ?? 0) - (right.dirtyOrder ?? 0),
     );
     return inOrder.flatMap((entry) => {
       if (limit <= 0 || this.#dueAtMs(entry, nowMs) > nowMs) return [];
       limit -= 1;
       entry.writing = true;
       if (!isUrgent(entry)) this.#tokens -= 1_000;
-      return [{ key: entry.key, status: entry.wanted }];
+      return [{ key: entry.key, status: entry.desired }];
     });
   }
 
@@ -79,8 +80,8 @@ export class PlainStatusSchedule<Status extends WritableStatus> {
     const entry = this.#find(key);
     if (entry === undefined) return;
     Object.assign(entry, { writing: false, written: status, failures: 0, writtenAtMs: nowMs });
-    entry.turn = undefined;
-    this.#judge(entry);
+    entry.dirtyOrder = undefined;
+    this.#updateDirty(entry);
   }
 
   failed(key: string, nowMs: number): void {
@@ -94,17 +95,17 @@ export class PlainStatusSchedule<Status extends WritableStatus> {
     return Math.min(...this.#entries.map((it) => Math.max(nowMs, this.#dueAtMs(it, nowMs))));
   }
 
-  #find(key: string): PlainEntry<Status> | undefined {
+  #find(key: string): ReferenceEntry<Status> | undefined {
     return this.#entries.find((it) => it.key === key);
   }
 
-  #judge(entry: PlainEntry<Status>): void {
-    const differs = differenceOf(entry.written, entry.wanted) !== "none";
-    entry.turn = differs ? (entry.turn ?? (this.#lastTurn += 1)) : undefined;
+  #updateDirty(entry: ReferenceEntry<Status>): void {
+    const differs = differenceOf(entry.written, entry.desired) !== "none";
+    entry.dirtyOrder = differs ? (entry.dirtyOrder ?? (this.#lastDirtyOrder += 1)) : undefined;
   }
 
-  #dueAtMs(entry: PlainEntry<Status>, nowMs: number): number {
-    if (entry.writing || entry.turn === undefined) return Number.POSITIVE_INFINITY;
+  #dueAtMs(entry: ReferenceEntry<Status>, nowMs: number): number {
+    if (entry.writing || entry.dirtyOrder === undefined) return Number.POSITIVE_INFINITY;
     const { failures, failedAtMs, writtenAtMs } = entry;
     const pauseMs = Math.min(statusRates.retryMs * 2 ** (failures - 1), 60_000);
     const retryAtMs = failures === 0 ? 0 : failedAtMs + pauseMs;
@@ -115,12 +116,12 @@ export class PlainStatusSchedule<Status extends WritableStatus> {
   }
 
   #refill(nowMs: number): void {
-    const come = (nowMs - this.#refilledAtMs) * this.#countsPerSecond;
-    this.#tokens = Math.min(this.#countsPerSecond * 1_000, this.#tokens + come);
+    const refilled = (nowMs - this.#refilledAtMs) * this.#countsPerSecond;
+    this.#tokens = Math.min(this.#countsPerSecond * 1_000, this.#tokens + refilled);
     this.#refilledAtMs = nowMs;
   }
 }
 
-function isUrgent<Status extends WritableStatus>(entry: PlainEntry<Status>): boolean {
-  return differenceOf(entry.written, entry.wanted) === "urgent";
+function isUrgent<Status extends WritableStatus>(entry: ReferenceEntry<Status>): boolean {
+  return differenceOf(entry.written, entry.desired) === "urgent";
 }

@@ -1,4 +1,4 @@
-/** Changes of a table, to be cut off or met at each of their stores: the code that ships. */
+/** Table operations that tests interrupt at each store, with a crash or a concurrent process. */
 import { expect } from "vitest";
 import type { TagHash } from "../../sidecar/sessions/table/revocations.ts";
 import { revoked } from "../../sidecar/sessions/table/session-table.ts";
@@ -7,15 +7,17 @@ import { entryOf, Killed, type RigOptions, tableRig } from "./table-rig.ts";
 /** One process on a table. */
 export type TableRig = ReturnType<typeof tableRig>;
 
-/** A table, and a change of it. */
-export interface TableScene {
+/** A table and one operation on it. */
+export interface TableScenario {
   readonly name: string;
-  /** As it was before. */
+  /** The table before the operation. */
   readonly base: ArrayBuffer;
   readonly act: (rig: TableRig) => unknown;
   /** The key that is changed. */
   readonly subject: string;
-  /** What may be read of it before, meanwhile and after, as long as nobody is killed. */
+  /**
+   * The values that a read may return before, during and after the operation, if nothing crashes.
+   */
   readonly allowed: readonly unknown[];
   /** Keys that are there besides. */
   readonly others: readonly string[];
@@ -32,21 +34,21 @@ export function valueOf(name: string, generation: number): Uint8Array {
 
 const tag: TagHash = { low: 5, high: 6 };
 const subject = "key-3";
-const ended = "key-55";
+const expiredKey = "key-55";
 const before = valueOf(subject, 0);
 const after = valueOf(subject, 1);
-const endMs = 1_000;
+const expiryMs = 1_000;
 
 const shape = { entryCount: 24, entrySizeBytes: 80 };
 
-/** Fills a table. One entry ends after 50 ms. */
+/** Fills a table. One entry expires after 50 ms. */
 function filled(first: number): ArrayBuffer {
   const rig = tableRig(shape);
   for (let n = first; n < 60; n += 1) {
     const name = `key-${String(n)}`;
-    rig.set(name, valueOf(name, 0), { expiresAtMs: name === ended ? 50 : endMs });
+    rig.set(name, valueOf(name, 0), { expiresAtMs: name === expiredKey ? 50 : expiryMs });
   }
-  rig.table.set(rig.taken(subject), { ...entryOf(before, endMs), tags: [tag] }, 0);
+  rig.table.set(rig.keyOf(subject), { ...entryOf(before, expiryMs), tags: [tag] }, 0);
   return rig.buffer;
 }
 
@@ -55,9 +57,9 @@ const bases = [
   { isFull: true, base: filled(0) },
 ] as const;
 
-type Act = Pick<TableScene, "name" | "act" | "allowed"> & Partial<TableScene>;
+type Change = Pick<TableScenario, "name" | "act" | "allowed"> & Partial<TableScenario>;
 
-const changes: readonly Act[] = [
+const changes: readonly Change[] = [
   {
     name: "an overwrite",
     act: (rig) => rig.set(subject, after),
@@ -66,14 +68,14 @@ const changes: readonly Act[] = [
   {
     name: "an overwrite with a tag",
     act: (rig) =>
-      rig.table.set(rig.taken(subject), { ...entryOf(after, endMs), tags: [tag, tag] }, 0),
+      rig.table.set(rig.keyOf(subject), { ...entryOf(after, expiryMs), tags: [tag, tag] }, 0),
     allowed: [before, after],
   },
   { name: "a deletion", act: (rig) => rig.delete(subject), allowed: [before, undefined] },
   { name: "a new end", act: (rig) => rig.touch(subject, 5_000), allowed: [before] },
   {
     name: "a revocation",
-    act: (rig) => rig.table.revoke(rig.taken(subject), endMs, 0),
+    act: (rig) => rig.table.revoke(rig.keyOf(subject), expiryMs, 0),
     allowed: [before, revoked],
   },
   {
@@ -93,41 +95,45 @@ const changes: readonly Act[] = [
     act: (rig) => {
       rig.table.sweep.advance(rig.layout.sets, 60);
     },
-    subject: ended,
+    subject: expiredKey,
     allowed: [undefined],
     atMs: 60,
   },
 ];
 
-/** Each change in a table with room, and in one that is full. */
-export const tableScenes: readonly TableScene[] = bases.flatMap(({ isFull, base }) =>
-  changes.map((change): TableScene => {
-    const scene = { subject, evicts: 0, atMs: 0, ...change };
+/** Each operation in a table with free capacity, and in a full table. */
+export const tableScenarios: readonly TableScenario[] = bases.flatMap(({ isFull, base }) =>
+  changes.map((change): TableScenario => {
+    const scenario = { subject, evicts: 0, atMs: 0, ...change };
     const rig = tableRig({ ...shape, buffer: base });
     const names = Array.from({ length: 60 }, (_, n) => `key-${String(n)}`);
     return {
-      ...scene,
-      name: `${scene.name}${isFull ? " in a full table" : ""}`,
+      ...scenario,
+      name: `${scenario.name}${isFull ? " in a full table" : ""}`,
       base,
-      evicts: isFull ? scene.evicts : 0,
+      evicts: isFull ? scenario.evicts : 0,
       others: names.filter(
-        (name) => name !== scene.subject && rig.get(name, scene.atMs) !== undefined,
+        (name) => name !== scenario.subject && rig.get(name, scenario.atMs) !== undefined,
       ),
     };
   }),
 );
 
-/** A process on a copy of a scene's table. */
-export function onStage(
-  { base }: TableScene,
+/** A process on a copy of a scenario's table. */
+export function rigOf(
+  { base }: TableScenario,
   slot: number,
-  { living = () => true, buffer = base.slice(0) }: Partial<RigOptions> = {},
+  { isAlive = () => true, buffer = base.slice(0) }: Partial<RigOptions> = {},
 ): TableRig {
-  return tableRig({ ...shape, slot, living, buffer });
+  return tableRig({ ...shape, slot, isAlive, buffer });
 }
 
-/** All others are there, whole, but for those that made room. */
-export function expectOthers(rig: TableRig, { others, atMs }: TableScene, mayBeGone: number): void {
+/** Checks that the other keys are intact, except for up to `mayBeGone` evicted ones. */
+export function expectOthers(
+  rig: TableRig,
+  { others, atMs }: TableScenario,
+  mayBeGone: number,
+): void {
   const seen = others.map((name) => rig.get(name, atMs));
   const gone = others.filter((_, index) => seen[index] === undefined);
   expect(gone.length, `gone: ${gone.join(", ")}`).toBeLessThanOrEqual(mayBeGone);
@@ -137,13 +143,13 @@ export function expectOthers(rig: TableRig, { others, atMs }: TableScene, mayBeG
 }
 
 /** The table after each number of stores of the change, from none to all. */
-export function snapshots(scene: TableScene): ArrayBuffer[] {
+export function snapshots(scenario: TableScenario): ArrayBuffer[] {
   const found: ArrayBuffer[] = [];
   for (let stores = 0; ; stores += 1) {
-    const rig = onStage(scene, 1);
+    const rig = rigOf(scenario, 1);
     rig.memory.storesLeft = stores;
     try {
-      scene.act(rig);
+      scenario.act(rig);
       return [...found, rig.buffer];
     } catch (error) {
       if (!(error instanceof Killed)) throw error;

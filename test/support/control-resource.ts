@@ -1,12 +1,12 @@
-/** Resources as a sidecar is told them, for tests. */
+/** Builds resources in the form that the operator sends to a sidecar. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Resource,
   ResourceSchema,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 
-/** What a test says of one; messages are `echo.v1.Ask` and `echo.v1.Answer` unless it does. */
-export interface ToldResource {
+/** The fields that a test can set. The default messages are `echo.v1.Ask` and `echo.v1.Answer`. */
+export interface ControlResourceOptions {
   /** @default Demand */
   readonly kind?: string;
   readonly uid?: string;
@@ -21,8 +21,8 @@ export interface ToldResource {
   readonly spec?: object;
 }
 
-/** Makes one. */
-export function toldResource({
+/** Builds a resource. */
+export function controlResource({
   kind = "Demand",
   uid = "",
   generation = 1,
@@ -31,7 +31,7 @@ export function toldResource({
   response = "echo.v1.Answer",
   descriptorSet = "",
   spec = {},
-}: ToldResource): Resource {
+}: ControlResourceOptions): Resource {
   const contract = kind === "SessionTier" ? {} : { contract: { request, response } };
   return create(ResourceSchema, {
     uid,

@@ -5,7 +5,7 @@ import { writeFolder } from "../../support/example-folder.ts";
 import { type Json, tierManifest } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
 import { runCli, type RunningFolder, startFolder } from "../../support/running-folder.ts";
-import { type SocketAnswer, type SocketCall, socketCall } from "../../support/socket-client.ts";
+import { type SocketResponse, type SocketCall, socketCall } from "../../support/socket-client.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const program = `import { createServer } from "node:http";
@@ -37,7 +37,7 @@ async function sessionCall(
   running: RunningFolder,
   replica: number,
   { path, ...call }: SocketCall,
-): Promise<SocketAnswer> {
+): Promise<SocketResponse> {
   const pods = running.status().programs.filter(({ name }) => name === "web");
   const socketPath = pods[replica]?.sidecar.socketPath ?? "";
   return eventually(async () => {

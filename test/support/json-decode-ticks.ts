@@ -1,20 +1,20 @@
-/** In which turns of the event loop payloads are made into JSON. */
+/** Records in which ticks of the event loop payloads are decoded to JSON. */
 import { vi } from "vitest";
 import type { MemoryNode } from "./memory-node.ts";
 
-/** @returns the number of the turn of each such payload from now on. */
-export function turnsOfJson(node: MemoryNode): readonly number[] {
+/** @returns a list that gets the tick number of each payload that is decoded from now on. */
+export function recordDecodeTicks(node: MemoryNode): readonly number[] {
   const codec = node.contractOf("capability", "resizer")?.request;
   if (codec === undefined) throw new Error("no contract");
   const decode = codec.decodeToJson.bind(codec);
-  const turns: number[] = [];
-  let turn = 0;
+  const ticks: number[] = [];
+  let tick = 0;
   vi.spyOn(codec, "decodeToJson").mockImplementation((binary) => {
-    turns.push(turn);
-    setImmediate(() => (turn += 1));
+    ticks.push(tick);
+    setImmediate(() => (tick += 1));
     return decode(binary);
   });
-  return turns;
+  return ticks;
 }
 
 /** A payload that is long enough to take a while. */

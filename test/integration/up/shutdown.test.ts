@@ -5,7 +5,13 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
 import { reservePort } from "../../support/ports.ts";
-import { factsOf, isAlive, memoryOf, prepareUp, startUp } from "../../support/up-folder.ts";
+import {
+  factsOf,
+  isAlive,
+  sharedMemoryFolderOf,
+  prepareUp,
+  startUp,
+} from "../../support/up-folder.ts";
 import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 
 describe("stopping spillway up", () => {
@@ -13,7 +19,7 @@ describe("stopping spillway up", () => {
     const up = await startUp();
     const { child } = await eventually(() => factsOf(up.folder, "web-0"));
     const [state = ""] = readdirSync(up.runtimeFolder);
-    const memory = dirname(memoryOf(up));
+    const memory = dirname(sharedMemoryFolderOf(up));
     // An open file stays readable when `up` removes its folder.
     const events = openSync(join(up.runtimeFolder, state, "events"), "a+");
     onTestFinished(() => closeSync(events));
@@ -47,7 +53,7 @@ describe("stopping spillway up", () => {
   test("with kill -9 stops sidecars and programs too, and up can start again", async () => {
     const up = await startUp({ apps: [{ ...twoApps[0], replicas: 2 }] });
     const pids = ["web-0", "web-1"].flatMap((it) => [up.pidOf(it), up.sidecarPidOf(it)]);
-    const memory = memoryOf(up);
+    const memory = sharedMemoryFolderOf(up);
     writeFileSync(join(memory, "table"), "sessions");
     up.child.kill("SIGKILL");
     await eventually(() => !pids.some(isAlive), { what: "the end of programs and sidecars" });
