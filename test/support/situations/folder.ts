@@ -40,7 +40,7 @@ export const folderSituations: readonly Situation[] = [
     },
     next: "Wait some seconds after a start. If it does not end, `spillway status` shows which processes do not run.",
     reproducedBy: {
-      file: "test/unit/cli/up/status.test.ts",
+      file: "test/component/cli/up/status.test.ts",
       test: "a relief process that is still catching up is reported as not ready",
     },
   },

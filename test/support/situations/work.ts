@@ -212,7 +212,7 @@ const resources: readonly Situation[] = [
     says: { condition: "Degraded=True DedicatedPodsMissing" },
     next: "Look at the message, and at the events of the Deployment or StatefulSet `DEMAND-queue` and its pods.",
     reproducedBy: {
-      file: "test/unit/operator/controller/demand-loop.test.ts",
+      file: "test/component/operator/controller/demand-loop.test.ts",
       test: "the conditions report why the dedicated pods cannot be created",
     },
   },
