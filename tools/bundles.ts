@@ -46,7 +46,8 @@ async function programs(): Promise<Files> {
     cwd: top,
     input: { "cli/main": "cli/main.ts", "sidecar/main": "sidecar/main.ts" },
     platform: "node",
-    external: unbundledPackages,
+    // With a strict installer such as pnpm, only koffi itself can resolve its native part.
+    external: [...unbundledPackages, "koffi"],
     output: {
       chunkFileNames: `${chunkFolder}/[name].js`,
       // As a part of the sidecar's main file, it would run after all shared chunks.

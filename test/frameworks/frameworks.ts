@@ -55,8 +55,7 @@ export const django: Framework = {
   tagPath: "$._auth_user_id",
 };
 
-/** These run in every CI run. */
-const common: readonly Framework[] = [
+export const frameworks: readonly Framework[] = [
   { name: "connect-redis with node-redis", ...express, serve: "node shop.mjs node-redis" },
   { name: "connect-redis with ioredis", ...express, serve: "node shop.mjs ioredis" },
   django,
@@ -69,10 +68,6 @@ const common: readonly Framework[] = [
   },
   { name: "phpredis", ...php, install: withIni("sessions.ini"), reusesIds: true },
   { name: "phpredis with locks", ...php, install: withIni("*.ini"), reusesIds: true, locks: true },
-];
-
-/** These need Java, Go, Ruby or more of PHP. */
-const others: readonly Framework[] = [
   { name: "Laravel", ...laravel, serve: servePhp },
   { name: "Laravel with locks", ...laravel, serve: `BLOCK=1 ${servePhp}`, locks: true },
   { name: "Symfony", app: "symfony", serve: servePhp, tagPath: "$._sf2_attributes.user" },
@@ -90,12 +85,6 @@ const others: readonly Framework[] = [
     tagPath: "sessionAttr:user",
   },
 ];
-
-/** The frameworks of the full run. */
-export const allFrameworks = [...common, ...others];
-
-/** The frameworks of this run. */
-export const frameworks = process.env["CI_FULL"] === "1" ? allFrameworks : common;
 
 /** The flags of oauth2-proxy, which has a test of its own. */
 export const oauth2Flags =

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { readFiles } from "../tidy/tree.ts";
-import { allFrameworks, oauth2Flags } from "./frameworks.ts";
+import { frameworks, oauth2Flags } from "./frameworks.ts";
 import { sectionOf } from "./page.ts";
 
 function withoutIndent(text: string): string {
@@ -18,6 +18,6 @@ test("each snippet in the docs is part of a tested application", () => {
 
 test("the tag paths in the docs are those that the tested applications use", () => {
   const rows = sectionOf("Sign out everywhere").matchAll(/^\| [^|]+ \| `([^`]+)` \|/gm);
-  const tested = allFrameworks.flatMap(({ tagPath }) => tagPath ?? []);
+  const tested = frameworks.flatMap(({ tagPath }) => tagPath ?? []);
   expect(new Set([...rows].map(([, path]) => path))).toEqual(new Set(tested));
 });

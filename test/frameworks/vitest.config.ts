@@ -5,7 +5,6 @@ export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
     include: ["test/frameworks/*.test.ts"],
-    exclude: process.env["CI_FULL"] === "1" ? [] : ["**/oauth2-proxy.test.ts"],
     globalSetup: ["test/support/build-once.ts"],
     fileParallelism: false,
     // These limits only stop tests that hang. The first run of an application also installs it.

@@ -1,4 +1,4 @@
-/** It runs only with CI_FULL=1. The unit tests fill a single relief pod. */
+/** A whole tier fills up. The component tests fill a single relief pod. */
 import { expect, onTestFinished, test } from "vitest";
 import { smallVolume } from "../support/small-volume.ts";
 import { isRoot, skipUnless } from "../support/skip-unless.ts";

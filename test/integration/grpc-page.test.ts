@@ -1,6 +1,6 @@
 /**
  * The commands of docs/grpc.md, with two clients that share no code with ours: grpc-go and grpcurl.
- * It runs only with CI_FULL=1, because grpc-go takes minutes to compile the first time.
+ * The first run takes minutes, because it compiles grpc-go.
  */
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";

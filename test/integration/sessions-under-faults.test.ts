@@ -8,7 +8,7 @@ import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
 import { clockSkewEnv, hasFaketime } from "../support/clock-skew.ts";
 
 /** The default run ends the faults as soon as the sign-out has been checked. */
-const faultMs = process.env["CI_FULL"] === "1" ? 30_000 : 0;
+const faultMs = 30_000;
 
 async function startTier(plan: TierPlan) {
   const tier = await TierProcesses.start(plan);

@@ -235,10 +235,12 @@ describe.each(seeds)("seed %i", (seed) => {
     const network = new Network(seed, { ...rough, loss: 0.02 });
     for (let i = 0; i < 4; i++) network.boot(`n${i}`);
     network.run(10_000);
+    const counts = new Set<number>();
     for (let i = 0; i < 600; i++) {
       network.run(1_000);
-      for (const node of network.living()) expect(node.list.neighbours()).toHaveLength(3);
+      for (const node of network.living()) counts.add(node.list.neighbours().length);
     }
+    expect([...counts]).toEqual([3]);
   });
 
   test("a crashed node is removed after its TTL, a stopped node at once", () => {

@@ -6,54 +6,9 @@
  */
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
 import { installBreak } from "./breaks/install-break.ts";
-import { membershipBreaks } from "./breaks/membership-breaks.ts";
-import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
-import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
-import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
-import { replicationBreaks } from "./breaks/replication-breaks.ts";
-import { ringBreaks } from "./breaks/ring-breaks.ts";
-import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
-import { workBreaks } from "./breaks/work-breaks.ts";
 import type { SimResult } from "./result.ts";
-
-/** A simulation by name: its breaks, and how to load it (after a break was installed). */
-const simulations = {
-  dedicated: {
-    breaks: dedicatedBreaks,
-    load: async () => (await import("./replication/scenario.ts")).runDedicatedSimulation,
-  },
-  membership: {
-    breaks: membershipBreaks,
-    load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
-  },
-  queues: {
-    breaks: [...replicationBreaks, ...handOverBreaks],
-    load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
-  },
-  repeats: {
-    breaks: repeatsBreaks,
-    load: async () => (await import("./queues/repeats-scenario.ts")).runRepeatsSimulation,
-  },
-  // One seed in seven is a run of `valkey`.
-  sessions: {
-    breaks: [...sessionsBreaks, ...ringBreaks],
-    load: async () => {
-      const { runSessionsSimulation, runValkeySimulation } = await import("./sessions/scenario.ts");
-      return (seed: number) =>
-        ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runSessionsSimulation)(seed);
-    },
-  },
-  valkey: {
-    breaks: valkeyBreaks,
-    load: async () => (await import("./sessions/scenario.ts")).runValkeySimulation,
-  },
-  work: {
-    breaks: workBreaks,
-    load: async () => (await import("./work/scenario.ts")).runWorkSimulation,
-  },
-} as const;
+import { simulations } from "./simulations.ts";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

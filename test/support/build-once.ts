@@ -1,10 +1,16 @@
 import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 
 /**
- * Compiles dist/ before the first test: process tests run what ships. A type error is printed but
- * does not stop the run: JavaScript is emitted all the same, and test/tidy fails on types.
+ * Builds dist/ before the first test, because tests with processes run what ships. A type error is
+ * printed but does not stop the run: JavaScript is emitted all the same, and test/tidy fails.
  */
 export function setup(): void {
+  // Vitest loads this file once for each project of a run.
+  if (process.env["SPILLWAY_TESTS_BUILT_BY"] === String(process.pid)) return;
+  process.env["SPILLWAY_TESTS_BUILT_BY"] = String(process.pid);
+  // Child processes inherit it, and then compile each module only once.
+  process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "../../tmp/compile-cache");
   const { error } = spawnSync("npm", ["run", "--silent", "build"], { stdio: "inherit" });
   if (error !== undefined) throw error;
 }

@@ -1,5 +1,9 @@
-/** What every property test starts from; named in vitest.config.ts. */
+/** The settings of every property test. vitest.config.ts loads this file before each test file. */
 import fc from "fast-check";
+import { testSeed } from "./test-seed.ts";
 
-// By itself fast-check makes about 10 elements, whatever a `maxLength` allows.
-fc.configureGlobal({ defaultSizeToMaxWhenMaxSpecified: true });
+fc.configureGlobal({
+  seed: testSeed,
+  // By itself fast-check makes about 10 elements, whatever a `maxLength` allows.
+  defaultSizeToMaxWhenMaxSpecified: true,
+});

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { timeLimitFindings } from "./test-rules.ts";
+import { timeLimitFindings, unitTestFindings, withHelpers } from "./test-rules.ts";
 import { asLines, readFiles } from "./tree.ts";
 
 /** Benchmarks measure time, and support.test.ts tests the deadline of `eventually`. */
-const checked = /^test\/(?!bench\/|pods\/|cluster\/|chart\/|support\/support\.test\.ts).*\.ts$/;
+const checked = /^test\/(?!bench\/|integration\/support\.test\.ts).*\.ts$/;
 
 test("no test compares real elapsed time with a limit", () => {
   expect(asLines(readFiles(checked).flatMap(timeLimitFindings))).toEqual([]);
@@ -20,4 +20,46 @@ test.each([
   ["await eventually(() => call({ timeoutMs: 5 }), { timeoutMs: 180_000 });", 0],
 ])("`%s` has %i time limits", (text, count) => {
   expect(timeLimitFindings({ path: "test/snippet.test.ts", text })).toHaveLength(count);
+});
+
+const files = new Map(readFiles(/^test\/.*\.ts$/).map((file) => [file.path, file]));
+const testsIn = (folders: RegExp) =>
+  [...files.values()].filter(({ path }) => folders.test(path) && path.endsWith(".test.ts"));
+
+test("unit tests and simulations start no process, never wait in real time, and are never skipped", () => {
+  const tests = testsIn(/^test\/(unit|sim)\//);
+  expect(tests.length).toBeGreaterThan(300);
+  expect(asLines(tests.flatMap((it) => unitTestFindings(withHelpers(it, files))))).toEqual([]);
+});
+
+test.each([
+  ['import { spawn } from "node:child_process";', 1],
+  ['import { setTimeout as delay } from "node:timers/promises";', 1],
+  ['import { eventually } from "../support/eventually.ts";', 1],
+  ['import { compileProto } from "../support/compile-proto.ts";', 1],
+  ["await new Promise((resolve) => setTimeout(resolve, 5));", 1],
+  ['test.skipIf(!isRoot())("mounts", mount);', 1],
+  ['import type { EventuallyOptions } from "../support/eventually.ts";', 0],
+  ["time.setTimeout(fire, 5);", 0],
+])("`%s` breaks %i rules of unit tests", (text, count) => {
+  const file = { path: "test/unit/snippet.test.ts", text };
+  expect(unitTestFindings(withHelpers(file, files))).toHaveLength(count);
+});
+
+test("files that start relief processes are in folders whose files run one at a time", () => {
+  const startsRelief = /\bTierProcesses\.start\(|\bcopyExample\("thumbnails"\)|"--relief"/;
+  const found = testsIn(/^test\/(component|integration)\//).filter((it) =>
+    withHelpers(it, files).some(({ text }) => startsRelief.test(text)),
+  );
+  expect(
+    found.map(({ path }) => path),
+    "move these to test/relief",
+  ).toEqual([]);
+});
+
+test("every test file is in a folder that a script runs", () => {
+  const projects = "unit sim conformance story tidy component integration relief nightly/[a-z]+";
+  const ownConfigs = "chart cluster frameworks pods linearizability";
+  const run = new RegExp(`^test/(${`${projects} ${ownConfigs}`.replaceAll(" ", "|")})/`);
+  expect(testsIn(/^test\//).filter(({ path }) => !run.test(path))).toEqual([]);
 });

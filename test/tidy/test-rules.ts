@@ -1,4 +1,5 @@
 /** Rules that keep tests from failing on a slow machine. */
+import { dirname, join } from "node:path";
 import ts from "typescript";
 import { lineOf, syntaxOf, walk } from "./source-rules.ts";
 import type { Finding, SourceFile } from "./tree.ts";
@@ -42,4 +43,44 @@ function isShortWait(call: ts.CallExpression): boolean {
   if (callee !== "eventually") return false;
   const timeout = /\btimeoutMs: ([\d_]+)\s*[,}]/.exec(call.arguments[1]?.getText() ?? "")?.[1];
   return timeout !== undefined && Number(timeout.replaceAll("_", "")) < hangsAfterMs;
+}
+
+/**
+ * Returns a test file and the files of test/ that it imports, also indirectly.
+ * @param files all files of test/, by path.
+ */
+export function withHelpers(file: SourceFile, files: ReadonlyMap<string, SourceFile>): SourceFile[] {
+  const found = new Set([file]);
+  for (const importer of found) {
+    for (const name of importsOf(importer)) {
+      const helper = files.get(join(dirname(importer.path), name));
+      if (helper !== undefined) found.add(helper);
+    }
+  }
+  return [...found];
+}
+
+function importsOf(file: SourceFile): string[] {
+  return syntaxOf(file)
+    .statements.filter(ts.isImportDeclaration)
+    .filter(({ importClause }) => importClause?.phaseModifier !== ts.SyntaxKind.TypeKeyword)
+    .map(({ moduleSpecifier }) => moduleSpecifier.getText().slice(1, -1));
+}
+
+const notInUnitTests: readonly (readonly [RegExp, string])[] = [
+  [/from "node:(child_process|cluster|worker_threads)"/, "starts a process or a thread"],
+  [/(?<![.\w])(setTimeout|setInterval)\(|\bset(Timeout|Interval) as /, "waits in real time"],
+  [/\b(Atomics\.wait|AbortSignal\.timeout)\(/, "waits in real time"],
+  [/\b(test|it|describe)\.(skip|skipIf|runIf)\b|\bskipUnless\(/, "may skip a test"],
+];
+
+/** @param helpers the unit test's file, and then its helpers. */
+export function unitTestFindings([test, ...helpers]: readonly SourceFile[]): Finding[] {
+  if (test === undefined) return [];
+  const remedy = "use a fake (test/support/fake-time.ts), or move the test to test/component";
+  return [test, ...helpers].flatMap(({ path, text }) =>
+    notInUnitTests
+      .filter(([pattern]) => pattern.test(text))
+      .map(([, what]) => ({ path: test.path, message: `unit test: ${path} ${what}`, remedy })),
+  );
 }

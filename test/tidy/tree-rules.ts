@@ -45,12 +45,12 @@ export function nameFindings(path: string): Finding[] {
 }
 
 /**
- * A unit test stands where its source stands: `sidecar/peers/transport/frames/frame.ts` ↔
+ * A unit or component test has the path of its source: `sidecar/peers/transport/frames/frame.ts` ↔
  * `test/unit/sidecar/peers/transport/frames/frame.test.ts`; a second aspect is
  * `frame.NAME.test.ts`.
  */
 export function mirrorFindings(path: string, known: ReadonlySet<string>): Finding[] {
-  const match = /^test\/unit\/(.+\/[^/.]+)(\.[^/]+)?\.test\.ts$/.exec(path);
+  const match = /^test\/(?:unit|component)\/(.+\/[^/.]+)(\.[^/]+)?\.test\.ts$/.exec(path);
   const source = match?.[1];
   if (source === undefined) return [];
   if (known.has(`${source}.ts`)) return [];

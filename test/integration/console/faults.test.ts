@@ -1,4 +1,4 @@
-/** The console while pods or the whole folder are away. It runs only with CI_FULL=1. */
+/** The console while pods or the whole folder are away. */
 import { expect, onTestFinished, test } from "vitest";
 import { ConsoleClient, startConsole } from "../../support/console-client.ts";
 import { startConsoleFolder } from "../../support/console-folder.ts";

@@ -1,4 +1,3 @@
-/** It runs only with CI_FULL=1. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { startRedisTier } from "../../support/redis-tier.ts";

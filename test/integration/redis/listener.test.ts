@@ -17,8 +17,8 @@ import { SeededRandom } from "../../support/seeded-random.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { hasValkey, startValkey } from "../../support/valkey-servers.ts";
 import { RandomCommands, scriptSources } from "./random-commands.ts";
+import { fuzzScale, testSeed } from "../../support/test-seed.ts";
 
-const scale = process.env["CI_FULL"] === "1" ? 10 : 1;
 const idleSeconds = 1_800;
 const ok = "+OK\r\n";
 const nil = "$-1\r\n";
@@ -73,11 +73,11 @@ skipUnless(hasValkey(), "needs redis-server and redis-cli")(
         [await open(tier.front(1).port), await open(port)],
       ] as const;
       for (const client of pairs.flat()) await client.send("HELLO", protocol);
-      const random = new SeededRandom(protocol);
+      const random = new SeededRandom(testSeed + protocol - 1);
       const commands = new RandomCommands(random, `resp${protocol}:`);
       const forRedis = ([name = "", digest = "", ...rest]: Request): Request | undefined =>
         name === "EVALSHA" ? ["EVAL", scriptSources[digest] ?? "", ...rest] : undefined;
-      for (let round = 0; round < 200 * scale; round += 1) {
+      for (let round = 0; round < 200 * fuzzScale; round += 1) {
         const groups = times(random.integer(1, 12), () => commands.next());
         const requests = groups.flat();
         const [ourClient, realClient] = random.pick(pairs);
@@ -229,9 +229,9 @@ test("a malformed, endless or oversized request closes only its own connection",
 });
 
 test("corrupted requests never hang a connection or cause an internal error", async () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(testSeed);
   const commands = new RandomCommands(random, "fuzz:");
-  for (let round = 0; round < 300 * scale; round += 1) {
+  for (let round = 0; round < 300 * fuzzScale; round += 1) {
     const requests = times(4, () => commands.next()).flat();
     const words = requests.flat();
     const mixed = requests.map((it) =>

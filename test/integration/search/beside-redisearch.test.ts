@@ -14,8 +14,8 @@ import {
   type Word,
 } from "./random-searches.ts";
 import { hasRediSearch, startRediSearch } from "./redisearch.ts";
+import { testSeed } from "../../support/test-seed.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
 const hashSeed = "0123456789abcdef";
 const keys = new SessionKeys(parseHex64(hashSeed));
 const [rounds, changesInRound, searchesInRound] = [10, 120, 200];
@@ -77,7 +77,7 @@ skipUnless(hasRediSearch(), "needs micromamba, to install RediSearch")(
         { real: await connect(oracle, 2), ours: await connect(tier.front(0).socketPath, 2) },
         { real: await connect(oracle, 3), ours: await connect(tier.front(1).socketPath, 3) },
       ];
-      const random = new SeededRandom(seed);
+      const random = new SeededRandom(testSeed);
       const make = new RandomSearches(random);
       const both = async (command: Word[], forOracle = command): Promise<void> => {
         const { real, ours } = random.pick(pairs);
@@ -107,7 +107,7 @@ skipUnless(hasRediSearch(), "needs micromamba, to install RediSearch")(
           const { real, ours } = random.pick(pairs);
           const replies = await Promise.all([ours(search.command), real(search.command)]);
           const [found, expected] = replies.map((reply) => rowsOf(reply, search));
-          expect(found, `seed ${seed}: ${search.command.join(" ")}`).toEqual(
+          expect(found, `seed ${testSeed}: ${search.command.join(" ")}`).toEqual(
             withTolerance(expected),
           );
           if ((expected as { rows: unknown[] }).rows.length > 0) withResults += 1;

@@ -19,9 +19,10 @@ import {
   work,
 } from "../../support/grpc-client.ts";
 import { add, adds, openWorker, type StreamRig, streamRig } from "../../support/stream-rig.ts";
+import { fuzzScale } from "../../support/test-seed.ts";
 
 const openProducer = { case: "open", value: { demand: "jobs", producerId: "p" } } as const;
-const numRuns = process.env["CI_FULL"] === "1" ? 1_000 : 40;
+const numRuns = 40 * fuzzScale;
 
 function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(5);

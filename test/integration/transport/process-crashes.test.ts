@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
-const script = fileURLToPath(new URL("./probes/process-ends.ts", import.meta.url));
+const script = fileURLToPath(new URL("./probes/process-crashes.ts", import.meta.url));
 
 async function run(probe: string, variant: "bare" | "ours") {
   const child = spawn(process.execPath, [script, probe, variant]);

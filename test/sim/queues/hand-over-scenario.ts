@@ -6,7 +6,7 @@ import { Cluster, type Place } from "../work/cluster.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { EveryTicket } from "./every-ticket.ts";
-import { GoodCopy } from "./current-replica.ts";
+import { GoodCopy } from "./good-copy.ts";
 import { KeyOrder } from "./key-order.ts";
 
 /** Pods are replaced, and perhaps cut off from each other too, or sidecars with disks crash. */

@@ -74,8 +74,8 @@ describe("a descriptor set with an Any", () => {
   });
 
   test("leaves out imports that would make it too large", async () => {
-    const many = Array.from({ length: 1_000 }, (_, at) => `message ${"M".repeat(300)}${at} {}`);
-    expect(await messagesWith(many.join(" "))).toEqual(["google.protobuf.Any", ...own]);
+    const large = `message Large { optional string text = 1 [default = "${"x".repeat(300_000)}"]; }`;
+    expect(await messagesWith(large)).toEqual(["google.protobuf.Any", ...own]);
   });
 });
 

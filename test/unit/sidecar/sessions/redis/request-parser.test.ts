@@ -6,8 +6,9 @@ import {
   RequestParser,
 } from "../../../../../sidecar/sessions/redis/request-parser.ts";
 import { encodeRequest } from "../../../../support/resp-client.ts";
+import { fuzzScale } from "../../../../support/test-seed.ts";
 
-const numRuns = process.env["CI_FULL"] === "1" ? 20_000 : 500;
+const numRuns = 500 * fuzzScale;
 const piece = fc.constantFrom("*", "$", "\r\n", "\r", "\n", "0", "1", "2", "-1", "a", "\u00ff");
 const word = fc.array(piece, { maxLength: 8 }).map((pieces) => pieces.join(""));
 const requests = fc.array(fc.array(word, { minLength: 1, maxLength: 4 }), { maxLength: 5 });

@@ -2,8 +2,9 @@
 import { expect, test } from "vitest";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
+import { fuzzScale } from "../../../../support/test-seed.ts";
 
-const items = process.env.CI_FULL === "1" ? 1_000_000 : 40_000;
+const items = 40_000 * fuzzScale;
 
 test("keys of finished items are retained only within the retention limits", () => {
   const keys = { maxItems: 1_000, maxAgeMs: 86_400_000 };

@@ -5,7 +5,7 @@ import { createWebTransportFactory } from "../../../sidecar/peers/transport/webt
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
-import type { TransportHarness } from "./harness.ts";
+import type { TransportHarness } from "../../conformance/transport/harness.ts";
 
 /** One authority for all tests: it says nothing about a test's own cluster ids. */
 let authority: Promise<TestCluster> | undefined;

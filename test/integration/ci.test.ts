@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { processesOf } from "../support/up-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { runReport } from "./run-report.ts";
-import { runStep } from "./run-step.ts";
-import { rerunCommand } from "./suite-record.ts";
+import { runReport } from "../ci/run-report.ts";
+import { runStep } from "../ci/run-step.ts";
+import { rerunCommand } from "../ci/suite-record.ts";
 
 const failure = {
   title: "a.test.ts: adds",

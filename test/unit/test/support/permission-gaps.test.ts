@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { AuditEvent } from "../cluster/audit-log.ts";
-import { isExcused, maxGapMs, permissionGaps } from "./permission-gaps.ts";
+import type { AuditEvent } from "../../../cluster/audit-log.ts";
+import { isExcused, maxGapMs, permissionGaps } from "../../../support/permission-gaps.ts";
 
 const prefix = "spillway-operator";
 const system = "spillway-system";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkedValue, faultOf } from "./checked-value.ts";
+import { checkedValue, faultOf } from "../../../torture/checked-value.ts";
 
 test("a checked value reveals a wrong key, a torn write and truncation", () => {
   const value = checkedValue("key-1", 7, 100);

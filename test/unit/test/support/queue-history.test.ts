@@ -11,7 +11,7 @@ import {
   overlappingLeases,
   type ScheduleLine,
   scheduleViolations,
-} from "./queue-history.ts";
+} from "../../../support/queue-history.ts";
 
 function add(key: string, result: Pick<AddLine, "ticket" | "code">, atMs = 0): AddLine {
   return { what: "add", pod: "web-0", key, atMs, notBeforeMs: atMs, tookMs: 1, ...result };

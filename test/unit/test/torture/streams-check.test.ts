@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkHistory, type LogEntry } from "./streams-check.ts";
+import { checkHistory, type LogEntry } from "../../../torture/streams-check.ts";
 
 interface Story {
   /** The outcomes that the producer received. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { eventually } from "./eventually.ts";
-import { FakeClock } from "./fake-clock.ts";
-import { SeededRandom } from "./seeded-random.ts";
-import { skipUnless, suiteAction } from "./skip-unless.ts";
+import { eventually } from "../support/eventually.ts";
+import { FakeClock } from "../support/fake-clock.ts";
+import { SeededRandom } from "../support/seeded-random.ts";
+import { skipUnless, suiteAction } from "../support/skip-unless.ts";
 
 describe("eventually", () => {
   test("resolves as soon as the probe does, and retries when the probe throws", async () => {

@@ -2,12 +2,12 @@ import { Socket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { portsPerBlock } from "./ports.ts";
+import { portsPerBlock } from "../support/ports.ts";
 
 /** A new copy of the module knows no reservation, like another process, and begins at one block. */
 async function reserveAsNewProcess(): Promise<number> {
   vi.resetModules();
-  return await (await import("./ports.ts")).reservePort();
+  return await (await import("../support/ports.ts")).reservePort();
 }
 
 test("two processes never get the same ports, although nobody listens on them", async () => {

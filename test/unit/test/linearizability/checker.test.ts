@@ -1,8 +1,8 @@
 /** porcupine.test.ts compares the checker with Porcupine, whose model has no expiry and no tags. */
 import { expect, test } from "vitest";
-import { findViolation } from "./checker.ts";
-import type { Action, Operation } from "./history.ts";
-import { leaderlessHistory } from "./leaderless.ts";
+import { findViolation } from "../../../linearizability/checker.ts";
+import type { Action, Operation } from "../../../linearizability/history.ts";
+import { leaderlessHistory } from "../../../linearizability/leaderless.ts";
 
 function at(startMs: number, action: Action): Operation {
   return { ...action, key: "k", client: "c", startMs, endMs: startMs + 1 };

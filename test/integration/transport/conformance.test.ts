@@ -1,4 +1,4 @@
-import { describeTransport } from "./suite.ts";
+import { describeTransport } from "../../conformance/transport/suite.ts";
 import { createWebTransportHarness } from "./webtransport-harness.ts";
 
 describeTransport("WebTransport (HTTP/2, mutual TLS)", () => createWebTransportHarness());

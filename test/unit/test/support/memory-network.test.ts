@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { RawConnection } from "../../sidecar/peers/transport/index.ts";
-import { MemoryNetwork } from "./memory-network.ts";
-import { FakeTime } from "./fake-time.ts";
+import type { RawConnection } from "../../../../sidecar/peers/transport/index.ts";
+import { MemoryNetwork } from "../../../support/memory-network.ts";
+import { FakeTime } from "../../../support/fake-time.ts";
 
 const name = { clusterId: "c", namespace: "n" };
 

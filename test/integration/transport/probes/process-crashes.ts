@@ -1,6 +1,6 @@
 /**
  * One defect each that ends a process, shown on the bare package (`bare`) and on ours (`ours`):
- * `process-ends.ts PROBE bare|ours`. A process that lives to the end prints `alive` last.
+ * `process-crashes.ts PROBE bare|ours`. A process that lives to the end prints `alive` last.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { silentLogger } from "../../../../runtime/index.ts";

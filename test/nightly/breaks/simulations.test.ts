@@ -5,17 +5,10 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
-import { brokenSource } from "./breaks/install-break.ts";
-import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
-import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
-import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
-import { replicationBreaks } from "./breaks/replication-breaks.ts";
-import { ringBreaks } from "./breaks/ring-breaks.ts";
-import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
-import { workBreaks } from "./breaks/work-breaks.ts";
+import { handOverBreaks } from "../../sim/breaks/hand-over-breaks.ts";
+import { simulations } from "../../sim/simulations.ts";
 
-const main = fileURLToPath(new URL("main.ts", import.meta.url));
+const main = fileURLToPath(new URL("../../sim/main.ts", import.meta.url));
 
 /** Runs the command in a process of its own. */
 function runCommand(...args: readonly string[]): Promise<{
@@ -31,35 +24,22 @@ function runCommand(...args: readonly string[]): Promise<{
 }
 
 describe.concurrent("a deliberately broken engine", () => {
-  const breaks = [
-    ...workBreaks.map((it) => ({ ...it, simulation: "work" })),
-    ...handOverBreaks.map((it) => ({ firstSeed: 50, ...it, simulation: "queues" })),
-    ...dedicatedBreaks.map((it) => ({ ...it, simulation: "dedicated" })),
-    ...repeatsBreaks.map((it) => ({ ...it, simulation: "repeats" })),
-    ...replicationBreaks.map((it) => ({ ...it, simulation: "queues" })),
-    ...[...sessionsBreaks, ...ringBreaks].map((it) => ({ ...it, simulation: "sessions" })),
-    ...valkeyBreaks.map((it) => ({ ...it, simulation: "valkey" })),
-  ];
+  const breaks = Object.entries(simulations).flatMap(([simulation, { breaks: own }]) =>
+    own.map((it) => ({ ...it, simulation })),
+  );
   test.each(breaks)("in $simulation: $name is detected by $checker", async (damage) => {
-    const { simulation, name, checker, firstSeed = 1 } = damage;
+    const isHandOver = handOverBreaks.some((it) => it.name === damage.name);
+    const { simulation, name, checker, firstSeed = isHandOver ? 50 : 1 } = damage;
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
     // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
     const isSessions = simulation === "sessions" || simulation === "valkey";
-    const step = isSessions ? "1000" : handOverBreaks.some((it) => it.name === name) ? "50" : "1";
+    const step = isSessions ? "1000" : isHandOver ? "50" : "1";
     const run = await runCommand(
       ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--step", step],
       ...["--break", name],
     );
     expect(run.status, run.stderr).toBe(1);
     expect(run.stdout).toMatch(new RegExp(`^seed \\d+: ${checker}: `, "m"));
-  });
-
-  test("cannot be built if the source text to replace is missing", () => {
-    const [first] = workBreaks;
-    if (first === undefined) throw new Error("no breaks");
-    expect(() => brokenSource({ ...first, from: "text that stands nowhere" })).toThrow(
-      "stands 0 times",
-    );
   });
 });
 
