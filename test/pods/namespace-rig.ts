@@ -7,7 +7,12 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { auditPolicyFile } from "../cluster/audit-log.ts";
-import { clusterCache, clusterPrograms, clusterScripts } from "../cluster/programs-folder.ts";
+import {
+  clusterCache,
+  clusterPrograms,
+  clusterScripts,
+  kubernetesVersion,
+} from "../cluster/programs-folder.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Rig } from "./rig.ts";
 import { runProgram } from "./run-program.ts";
@@ -26,12 +31,13 @@ export function isNamespaceCluster(kubeconfig: string): boolean {
 }
 
 /**
- * Builds the programs of a cluster, however long that takes: from empty caches 9 minutes on 2 quiet
- * cores, 8 s when nothing changed. Prints a line for each program that is ready.
- * @throws {Error} with the end of what the compiler said.
+ * Makes the programs of a cluster, however long that takes. From empty caches 1.36 takes 9 minutes
+ * on 2 quiet cores, and prints a line for each program that is ready.
+ * @throws {Error} with the end of what the script said.
  */
 export function buildPrograms(tell: (line: string) => void): void {
-  tell("building the programs of a cluster: 9 minutes the first time, then a few seconds");
+  const first = kubernetesVersion === "1.36" ? "9 minutes" : "half a minute";
+  tell(`the programs of Kubernetes ${kubernetesVersion}: ${first} the first time, then seconds`);
   const { status, stderr, error } = spawnSync(join(clusterScripts, "build.sh"), [], {
     encoding: "utf8",
     maxBuffer: Number.POSITIVE_INFINITY,

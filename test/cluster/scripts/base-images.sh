@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes the base images without a registry, as archives in $KI:
-# - pause, from the C source of Kubernetes
+# - pause, from pause.c
 # - coredns, from the static program that build.sh made
 # - node, from Debian trixie and npm's build of Node 24. Its name is localhost/node:24-trixie-slim,
 #   which buildah tries first for `FROM node:24-trixie-slim`.
@@ -11,8 +11,7 @@ here=$(cd "$(dirname "$0")" && pwd); . "$here/env.sh"; mkdir -p "$KI"
 t() { printf '%6d s  %s\n' $(( $(date +%s)-s )) "$*"; }
 for w in "$@"; do s=$(date +%s); case $w in
 pause)
-  src=$(cd "$here/modules/k8s" && go list -m -f '{{.Dir}}' k8s.io/kubernetes)/build/pause/linux/pause.c
-  mkdir -p "$KI/pause"; gcc -Os -static -DVERSION=3.10 -o "$KI/pause/pause" "$src"; strip "$KI/pause/pause"
+  mkdir -p "$KI/pause"; gcc -Os -static -o "$KI/pause/pause" "$here/pause.c"; strip "$KI/pause/pause"
   "$here/oci.sh" "$KI/pause" localhost/pause:1 "$KI/pause.tar" '["/pause"]' '[]' 65535:65535; t pause;;
 coredns)
   mkdir -p "$KI/coredns"; cp "$KB/coredns" "$KI/coredns/"

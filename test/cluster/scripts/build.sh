@@ -1,9 +1,11 @@
 #!/bin/bash
 # Builds the programs of the cluster into $KB. The Go modules in modules/ pin their versions.
 #   build.sh [PROGRAM...]   Without arguments it builds all of them.
+# With KUBERNETES=1.34 it builds nothing, and downloads all of them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/env.sh"
+[ "$KUBERNETES" = 1.36 ] || exec "$here/download.sh"
 mkdir -p "$KB/cni"
 # Go 1.21 or later fetches the toolchain that a module requires.
 export CGO_ENABLED=0 GOFLAGS=-mod=readonly GOTOOLCHAIN=auto

@@ -1,5 +1,11 @@
 # Shared settings; every value can be set from outside.
-SC=${SPILLWAY_CLUSTER_CACHE:-$HOME/.cache/spillway-cluster}   # what is built once
+KUBERNETES=${KUBERNETES:-1.36}        # 1.36 is built with Go, 1.34 is downloaded
+SC=${SPILLWAY_CLUSTER_CACHE:-$HOME/.cache/spillway-cluster}   # what is built once; ../programs-folder.ts has the same rule
+case $KUBERNETES in
+1.36) ;;
+1.34) SC=$SC-1.34 ;;
+*) echo "KUBERNETES is $KUBERNETES. Set it to 1.34 or 1.36" >&2; exit 1 ;;
+esac
 KB=${KB:-$SC/bin}                     # binaries (build.sh)
 KI=${KI:-$SC/images}                  # image archives (base-images.sh)
 KC=${KC:-/tmp/kcluster}               # everything the cluster writes
