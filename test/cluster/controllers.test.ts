@@ -74,17 +74,24 @@ function writesSince(startedAt: string): string[] {
 
 describe("a Demand's contract", () => {
   test("is ContractUnresolved while its ConfigMap is missing, and Valid once it exists", async () => {
+    // Without the label a ConfigMap is polled, and this one's turn comes first.
+    const polled = await makeDemand("polled", (it) => {
+      it.spec.contract.schema.configMapRef.name = "polled";
+    });
+    await reason(polled, "Accepted", "ContractUnresolved");
     const path = await makeDemand("later", (it) => {
       it.spec.contract.schema.configMapRef.name = "later";
     });
     const { message } = await reason(path, "Accepted", "ContractUnresolved");
     expect(message).toContain("There is no ConfigMap later");
     const map = contractConfigMap() as Json;
+    await cluster.admin.api.create(configMaps, { ...map, metadata: { name: "polled" } });
     map.metadata.name = "later";
     await cluster.admin.api.create(configMaps, map);
-    const startedMs = performance.now();
     await reason(path, "Accepted", "Valid");
-    expect(performance.now() - startedMs).toBeLessThan(5_000);
+    const meanwhile = conditionOf(await cluster.admin.api.get(polled), "Accepted");
+    await cluster.admin.api.delete(polled);
+    expect(meanwhile?.reason, "the watch came before any poll").toBe("ContractUnresolved");
   });
 
   test("with a misspelled message name gets a suggestion of the right one", async () => {

@@ -1,17 +1,19 @@
 /** What injection adds to a pod's creation: dry runs by turns, one request at a time. */
+import { expect } from "vitest";
+import type { ApiObject } from "./api-client.ts";
+import { isInjected } from "./injecting-cluster.ts";
 
 const warmUp = 50;
 const count = 300;
 
 /**
- * Prints p50 and p99 of both.
+ * Prints p50 and p99 of both, and expects a sidecar in exactly the pods that opted in.
  * @param tryPod creates a pod in `plain`, which did not opt in, or in `labelled`, which did.
- * @returns ms that injection adds to the median.
  */
 export async function creationCost(
   way: string,
-  tryPod: (namespace: "plain" | "labelled") => Promise<unknown>,
-): Promise<number> {
+  tryPod: (namespace: "plain" | "labelled") => Promise<ApiObject>,
+): Promise<void> {
   const tookMs = { plain: [] as number[], labelled: [] as number[] };
   for (let index = -warmUp; index < count; index += 1) {
     // Which one is first changes, so that neither always follows the other.
@@ -19,8 +21,9 @@ export async function creationCost(
       index % 2 === 0 ? (["plain", "labelled"] as const) : (["labelled", "plain"] as const);
     for (const namespace of order) {
       const beganMs = performance.now();
-      await tryPod(namespace);
+      const pod = await tryPod(namespace);
       if (index >= 0) tookMs[namespace].push(performance.now() - beganMs);
+      expect(isInjected(pod), namespace).toBe(namespace === "labelled");
     }
   }
   const [plain, labelled] = [tookMs.plain, tookMs.labelled].map((all) =>
@@ -33,5 +36,4 @@ export async function creationCost(
   process.stdout.write(
     `injection by ${way}: creation p50 / p99: ${told(plain)} without, ${told(labelled)} with it\n`,
   );
-  return at(labelled, 0.5) - at(plain, 0.5);
 }

@@ -234,6 +234,7 @@ test("the standby operator takes over when the leader is killed", {
   const both = await settle(2);
   const leader = await leaderOf(both);
   await leader.kill();
+  const killedAt = new Date().toISOString();
   const startedMs = performance.now();
   await editDemands(5);
   const next = await leaderOf(both);
@@ -242,19 +243,25 @@ test("the standby operator takes over when the leader is killed", {
   const convergedMs = Math.round(performance.now() - startedMs);
   reportFault({
     fault: "the leader of two operators killed (SIGKILL)",
-    expected: "the other one leads within 22 s and has seen every edit",
+    expected: "the other one leads when the Lease has expired, and has seen every edit",
     seen: `it leads after ${seconds(electedMs)}`,
     convergedMs,
     boundMs: boundsMs.leaderKilled,
   });
   expect(next).not.toBe(leader);
-  expect(electedMs).toBeLessThan(22_000);
+  // The follower polls every 2 s for 15 s. A slow machine only makes it poll less often.
+  const requests = next.requests(
+    ({ objectRef, requestReceivedTimestamp }) =>
+      objectRef?.resource === "leases" && requestReceivedTimestamp > killedAt,
+  );
+  const polls = requests.findIndex(({ verb }) => verb === "update");
+  expect(polls, "polls of the Lease before it was taken").toBeGreaterThan(0);
+  expect(polls, "polls of the Lease before it was taken").toBeLessThanOrEqual(10);
 });
 
-test("the standby operator takes over within 3 s when the leader shuts down gracefully", {
-  timeout: timeoutMs,
-}, async () => {
-  const both = await settle(2);
+test("the standby operator takes over without waiting for the Lease of a leader that shuts down", { timeout: timeoutMs }, async () => {
+  // This Lease outlasts the wait for the next leader, unless it is given back.
+  const both = await settle(2, longLease);
   const leader = await leaderOf(both);
   const startedMs = performance.now();
   expect(await leader.stop()).toBe("0");
@@ -264,13 +271,12 @@ test("the standby operator takes over within 3 s when the leader shuts down grac
   const convergedMs = await converged(cluster.admin.api, namespace, 60_000);
   reportFault({
     fault: "the leader of two operators ended in order (SIGTERM)",
-    expected: "the Lease is given back; the other one leads within 3 s",
+    expected: "the Lease is given back; the other one leads before it would expire",
     seen: `it leads after ${seconds(electedMs)}`,
     convergedMs,
     boundMs: boundsMs.leaderEnded,
   });
   expect(next).not.toBe(leader);
-  expect(electedMs).toBeLessThan(3_000);
 });
 
 test("the standby operator takes over when the leader is paused for 20 s", {
@@ -289,7 +295,8 @@ test("the standby operator takes over when the leader is paused for 20 s", {
   // What it would wrongly do after waking: say something of these.
   await editDemands(8);
   leader.process.thaw();
-  const ended = await Promise.race([leader.process.ended, delay(15_000, "it runs on")]);
+  await eventually(() => !leader.process.isRunning, { what: "the end of the old leader" });
+  const ended = await leader.process.ended;
   await converged(cluster.admin.api, namespace, 60_000);
   const late = leader.requests(
     ({ verb, requestReceivedTimestamp }) =>
@@ -306,7 +313,6 @@ test("the standby operator takes over when the leader is paused for 20 s", {
   });
   expect(next).not.toBe(leader);
   expect(late.map(({ verb, requestURI }) => `${verb} ${requestURI}`)).toEqual([]);
-  expect(ended).not.toBe("it runs on");
 });
 
 test("the operator recovers from a missing permission", { timeout: timeoutMs }, async () => {

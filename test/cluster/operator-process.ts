@@ -150,15 +150,12 @@ export async function startOperator(
 }
 
 /** Waits until one of some replicas leads. @returns it. */
-export async function leaderOf(
-  operators: readonly OperatorProcess[],
-  timeoutMs = 30_000,
-): Promise<OperatorProcess> {
+export async function leaderOf(operators: readonly OperatorProcess[]): Promise<OperatorProcess> {
   return await eventually(
     async () => {
       for (const it of operators) if (it.process.isRunning && (await it.leads())) return it;
       return undefined;
     },
-    { timeoutMs, intervalMs: 50, what: "a leader" },
+    { intervalMs: 50, what: "a leader" },
   );
 }

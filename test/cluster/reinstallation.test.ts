@@ -8,8 +8,8 @@ import { type Cluster, installOperator, operatorIdentity, startCluster } from ".
 import { holder, leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
 
 const settings = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps/spillway-injection`;
-/** A Lease that nobody gave back is waited for 15 s. */
-const boundMs = 10_000;
+/** An operator that waited for this Lease to expire would not lead before the test's end. */
+const longLease = ["--lease-duration=3600s"];
 
 let cluster: Cluster;
 const operators: OperatorProcess[] = [];
@@ -17,7 +17,7 @@ const operators: OperatorProcess[] = [];
 beforeAll(async () => {
   cluster = await startCluster({ controllers: true });
   await installOperator(cluster);
-  operators.push(await startOperator(cluster, "before"));
+  operators.push(await startOperator(cluster, "before", { args: longLease }));
   await leaderOf(operators);
 });
 
@@ -36,11 +36,9 @@ test("after a reinstall, the new operator leads at once and is ready with a trus
   expect(await holder(cluster), "the Lease could not be given back").toBe(before?.controlAddress);
 
   await cluster.admin.kubectl(["apply", "--server-side", "-f", "-"], list);
-  const startedMs = performance.now();
   const next = await startOperator(cluster, "after");
   operators.push(next);
   const trusted = (await cluster.admin.api.get(settings))["data"].trustBundle;
   expect(trusted).toContain("BEGIN CERTIFICATE");
   expect(await next.leads()).toBe(true);
-  expect(performance.now() - startedMs).toBeLessThan(boundMs);
 });

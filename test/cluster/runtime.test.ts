@@ -230,8 +230,9 @@ describe("leader election", () => {
         namespace,
         name: "election",
         identity,
-        leaseDurationMs: 3_000,
-        renewDeadlineMs: 2_000,
+        // The Lease outlasts the test, so only a release lets another candidate lead.
+        leaseDurationMs: 3_600_000,
+        renewDeadlineMs: 60_000,
         retryPeriodMs: 300,
         onElected: () => told.push("elected"),
         onLost: (why) => told.push(why),
@@ -250,13 +251,11 @@ describe("leader election", () => {
     two.election.start();
     await eventually(() => two.election.holder === "one:1");
     expect(two.election.isLeader()).toBe(false);
-    const releasedAtMs = performance.now();
     await one.election.release();
     expect(one.told).toEqual(["elected", "released"]);
     await eventually(() => two.election.isLeader());
-    expect(performance.now() - releasedAtMs).toBeLessThan(1_000);
     const lease = await client.get(leases, { namespace, name: "election" });
-    expect(lease.spec).toMatchObject({ holderIdentity: "two:2", leaseDurationSeconds: 3 });
+    expect(lease.spec).toMatchObject({ holderIdentity: "two:2", leaseDurationSeconds: 3_600 });
     await two.election.release();
   });
 

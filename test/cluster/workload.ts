@@ -79,7 +79,7 @@ export async function unseen(api: ApiClient, namespace: string): Promise<string[
 export async function converged(
   api: ApiClient,
   namespace: string,
-  timeoutMs = 30_000,
+  timeoutMs = 60_000,
 ): Promise<number> {
   const startedMs = performance.now();
   const probe = async (): Promise<boolean> => {

@@ -86,7 +86,7 @@ test("the drain begins when the pod is deleted, long before its application exit
       expect(credit.filter((it) => it > 0)).toEqual([]);
       return true;
     },
-    { timeoutMs: 6_000, intervalMs: 100, what: "no credit" },
+    { intervalMs: 100, what: "no credit" },
   );
   const seenAtMs = Date.now();
   const later = [send(namespace), send(namespace)];

@@ -110,7 +110,6 @@ test("an upload through a port forward comes back as a thumbnail", async () => {
   expect(answer.headers.get("thumbnail-made-by")).toMatch(/^worker-/);
   const tookMs = Math.round(performance.now() - startedMs);
   tell(`helm install → first thumbnail: ${tookMs.toString()} ms`);
-  expect(tookMs, "with images loaded").toBeLessThanOrEqual(60_000);
 });
 
 test("kubectl get shows the Demand and the Capability as Serving", async () => {

@@ -42,7 +42,7 @@ export async function underLoad(
   const madeBefore = made.count;
   const uploads = new Uploads({ url, atOnce, withinMs, seed });
   try {
-    await eventually(() => uploads.ended >= uploadsAround, { timeoutMs: 30_000 });
+    await eventually(() => uploads.ended >= uploadsAround);
     const counted = await run();
     const overAtMs = performance.now();
     const after = await allWell(namespace, wellWithinMs);
