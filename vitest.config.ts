@@ -12,6 +12,7 @@ function project(name: string, folders: readonly string[], options: Options) {
 const built = { globalSetup: ["test/support/build-once.ts"] };
 /** One process takes many files, because a process for each would triple their CPU time. */
 const sharingProcesses = { isolate: false };
+const parallel = { env: { TEST_FILES_RUN_IN_PARALLEL: "1" } };
 /** These files run one at a time, after all others. */
 const alone = { fileParallelism: false };
 
@@ -28,9 +29,8 @@ export default defineConfig({
       project("unit", ["unit", "sim", "conformance"], sharingProcesses),
       project("story", ["story"], { ...built, ...alone }),
       project("tidy", ["tidy"], { ...built, ...sharingProcesses }),
-      project("component", ["component"], { ...built, ...sharingProcesses }),
-      project("integration", ["integration"], built),
-      // Two tiers of relief processes on two cores miss the deadlines of their leases.
+      project("component", ["component"], { ...built, ...parallel, ...sharingProcesses }),
+      project("integration", ["integration"], { ...built, ...parallel }),
       project("relief", ["relief"], { ...built, ...alone }),
       project("nightly", ["nightly"], { ...built, ...alone }),
     ],

@@ -259,7 +259,9 @@ test("the standby operator takes over when the leader is killed", {
   expect(polls, "polls of the Lease before it was taken").toBeLessThanOrEqual(10);
 });
 
-test("the standby operator takes over without waiting for the Lease of a leader that shuts down", { timeout: timeoutMs }, async () => {
+test("the standby operator takes over without waiting for the Lease of a leader that shuts down", {
+  timeout: timeoutMs,
+}, async () => {
   // This Lease outlasts the wait for the next leader, unless it is given back.
   const both = await settle(2, longLease);
   const leader = await leaderOf(both);

@@ -172,7 +172,7 @@ describe("the policy, the webhook and spillway inject", () => {
   });
 });
 
-test("the policy adds a few milliseconds to a pod's creation", async () => {
+test("the policy injects each of many pods, and the time that it adds is printed", async () => {
   await creationCost("policy", (namespace) => injecting.tryPod(namespace, plainPod()));
 });
 

@@ -181,12 +181,12 @@ async function changeAndServe(desiredProviders: number): Promise<number> {
   return Math.round(performance.now() - startedMs);
 }
 
-test("what kubectl apply changed is served within a second", async () => {
+test("what kubectl apply changed is served", async () => {
   const tookMs = await changeAndServe(1);
   tell(`a changed Demand is served ${tookMs} ms after kubectl apply`);
 });
 
-test("a new leader serves applied changes within a second, and items keep flowing", async () => {
+test("a new leader serves applied changes, and items keep flowing", async () => {
   const leader = await leaderOf(operators);
   await leader.stop();
   const startedMs = performance.now();

@@ -55,8 +55,8 @@ test("the rerun command of a failed test is escaped for the shell and for a rege
     "npm test -- test/unit/a.test.ts -t '^a > it.s \\(1 of 2\\)$'",
   );
   // Tests on a cluster build on each other: the file runs whole.
-  expect(rerunCommand("test:pods", "test/pods/story.test.ts", "an upload")).toBe(
-    "npm run test:pods -- test/pods/story.test.ts",
+  expect(rerunCommand("test:pods", "test/pods/install/story.test.ts", "an upload")).toBe(
+    "npm run test:pods -- test/pods/install/story.test.ts",
   );
 });
 

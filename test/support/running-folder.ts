@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "./eventually.ts";
 import { reservePort } from "./ports.ts";
+import { assertMayRunRelief } from "./relief-guard.ts";
 
 /** Root of the repository. */
 export const repository = fileURLToPath(new URL("../..", import.meta.url));
@@ -122,6 +123,7 @@ export async function startFolder(
   };
   try {
     await eventually(() => responds(up, port), { what: "the web program" });
+    if (/\brelief-0\b/.test(running.output())) assertMayRunRelief();
   } catch (error) {
     await running.remove();
     throw new Error(`spillway up did not start:\n${running.output()}`, { cause: error });

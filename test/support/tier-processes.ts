@@ -18,6 +18,7 @@ import type { SidecarAddresses } from "../../sidecar/process/sidecar.ts";
 import { partitionCount } from "../../sidecar/store/records/index.ts";
 import { createTestCluster, type TestCluster } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
+import { assertMayRunRelief } from "./relief-guard.ts";
 import { type Json, tierManifest } from "./manifests.ts";
 import { type Direction, TcpProxy } from "./tcp-proxy.ts";
 
@@ -93,6 +94,7 @@ export class TierProcesses {
 
   /** Starts all sidecars, and waits until the relief pods are ready. */
   static async start(plan: TierPlan): Promise<TierProcesses> {
+    assertMayRunRelief();
     const started = new TierProcesses(plan, await createTestCluster("test", 24 * 3_600_000));
     try {
       const waiting = [...started.reliefs, ...started.relays, ...started.fronts];

@@ -53,7 +53,7 @@ describe("generated code", () => {
   const folders = paths
     .filter((path) => /(^|\/)buf\.gen\.yaml$/.test(path))
     .map((path) => dirname(path))
-    // Its code is not committed. test/integration/grpc-page.test.ts generates and runs it.
+    // Its code is not committed. test/nightly/pages/grpc-page.test.ts generates and runs it.
     .filter((folder) => folder !== "examples/go");
 
   test("is checked in every folder that has a buf.gen.yaml", () => {

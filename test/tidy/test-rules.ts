@@ -49,7 +49,10 @@ function isShortWait(call: ts.CallExpression): boolean {
  * Returns a test file and the files of test/ that it imports, also indirectly.
  * @param files all files of test/, by path.
  */
-export function withHelpers(file: SourceFile, files: ReadonlyMap<string, SourceFile>): SourceFile[] {
+export function withHelpers(
+  file: SourceFile,
+  files: ReadonlyMap<string, SourceFile>,
+): SourceFile[] {
   const found = new Set([file]);
   for (const importer of found) {
     for (const name of importsOf(importer)) {

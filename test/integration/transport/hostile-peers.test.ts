@@ -192,7 +192,7 @@ describe("raw capsule input", () => {
 });
 
 describe("an interrupted or invalid handshake", () => {
-  it("settles the dial within 5 s, wherever the response is cut off", async () => {
+  it("settles the dial, wherever the response is cut off", async () => {
     const cluster = await createTestCluster();
     const far = await factoryIn(cluster, "far");
     const near = await factoryIn(cluster, "near");

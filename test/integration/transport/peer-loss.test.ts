@@ -69,7 +69,7 @@ async function endAfter(session: PeerConnection, signal: NodeJS.Signals) {
 it.each([
   ["dialled", true],
   ["accepted", false],
-])("a killed peer that was %s is detected within 100 ms", async (_, dialled) => {
+])("a killed peer that was %s is detected without a heartbeat", async (_, dialled) => {
   const end = await endAfter(await openSession(dialled), "SIGKILL");
   // A loss that only the heartbeat noticed would have another code.
   expect(end).toMatchObject({ code: "TRANSPORT_LOST", clean: false });
@@ -78,7 +78,7 @@ it.each([
 it.each([
   ["dialled", true],
   ["accepted", false],
-])("a frozen peer that was %s is detected within 4 s", async (_how, dialled) => {
+])("a frozen peer that was %s is detected by the heartbeat", async (_how, dialled) => {
   const end = await endAfter(await openSession(dialled), "SIGSTOP");
   expect(end).toMatchObject({ code: "HEARTBEAT_TIMEOUT", clean: false });
 });

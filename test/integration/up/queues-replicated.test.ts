@@ -1,6 +1,6 @@
 /**
  * A queue with durability Replicated on real processes. The tests share one `spillway up`, and each
- * begins when the queue is redundant. Those with a frozen process run only with CI_FULL=1.
+ * begins when the queue is redundant.
  */
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -155,8 +155,7 @@ const faults = {
     return async () => void process.kill(pid, "SIGCONT");
   },
 };
-const signals: (keyof typeof faults)[] =
-  process.env["CI_FULL"] === "1" ? ["SIGSTOP", "SIGTERM"] : ["SIGTERM"];
+const signals = ["SIGSTOP", "SIGTERM"] as const;
 
 describe.each(["primary", "backup"])("the %s", (role) => {
   test.each(signals)(

@@ -25,7 +25,7 @@ export const injectionSituations: readonly Situation[] = [
     },
     next: "`kubectl rollout restart deployment -n NAMESPACE`",
     reproducedBy: {
-      file: "test/pods/refusals.test.ts",
+      file: "test/pods/install/refusals.test.ts",
       test: "a pod created before its namespace opted in is reported by event, metric and check",
     },
   },

@@ -27,8 +27,8 @@ export interface Said {
  * The test that reproduces the failure and checks the reports:
  *
  * - `pods`, `many resources`, `without role`, `without operator`, `another authority`:
- *   test/pods/what-can-break.test.ts, one after the other;
- * - `folder`: test/integration/up/what-can-break.test.ts;
+ *   test/pods/operator/what-can-break.test.ts, one after the other;
+ * - `folder`: test/nightly/pages/what-can-break.test.ts;
  * - `three nodes`: test/cluster/placement.test.ts;
  * - `promtool`: only an alert reports it, and its cases are in test/chart/alerts;
  * - a dedicated test, whose file must contain the messages that are listed here.

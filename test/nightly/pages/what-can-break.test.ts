@@ -1,0 +1,307 @@
+/**
+ * What docs/what-can-break.md says of one machine: a folder in which all of it is broken at once,
+ * with real sidecars, and what `spillway status` and `/readyz` say of it.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { afterAll, beforeAll, test, vi } from "vitest";
+import { stringify } from "yaml";
+import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/credentials.ts";
+import { persistentStateFolder, nameFolder } from "../../../cli/up/folder-name.ts";
+import { replicaPaths } from "../../../cli/up/state-folder.ts";
+import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { silentLogger } from "../../../runtime/index.ts";
+import { WriteAheadLog } from "../../../sidecar/store/write-ahead-log.ts";
+import { eventually } from "../../support/eventually.ts";
+import type { FolderContent } from "../../support/example-folder.ts";
+import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
+import { reservePort } from "../../support/ports.ts";
+import { RespClient } from "../../support/resp-client.ts";
+import { repository } from "../../support/running-folder.ts";
+import { situations } from "../../support/situations/index.ts";
+import { socketCall } from "../../support/socket-client.ts";
+import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
+import { spillway, UpProcess } from "../../support/up-process.ts";
+
+const sidecar = [process.execPath, join(repository, "dist/sidecar/main.js")];
+
+let places: UpFolders;
+let up: UpProcess;
+/** What the folder needs at its end, the last first. */
+const ends: (() => Promise<void>)[] = [];
+const atEnd = (end: () => Promise<void>): void => void ends.unshift(end);
+
+interface Status {
+  readonly problems: readonly string[];
+  readonly problemCodes: readonly string[];
+  readonly programs: readonly { readonly sidecar: { readonly adminUrl: string } }[];
+}
+
+type Change = NonNullable<Parameters<typeof demandManifest>[0]>;
+
+/** A program for each row that needs one, and `web`, which has the queues and the table. */
+async function brokenFolder(): Promise<FolderContent> {
+  const app = (name: string, command: string, more: object = {}): object => {
+    return { name, labels: { app: name }, command: ["node", "-e", command], ...more };
+  };
+  const stays = "setInterval(() => {}, 60_000)";
+  const fails = "console.error('no such table'); process.exit(3)";
+  const port = await reservePort();
+  const named = (name: string) => (it: ReturnType<typeof demandManifest>) => {
+    it.metadata.name = name;
+    if (it.kind === "Capability") it.spec.selector.matchLabels.app = name;
+  };
+  const closed = capabilityManifest((it) => {
+    named("closed")(it);
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.deliver = { port };
+  });
+  const selectless = demandManifest((it) => {
+    named("selectless")(it);
+    it.spec.selector.matchLabels.app = "nobody";
+  });
+  /** With a contract of their own: nobody else works for them. */
+  const unused = (name: string, change: Change = () => {}): Change => {
+    return (it) => {
+      named(name)(it);
+      it.spec.contract.request = "images.v1.Unused";
+      change(it);
+    };
+  };
+  const dropping = unused("dropping", (it) => {
+    it.spec.deadLetter = { maxItems: 1 };
+  });
+  const mistyped = unused("mistyped", (it) => {
+    it.spec.selector.matchLabels.app = "web";
+  });
+  const keyed = unused("keyed", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.selector.matchLabels.app = "unshared";
+  });
+  const forgetful = unused("forgetful", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.selector.matchLabels.app = "forgetful";
+  });
+  const lonely = unused("lonely", (it) => {
+    it.spec.contract.response = "images.v1.Unused";
+    it.spec.queue = { durability: "Replicated" };
+  });
+  const headless = unused("headless", (it) => {
+    lonely(it);
+    it.metadata.name = "headless";
+    it.spec.queue.dedicated = {};
+  });
+  const vanished = demandManifest(named("vanished"));
+  const huge = tierManifest((it) => {
+    named("huge")(it);
+    it.spec.table = { entryCount: 67_108_864, entrySizeBytes: 1_048_576 };
+  });
+  const crowded = tierManifest((it) => {
+    named("crowded")(it);
+    it.spec.table = { entryCount: 1 };
+  });
+  const unshared = tierManifest((it) => {
+    named("unshared")(it);
+    it.spec = { front: { selector: { matchLabels: { app: "unshared" } } }, relief: null };
+  });
+  const oversized = tierManifest((it) => {
+    named("oversized")(it);
+    it.spec = { front: it.spec.front, relief: {}, redis: { port: 0 } };
+  });
+  return {
+    demand: demandManifest(named("stranger")),
+    capability: capabilityManifest(named("stranger")),
+    files: {
+      "closed.yaml": stringify(closed),
+      "selectless.yaml": stringify(selectless),
+      "vanished.yaml": stringify(vanished),
+      "lonely.yaml": stringify(demandManifest(lonely)),
+      "headless.yaml": stringify(demandManifest(headless)),
+      "keyed.yaml": stringify(demandManifest(keyed)),
+      "forgetful.yaml": stringify(demandManifest(forgetful)),
+      "dropping.yaml": stringify(demandManifest(dropping)),
+      "mistyped.yaml": stringify(capabilityManifest(mistyped)),
+      "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
+      "unshared.yaml": stringify(unshared),
+      "oversized.yaml": stringify(oversized),
+      "huge.yaml": stringify(huge),
+      "crowded.yaml": stringify(crowded),
+    },
+    apps: [
+      app("web", stays),
+      app("stranger", stays),
+      app("hangs", stays),
+      app("forgetful", stays),
+      app("unshared", stays, { replicas: 2 }),
+      app("closed", stays, { port }),
+      app("crashes", fails),
+      app("once", fails, { restart: "never" }),
+      app("leaves", "process.exit(0)"),
+    ],
+  };
+}
+
+/** More users sign in than the table keeps. */
+async function crowd(): Promise<void> {
+  const { socketPath } = up.program("web-0").sidecar;
+  const headers = { "content-type": "application/octet-stream" };
+  for (let id = 0; id < 100; id++) {
+    const path = `/v1/tiers/crowded/sessions/user-${id}`;
+    await socketCall(socketPath, { method: "PUT", path, headers, body: "a" });
+  }
+}
+
+/** A framework saves a session that is larger than an entry. */
+async function saveTooMuch(): Promise<void> {
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const stateFolder = join(places.runtimeFolder, state);
+  const { redisSocket } = replicaPaths({ stateFolder, memoryFolder: "" }, "web-0");
+  const client = await RespClient.open(redisSocket);
+  await client.send("SET", "session", "v".repeat(20_000));
+  client.close();
+}
+
+/** A worker answers with a wrong type, and gives up more items than are kept. */
+async function mistype(): Promise<void> {
+  const { socketPath } = up.program("web-0").sidecar;
+  const post = (path: string, body: object) => {
+    const headers = { "content-type": "application/json" };
+    return socketCall(socketPath, { method: "POST", path, headers, body: JSON.stringify(body) });
+  };
+  for (let item = 0; item < 2; item++) {
+    await post("/v1/demands/dropping/items", {});
+    const pulled = await post("/v1/capabilities/mistyped/pull", { wait: "10s" });
+    const { items } = JSON.parse(pulled.text) as { items: { lease: string }[] };
+    const lease = `/v1/leases/${items[0]?.lease}`;
+    await post(`${lease}/complete`, { image: 5 });
+    await post(`${lease}/reject`, {});
+  }
+}
+
+/** A Demand's manifest is deleted while an item waits. */
+async function vanish(): Promise<void> {
+  const { socketPath } = up.program("web-0").sidecar;
+  const path = "/v1/demands/vanished";
+  const headers = { "content-type": "application/x-protobuf", "spillway-delay": "1h" };
+  await socketCall(socketPath, { method: "POST", path: `${path}/items`, headers, body: "" });
+  rmSync(join(places.folder, "vanished.yaml"));
+  await eventually(async () =>
+    (await socketCall(socketPath, { path })).text.includes("droppedInSeconds"),
+  );
+}
+
+/** Adds an item to a queue that no worker serves. */
+async function addTo(program: string, demand: string, more: object = {}): Promise<void> {
+  const { socketPath } = up.program(program).sidecar;
+  const headers = { "content-type": "application/x-protobuf", ...more };
+  const path = `/v1/demands/${demand}/items`;
+  await socketCall(socketPath, { method: "POST", path, headers, body: "" });
+}
+
+/** A sidecar is killed while an item waits in its memory. */
+async function forget(): Promise<void> {
+  await addTo("forgetful-0", "forgetful");
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const stateFolder = join(places.runtimeFolder, state);
+  const { unsavedFile } = replicaPaths({ stateFolder, memoryFolder: "" }, "forgetful-0");
+  await eventually(() => existsSync(unsavedFile));
+  process.kill(up.sidecarPidOf("forgetful-0"), "SIGKILL");
+}
+
+/** An earlier run has left an item on the disk of a replica that apps.yaml no longer has. */
+async function strand(): Promise<void> {
+  const home = join(dirname(places.folder), "state-home");
+  vi.stubEnv("XDG_STATE_HOME", home);
+  const folder = persistentStateFolder(
+    join(home, "spillway", nameFolder(places.folder).hash8),
+    "gone-0",
+  );
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const log = new WriteAheadLog(folder, silentLogger);
+  const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));
+  await log.write("stranded", { items: [{ key: "ticket", bytes }], isSnapshot: true }, Date.now());
+  await log.close();
+}
+
+/** Its sidecar is started again with a certificate that the others do not trust. */
+async function estrange(name: string): Promise<void> {
+  const [state = ""] = readdirSync(places.runtimeFolder);
+  const stateFolder = join(places.runtimeFolder, state);
+  const elsewhere = join(dirname(places.folder), "elsewhere");
+  mkdirSync(elsewhere);
+  const folder = nameFolder(places.folder);
+  const nowMs = Date.now();
+  const authority = await makeClusterCredentials(elsewhere, folder, nowMs);
+  const paths = replicaPaths({ stateFolder, memoryFolder: "" }, name);
+  const nodeId = `${name}.${folder.hash8}`;
+  await makeNodeCredentials(authority, { folder, nodeId, paths, nowMs });
+  process.kill(up.sidecarPidOf(name), "SIGKILL");
+}
+
+beforeAll(async () => {
+  places = prepareUp(await brokenFolder(), atEnd);
+  await strand();
+  up = new UpProcess({ ...places, sidecar, atEnd });
+  await up.ready();
+  await vanish();
+  await mistype();
+  const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
+  writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
+  await crowd();
+  await saveTooMuch();
+  await forget();
+  await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });
+  await estrange("stranger-0");
+  const hanging = ["hangs-0", "headless.queue-0", "headless.queue-1"];
+  for (const pid of hanging.map((name) => up.sidecarPidOf(name))) {
+    process.kill(pid, "SIGSTOP");
+    // A stopped process does not notice that `up` has ended.
+    atEnd(async () => void process.kill(pid, "SIGCONT"));
+  }
+});
+
+afterAll(async () => {
+  for (const end of ends) await end();
+});
+
+/** What a person sees. */
+interface Seen {
+  readonly problems: readonly (readonly [code: string | undefined, text: string])[];
+  /** Of every sidecar that answers. */
+  readonly readiness: string;
+}
+
+async function look(): Promise<Seen> {
+  const { stdout } = spillway(["status", places.folder, "--json"], places.runtimeFolder);
+  const { problems, problemCodes, programs } = JSON.parse(stdout) as Status;
+  const answers = programs.map(async ({ sidecar: { adminUrl } }) => {
+    const signal = AbortSignal.timeout(1_000);
+    return (await fetch(`${adminUrl}/readyz`, { signal })).text();
+  });
+  const settled = await Promise.allSettled(answers);
+  return {
+    problems: problems.map((text, at) => [problemCodes[at], text]),
+    readiness: settled.map((it) => (it.status === "fulfilled" ? it.value : "")).join("\n"),
+  };
+}
+
+/** The last look, which is good for many rows: the sidecar that hangs makes each take 5 s. */
+let seen: Seen = { problems: [], readiness: "" };
+
+const rows = situations.filter(({ reproducedBy }) => reproducedBy === "folder");
+
+test.for(rows)("$name: $what", async ({ name, says: { status, readyz = "" } }) => {
+  const [code, words = ""] = status ?? [];
+  const isTold = (): boolean =>
+    seen.readiness.includes(readyz) &&
+    seen.problems.some((it) => it[0] === code && it[1].includes(name) && it[1].includes(words));
+  await eventually(
+    async () => {
+      if (!isTold()) seen = await look();
+      if (!isTold()) throw new Error(JSON.stringify(seen));
+      return true;
+    },
+    { what: `the row ${name}` },
+  );
+});

@@ -1,0 +1,136 @@
+/** A real sidecar in a control group. Linux kills it if it takes more memory than its limit. */
+import { spawn } from "node:child_process";
+import { hash } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
+import { expect, onTestFinished, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { limitMemory, canLimitMemory } from "../../support/memory-cgroup.ts";
+import { echoDescriptorSet } from "../../support/node-cluster.ts";
+import { repository } from "../../support/running-folder.ts";
+import { skipUnless } from "../../support/skip-unless.ts";
+import { socketCall } from "../../support/socket-client.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+const mib = 1_048_576;
+const protobuf = "application/x-protobuf";
+const payload = (sizeBytes: number) =>
+  toBinary(BytesValueSchema, create(BytesValueSchema, { value: new Uint8Array(sizeBytes) }));
+
+interface Spec {
+  readonly kind: "Demand" | "Capability";
+  readonly names: readonly string[];
+  readonly staticPeers?: readonly object[];
+  /** A shell command that runs first. */
+  readonly before?: string;
+}
+
+async function startSidecar({ kind, names, staticPeers = [], before = "true" }: Spec) {
+  const folder = temporaryFolder();
+  const [appSocket, readyFile] = [join(folder, "app"), join(folder, "ready")];
+  const content = Buffer.from(echoDescriptorSet());
+  const descriptorSet = hash("sha256", content);
+  const spec = JSON.stringify({ contract: { request: "echo.v1.Ask", response: "echo.v1.Answer" } });
+  const [nodeId, anyPort] = [kind.toLowerCase(), { host: "127.0.0.1", port: 0 }];
+  const config = {
+    clusterId: "test",
+    namespace: "test",
+    nodeId,
+    identity: { noCa: true },
+    listeners: { peer: anyPort, admin: anyPort, appSocket, readyFile, opsSocket: `${appSocket}2` },
+    discovery: { staticPeers },
+    resources: names.map((name) => ({ kind, name, spec, descriptorSet })),
+    descriptorSets: [{ hash: descriptorSet, content: content.toString("base64") }],
+  };
+  writeFileSync(join(folder, "config"), JSON.stringify(config));
+  const main = [process.execPath, join(repository, "dist/sidecar/main.js"), "--config", "config"];
+  const child = spawn("sh", ["-c", `${before} && exec "$@"`, "sh", ...main], {
+    cwd: folder,
+    stdio: "ignore",
+  });
+  const ended = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill("SIGKILL");
+    await ended;
+  });
+  // It is empty for a moment.
+  await eventually(() => existsSync(readyFile) && readFileSync(readyFile).length > 0);
+  const { peer } = JSON.parse(readFileSync(readyFile, "utf8")) as { peer: object };
+  const call = (method: string, path: string, body?: string | Uint8Array, accept = "*/*") => {
+    const type = body instanceof Uint8Array ? protobuf : "application/json";
+    const headers = { accept, ...(body !== undefined && { "content-type": type }) };
+    return socketCall(appSocket, { method, path, headers, body });
+  };
+  return { call, peer: { ...peer, nodeId } };
+}
+
+const demands = ["first", "second", "third"];
+
+/** A producer with 256 MiB, and a worker that has no limit. */
+async function rig() {
+  const before = limitMemory(256 * mib);
+  const { call, peer } = await startSidecar({ kind: "Demand", names: demands, before });
+  const worker = await startSidecar({ kind: "Capability", names: ["work"], staticPeers: [peer] });
+  return {
+    call,
+    /** Adds items until one is refused, or `count` are there. @returns their tickets. */
+    fill: async (demand: string, request: Uint8Array, count = 1_000) => {
+      const tickets: string[] = [];
+      while (tickets.length < count) {
+        const { status, text } = await call("POST", `/v1/demands/${demand}/items`, request);
+        const answer = JSON.parse(text) as { ticket: string; code: string };
+        if (status === 202) tickets.push(answer.ticket);
+        else if (answer.code === "QUEUE_FULL") break;
+        else expect.fail(text);
+      }
+      return tickets;
+    },
+    settle: async (count: number, verb: string, body: string | Uint8Array) => {
+      for (let done = 0; done < count; done++) {
+        const pull = "/v1/capabilities/work/pull";
+        const { headers } = await worker.call("POST", pull, '{"wait":"30s"}', protobuf);
+        const path = `/v1/leases/${String(headers["spillway-lease"])}/${verb}`;
+        expect(await worker.call("POST", path, body)).toMatchObject({ status: 200 });
+      }
+    },
+  };
+}
+
+skipUnless(canLimitMemory(), "needs root and control groups")(
+  "a sidecar stays within its memory limit",
+  () => {
+    test("when its program fills all queues, and frees the memory afterwards", async () => {
+      const { call, fill } = await rig();
+      // glibc does not return buffers of this size to the system by itself.
+      const request = payload(100_000);
+      const tickets: string[] = [];
+      for (const demand of demands) tickets.push(...(await fill(demand, request)));
+      // The last one stays, at the end of the heap.
+      for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/items/${ticket}`);
+      let added = 0;
+      await eventually(
+        async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20,
+      );
+    });
+
+    test("and accepts new items when a worker rejects many large ones", async () => {
+      const { fill, settle } = await rig();
+      for (let deadMib = 0; deadMib < 240; ) {
+        const { length } = await fill("first", payload(2 * mib), 20);
+        await settle(length, "reject", "{}");
+        deadMib += 2 * length;
+      }
+    });
+
+    test("when a worker returns large results", async () => {
+      const { call, fill, settle } = await rig();
+      for (const demand of demands) await fill(demand, payload(1), 16);
+      await settle(16 * demands.length, "complete", payload(4 * mib));
+      const [ticket = ""] = await fill("first", payload(1), 1);
+      expect(await call("GET", `/v1/items/${ticket}`)).toMatchObject({ status: 200 });
+    });
+  },
+);

@@ -1,0 +1,48 @@
+/** `helm test`: an item through a pod that gets its sidecar as any other does. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { installChart, rolledOut, uninstallChart } from "../installed.ts";
+import { helm, kubectl, systemNamespace } from "../pod-cluster.ts";
+
+const watched = "helm-test-shop";
+const own = "spillway-helm-test";
+
+beforeAll(() => {
+  kubectl(["create", "namespace", watched]);
+});
+
+afterAll(() => {
+  uninstallChart();
+  kubectl(["delete", "namespace", watched, own, "--ignore-not-found", "--wait=false"]);
+});
+
+function helmTest(): string {
+  const args = ["test", "spillway", "-n", systemNamespace, "--timeout", "150s"];
+  return helm(args, { timeoutMs: 180_000 });
+}
+
+const ways: readonly (readonly [string, string, readonly string[]])[] = [
+  ["with the policy", own, ["injection.mode=policy"]],
+  ["with the webhook", own, ["injection.mode=webhook"]],
+  ["in a namespace that alone is watched", watched, [`watchNamespaces={${watched}}`]],
+];
+
+test.each(ways)("helm test passes (%s) and cleans up", (_, namespace, values) => {
+  installChart(values);
+  expect(helmTest()).toMatch(/TEST SUITE: +spillway-helm-test\n[^]*Phase: +Succeeded/);
+  expect(kubectl(["get", "demands,capabilities,jobs", "-n", namespace, "-o=name"])).toBe("");
+});
+
+test("helm test fails without an operator, and keeps its objects for inspection", () => {
+  installChart(["test.timeoutSeconds=40"]);
+  const deployment = ["-n", systemNamespace, "scale", "deployment/spillway-operator"];
+  kubectl([...deployment, "--replicas=0"]);
+  kubectl(["-n", systemNamespace, "wait", "--for=delete", "pod", "--all", "--timeout=60s"]);
+  try {
+    expect(helmTest).toThrow("the operator did not configure it");
+    const logs = ["logs", "-n", own, "job/spillway-helm-test", "-c", "test"];
+    expect(kubectl(logs)).toContain("the operator did not configure it");
+  } finally {
+    kubectl([...deployment, "--replicas=2"]);
+    rolledOut(systemNamespace, ["spillway-operator"]);
+  }
+});

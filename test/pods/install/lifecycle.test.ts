@@ -1,0 +1,162 @@
+/**
+ * A pod that ends takes no more work from the moment its end begins, and finishes what it holds; a
+ * sidecar that is killed comes back as a newer one at the same place.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { sidecarName } from "../../../operator/injection/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { runInside } from "../inside-pod.ts";
+import { installChart, optedInNamespace } from "../installed.ts";
+import { kubectl, kubectlAside, openedRig, spillway } from "../pod-cluster.ts";
+import { containerOf, inPhase, readPod } from "../pod-object.ts";
+import { apply, applyPrograms, programPod } from "../program-pods.ts";
+import type { ProviderLine } from "../programs/provider.ts";
+import { applyRoute, demandOf, ends, send } from "../route.ts";
+
+const namespace = "lifecycle";
+const asks = { namespace, name: "asks-0" };
+const endMs = 8_000;
+const tokenFile = "/run/spillway/token";
+
+const waiting = { timeoutMs: 60_000, intervalMs: 300 } as const;
+
+function provider(name: string): object {
+  const env = { CAPABILITY: "does", WORK_MS: "3000", END_MS: String(endMs) };
+  return programPod(name, { run: ["provider.ts"], labels: ends.does, env });
+}
+
+const providerLog = ["-n", namespace, "logs", "does-0", "-c", "app-0"];
+
+/** What a provider told in its log. */
+function linesOf(text: string): readonly ProviderLine[] {
+  const lines = text.split("\n").filter((it) => it.startsWith("{"));
+  return lines.map((it) => JSON.parse(it) as ProviderLine);
+}
+
+/** Waits until `asks-0` has a provider that would take an item. */
+async function provided(): Promise<void> {
+  await eventually(
+    () => {
+      const credit = demandOf(asks)?.providers.map((it) => it.credit) ?? [];
+      expect(Math.max(...credit)).toBeGreaterThan(0);
+      return true;
+    },
+    { ...waiting, what: "a provider with credit" },
+  );
+}
+
+beforeAll(async () => {
+  installChart();
+  await eventually(() => spillway(["check"]), waiting);
+  optedInNamespace(namespace);
+  applyPrograms(namespace);
+  applyRoute(namespace);
+  const annotations = { "spillway.dev/http-port": "8099" };
+  const asking = programPod(asks.name, {
+    run: ["facts.ts", "stay"],
+    labels: ends.asks,
+    annotations,
+    graceSeconds: 5,
+  });
+  apply(namespace, [asking, provider("does-0")]);
+  await inPhase(asks, "Running");
+  await provided();
+});
+
+afterAll(() => {
+  kubectl(["delete", "namespace", namespace, "--wait=false"]);
+});
+
+test("the drain begins when the pod is deleted, long before its application exits", async () => {
+  // The log goes with the pod.
+  const wholeLog = kubectlAside([...providerLog, "--follow"]);
+  const held = send(namespace);
+  const begun = (): ProviderLine => {
+    const line = linesOf(kubectl(providerLog)).find(({ what }) => what === "taken");
+    if (line === undefined) throw new Error("nothing is taken yet");
+    return line;
+  };
+  expect((await eventually(begun, waiting)).ticket).toBe(held);
+
+  // What the watcher sees is stamped where it is seen, since each look is a kubectl of its own.
+  kubectl(["-n", namespace, "delete", "pod", "does-0", "--wait=false"]);
+  await eventually(
+    () => {
+      const credit = demandOf(asks)?.providers.map((it) => it.credit) ?? [];
+      expect(credit.filter((it) => it > 0)).toEqual([]);
+      return true;
+    },
+    { intervalMs: 100, what: "no credit" },
+  );
+  const seenAtMs = Date.now();
+  const later = [send(namespace), send(namespace)];
+
+  const lines = linesOf(await wholeLog);
+  const when = (what: ProviderLine["what"]): number =>
+    lines.find((it) => it.what === what)?.atMs ?? Number.NaN;
+  expect(seenAtMs, "before the application had ended").toBeLessThan(when("ended"));
+  // A timer can come a millisecond early by the wall clock.
+  expect(when("ended") - when("told to end")).toBeGreaterThanOrEqual(endMs - 1);
+  expect(lines.filter(({ what }) => what === "taken").map(({ ticket }) => ticket)).toEqual([held]);
+  expect(lines.find(({ what }) => what === "done")).toMatchObject({ ticket: held, status: 200 });
+
+  apply(namespace, [provider("does-1")]);
+  for (const ticket of [held, ...later]) {
+    await eventually(
+      () => {
+        expect(answerAbout(ticket)).toMatchObject({ state: "done", attempts: { failed: 0 } });
+        return true;
+      },
+      { ...waiting, what: `the outcome of ${ticket}` },
+    );
+  }
+});
+
+/** What must stay, or grow, over a restart. */
+function kept(): { readonly incarnation: number; readonly token: string } {
+  const readFile = (file: string): string =>
+    `console.log(require("node:fs").readFileSync("${file}", "utf8"))`;
+  const incarnation = runInside(asks, sidecarName, readFile("/var/lib/spillway/incarnation"));
+  return {
+    incarnation: Number(incarnation),
+    token: runInside(asks, "app-0", readFile(tokenFile)).trim(),
+  };
+}
+
+test("a killed sidecar restarts with a newer incarnation and the same socket and token", async () => {
+  const before = kept();
+  const ticket = send(namespace);
+  const pod = readPod(asks);
+  const { containerID = "", restartCount } = containerOf(pod, sidecarName);
+  openedRig().killContainer(pod.spec.nodeName, containerID);
+  await eventually(
+    () => {
+      const now = containerOf(readPod(asks), sidecarName);
+      expect(now.restartCount).toBe(restartCount + 1);
+      expect(now.state.running).toBeDefined();
+      return true;
+    },
+    { ...waiting, what: "the restart" },
+  );
+  await provided();
+  const after = kept();
+  expect(after.incarnation).toBeGreaterThan(before.incarnation);
+  expect(after.token).toBe(before.token);
+  // The queue was in memory: its ticket is answered with that, never with another item.
+  // In its first seconds the sidecar may still hear of other pods, and says QUEUE_AWAY.
+  const answer = await eventually(() => {
+    const told = answerAbout(ticket);
+    expect(told).not.toMatchObject({ code: "QUEUE_AWAY" });
+    return told;
+  }, waiting);
+  expect(answer).toMatchObject({ code: "QUEUE_LOST" });
+  expect(containerOf(readPod(asks), "app-0").restartCount, "the application goes on").toBe(0);
+  expect(spillway(["send", "-n", namespace, "asks", "{}", "--wait"])).toContain("done");
+});
+
+/** What the application of `asks-0` is told of an item. */
+function answerAbout(ticket: string): unknown {
+  const code = `import("/programs/call.ts").then(({ call }) => call({ path: "/v1/items/${ticket}" }))
+    .then(({ body }) => console.log(JSON.stringify(body)))`;
+  return JSON.parse(runInside(asks, "app-0", code));
+}

@@ -1,0 +1,151 @@
+/**
+ * What the installed chart refuses, and what it must never stop. Each refusal is tried on an API
+ * server in test/cluster; here is what a person with kubectl sees of it.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Json } from "../../../operator/injection/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { badSettings, markRefusals, shapeRefusals } from "../../support/injection-refusals.ts";
+import { metricSum, runInside } from "../inside-pod.ts";
+import { installChart, optedInNamespace } from "../installed.ts";
+import { kubectl, read, spillway, systemNamespace } from "../pod-cluster.ts";
+import { inPhase } from "../pod-object.ts";
+import { apply, applyPrograms, programPod } from "../program-pods.ts";
+
+const labelled = "refusals";
+const plain = "refusals-plain";
+/** Opts in when its pod runs already. */
+const late = "refusals-late";
+const waiting = { intervalMs: 500 } as const;
+const once = { run: ["facts.ts"], restartPolicy: "Never" } as const;
+
+beforeAll(async () => {
+  installChart();
+  for (const namespace of [labelled, plain, late]) {
+    optedInNamespace(namespace);
+    kubectl(["label", "namespace", namespace, "pod-security.kubernetes.io/enforce-"]);
+    applyPrograms(namespace);
+  }
+  kubectl(["label", "namespace", plain, late, "spillway.dev/inject-"]);
+  apply(late, [programPod("early", { run: ["provider.ts"], graceSeconds: 1 })]);
+  await inPhase({ namespace: late, name: "early" }, "Running");
+  kubectl(["label", "namespace", late, "spillway.dev/inject=true"]);
+});
+
+afterAll(() => {
+  kubectl(["delete", "namespace", labelled, plain, late, "--wait=false"]);
+});
+
+/** A Deployment of a pod as the tables of refusals have it. */
+function deploymentOf(pod: Json): object {
+  const { metadata, spec } = pod as { metadata: { labels?: object }; spec: object };
+  const labels = { app: "refused", ...metadata.labels };
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "refused" },
+    spec: {
+      selector: { matchLabels: { app: "refused" } },
+      template: { metadata: { ...metadata, labels, name: undefined }, spec },
+    },
+  };
+}
+
+test.for([...markRefusals, ...shapeRefusals])(
+  "kubectl apply of a Deployment with $name reports what is wrong",
+  ({ pod, says }) => {
+    expect(() => apply(labelled, [deploymentOf(pod)])).toThrow(says);
+  },
+);
+
+test("opted-in pods are refused with a reason while there is no trust bundle", async () => {
+  const operator = ["-n", systemNamespace, "scale", "deployment/spillway-operator"];
+  kubectl([...operator, "--replicas=0"]);
+  const operators = ["pod", "-l", "app.kubernetes.io/component=operator"];
+  kubectl(["-n", systemNamespace, "wait", ...operators, "--for=delete", "--timeout=60s"]);
+  const noBundle = JSON.stringify({ data: { trustBundle: "" } });
+  kubectl(["-n", systemNamespace, "patch", "configmap", "spillway-injection", "-p", noBundle]);
+  await eventually(
+    () => {
+      expect(() => apply(labelled, [programPod("no-bundle", once)])).toThrow(badSettings[0].says);
+      return true;
+    },
+    { intervalMs: 200 },
+  );
+  kubectl([...operator, "--replicas=2"]);
+  await accepted("with-bundle");
+});
+
+/** Waits until the labelled namespace takes a pod. */
+async function accepted(name: string): Promise<void> {
+  const pod = programPod(name, once);
+  await eventually(
+    () => {
+      apply(labelled, [pod]);
+      return true;
+    },
+    { ...waiting, what: `a pod in ${labelled}` },
+  );
+  await inPhase({ namespace: labelled, name }, "Succeeded");
+}
+
+test("without its ConfigMap, injection refuses opted-in pods and admits the others", async () => {
+  kubectl(["-n", systemNamespace, "delete", "configmap", "spillway-injection"]);
+  await eventually(
+    () => {
+      expect(() => apply(labelled, [programPod("no-settings", once)])).toThrow(/no params found/);
+      return true;
+    },
+    { intervalMs: 200 },
+  );
+  apply(plain, [programPod("elsewhere", { run: ["provider.ts"], graceSeconds: 1 })]);
+  await inPhase({ namespace: plain, name: "elsewhere" }, "Running");
+  // The operator writes its own part again, and the rest is still missing.
+  const [, , onlyOperators] = badSettings;
+  await eventually(
+    () => {
+      const again = () => apply(labelled, [programPod("half-settings", once)]);
+      expect(again).toThrow(onlyOperators.says);
+      return true;
+    },
+    { timeoutMs: 100_000, intervalMs: 1_000 },
+  );
+  installChart();
+  await accepted("with-settings");
+});
+
+test("a pod created before its namespace opted in is reported by event, metric and check", async () => {
+  const events = ["events", "-n", late, "--field-selector", "reason=SidecarMissing"];
+  const [event] = await eventually(
+    () => {
+      const { items } = read<{ items: readonly object[] }>(events);
+      expect(items).not.toEqual([]);
+      return items;
+    },
+    { timeoutMs: 100_000, intervalMs: 1_000, what: "an event" },
+  );
+  expect(JSON.stringify(event)).toContain("Only new pods get a sidecar");
+  await eventually(
+    () => {
+      expect(withoutSidecar()).toBe(1);
+      return true;
+    },
+    { timeoutMs: 70_000, intervalMs: 1_000, what: "the metric" },
+  );
+  expect(() => spillway(["check"])).toThrow(
+    `1 missing: ${late}/early. Create them again: only new pods get a sidecar`,
+  );
+});
+
+/** The operator's count, of whoever leads. */
+function withoutSidecar(): number {
+  const { items } = read<{ items: readonly { metadata: { name: string } }[] }>([
+    ...["pods", "-n", systemNamespace, "-l", "app.kubernetes.io/component=operator"],
+  ]);
+  const code = "fetch('http://127.0.0.1:17078/metrics').then((it) => it.text()).then(console.log)";
+  const counts = items.map(({ metadata: { name } }) => {
+    const text = runInside({ namespace: systemNamespace, name }, "operator", code);
+    return metricSum(text, "spillway_operator_pods_without_sidecar");
+  });
+  return Math.max(...counts);
+}

@@ -1,0 +1,82 @@
+/**
+ * Queues outlive their pods: what waits and what runs is there after a rollout of the producers,
+ * and no item is worked on twice.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { installChart, optedInNamespace, rolledOut } from "../installed.ts";
+import { kubectl, spillway } from "../pod-cluster.ts";
+import { apply, applyPrograms } from "../program-pods.ts";
+import { asksDeployment, Producers, worker, workerLines } from "../producers.ts";
+import { applyRoute, send } from "../route.ts";
+
+const namespace = "queues";
+/** With the one that runs as many as a queue takes. */
+const waitingItems = 9_999;
+const longWorkMs = 60_000;
+
+const producers = new Producers(namespace);
+
+beforeAll(async () => {
+  installChart();
+  await eventually(() => spillway(["check"]), { timeoutMs: 60_000, intervalMs: 300 });
+  optedInNamespace(namespace);
+  applyPrograms(namespace);
+  applyRoute(namespace, { lease: { maxRuntime: "5m" } });
+  apply(namespace, [asksDeployment(2), worker("does-long", longWorkMs)]);
+  rolledOut(namespace, ["asks"]);
+});
+
+afterAll(() => {
+  kubectl(["delete", "namespace", namespace, "--wait=false"]);
+});
+
+test("a rollout of the producers loses none of 10,000 items, and interrupts no work", {
+  timeout: 400_000,
+}, async () => {
+  const before = producers.pod();
+  const long = send(namespace);
+  const waiting = { timeoutMs: 60_000, intervalMs: 500 };
+  await eventually(
+    () => {
+      expect(producers.look(before, [long])).toEqual({ leased: 1 });
+      return true;
+    },
+    { ...waiting, what: "the long item at its worker" },
+  );
+  const tickets = await producers.add(before, waitingItems);
+  expect(new Set(tickets).size).toBe(waitingItems);
+
+  kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
+  rolledOut(namespace, ["asks"]);
+  const after = await eventually(() => producers.pod([before]), waiting);
+  await eventually(
+    () => {
+      expect(producers.look(after, tickets)).toEqual({ ready: waitingItems });
+      return true;
+    },
+    { ...waiting, what: "all waiting items in pods that go on" },
+  );
+
+  const workers = ["does-1", "does-2", "does-3"];
+  apply(
+    namespace,
+    workers.map((it) => worker(it, 1)),
+  );
+  await eventually(
+    () => {
+      expect(producers.look(after, [...tickets, long])).toEqual({ done: waitingItems + 1 });
+      return true;
+    },
+    { timeoutMs: 300_000, intervalMs: 10_000, what: "an outcome of each item" },
+  );
+  const lines = Map.groupBy(
+    [...workers, "does-long"].flatMap((it) => workerLines(namespace, it)),
+    ({ ticket }) => ticket,
+  );
+  expect(lines.size, "items that somebody worked on").toBe(waitingItems + 1);
+  const repeated = [...lines.values()].filter(
+    (some) => some.filter(({ what }) => what === "taken").length > 1,
+  );
+  expect(repeated, "items that were worked on twice").toEqual([]);
+});

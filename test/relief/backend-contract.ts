@@ -1,0 +1,97 @@
+/** The contract of a shared tier, whichever backend stores it. Real sidecars, used with the SDK. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { SessionCacheManager } from "../../sidecar/sdk/index.ts";
+import { eventually } from "../support/eventually.ts";
+import type { Json } from "../support/manifests.ts";
+import { TierProcesses } from "../support/tier-processes.ts";
+import { idsOf, TierUsers } from "../support/tier-users.ts";
+import type { OnEnd } from "../support/valkey-servers.ts";
+
+interface Running {
+  readonly tier: TierProcesses;
+  readonly users: TierUsers;
+  readonly one: SessionCacheManager;
+  readonly other: SessionCacheManager;
+}
+
+async function textAt(front: SessionCacheManager, id: string): Promise<string | undefined> {
+  return (await front.get(id))?.toString();
+}
+
+/** Reads until the front has a cache entry. A new primary may recall the first ones. */
+async function cacheAt(front: SessionCacheManager, id: string): Promise<void> {
+  await eventually(async () => (await front.get(id)) && Buffer.isBuffer(front.getLocal(id)));
+}
+
+const promises: Record<string, (running: Running) => Promise<void>> = {
+  "a write replaces the cache entry of another pod before it returns": async ({ one, other }) => {
+    await one.set("ann", "first");
+    await cacheAt(other, "ann");
+    await one.set("ann", "second");
+    expect(await textAt(other, "ann")).toBe("second");
+    await cacheAt(other, "ann");
+    await one.delete("ann");
+    expect(await textAt(other, "ann")).toBeUndefined();
+  },
+  "of two conditional writes exactly one wins": async ({ one, other }) => {
+    for (let round = 0; round < 20; round += 1) {
+      const version = (await one.getEntry("bea"))?.version;
+      const writes = [one, other].map((it) => it.compareAndSet("bea", version, `round ${round}`));
+      expect((await Promise.all(writes)).filter((it) => it !== undefined)).toHaveLength(1);
+    }
+  },
+  "a touch keeps the version, and a session expires without one": async ({ one, other }) => {
+    await one.set("cleo", "touched", { ttlMs: 2_000 });
+    const before = await one.getEntry("cleo");
+    expect(await other.touch("cleo", { ttlMs: 60_000 })).toBe(true);
+    await one.set("dora", "left alone", { ttlMs: 2_000 });
+    await eventually(async () => (await other.get("dora")) === undefined);
+    expect(await one.getEntry("cleo")).toMatchObject({ version: before?.version });
+  },
+  "a revoked id takes no more writes": async ({ one, other }) => {
+    await one.set("eve", "signed in");
+    await other.revoke({ id: "eve" });
+    await expect(one.set("eve", "again")).rejects.toMatchObject({ code: "ID_REVOKED" });
+  },
+  "a tag lists and revokes each of its sessions once, and no others": async (running) => {
+    const { users, one, other } = running;
+    // The larger count fills more than one page of a search.
+    const count = 1_100;
+    const [ended = "", untagged = "", ...tagged] = idsOf("phone", count);
+    await users.write("web-0", [ended, untagged, ...tagged], { tags: ["fay"] });
+    await one.delete(ended);
+    await one.set(untagged, "of another", { tags: ["gus"] });
+    const handles = (await other.list({ tag: "fay" })).map(({ handle }) => handle);
+    expect([handles.length, new Set(handles).size]).toEqual([tagged.length, tagged.length]);
+    expect(await other.revoke({ tag: "fay" })).toMatchObject({ count: tagged.length });
+    expect(await one.list({ tag: "fay" })).toEqual([]);
+    expect(await textAt(one, untagged)).toBe("of another");
+  },
+  "sessions outlive their primary, and its successor invalidates them": async ({ tier, users }) => {
+    const ids = idsOf("tablet", 30);
+    await users.write("web-0", ids);
+    await tier.end("relief-0", "SIGTERM");
+    expect(await users.check("web-1", ids)).toEqual([]);
+    await users.write("web-0", ids);
+    expect(await users.check("web-1", ids)).toEqual([]);
+    expect(tier.crashes).toEqual([]);
+  },
+};
+
+/** @param startBackend returns `spec.relief`. */
+export function testContract(startBackend: (onEnd: OnEnd) => Promise<Json>, relays = 0): void {
+  const ends: (() => unknown)[] = [];
+  let running: Running;
+  beforeAll(async () => {
+    const relief = await startBackend((end) => ends.push(end));
+    const tier = await TierProcesses.start({ fronts: 2, reliefs: 3, relays, spec: { relief } });
+    const users = new TierUsers(tier);
+    ends.push(tier.close, () => users.close());
+    running = { tier, users, one: users.at("web-0"), other: users.at("web-1") };
+    for (const front of tier.fronts) await users.write(front, idsOf(front, 20));
+  });
+  afterAll(async () => {
+    for (const end of ends.toReversed()) await end();
+  });
+  test.each(Object.entries(promises))("%s", (_name, check) => check(running));
+}

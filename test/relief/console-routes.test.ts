@@ -1,0 +1,196 @@
+/** What the console's routes, `spillway items` and `spillway explain` say about real sidecars. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { ItemFilter, ItemRow } from "../../cli/console/api.ts";
+import type { ConsoleClient } from "../support/console-client.ts";
+import { type ConsoleFolder, startConsoleFolder } from "../support/console-folder.ts";
+import { eventually } from "../support/eventually.ts";
+import type { Json } from "../support/manifests.ts";
+import { reservePort } from "../support/ports.ts";
+import { RespClient } from "../support/resp-client.ts";
+import { runCli } from "../support/running-folder.ts";
+
+const demand = "thumbnails";
+const error = { code: "NO_IMAGE", message: "first\nsecond \u001b[2J" };
+const fields = [{ name: "user", path: "$.user", type: "Tag" }];
+const redisPort = await reservePort();
+
+let up: ConsoleFolder;
+let client: ConsoleClient;
+/** Rejected by the worker: 1,010 at `web-0`, and then 20 at `web-1`. */
+let dead: string[];
+
+beforeAll(async () => {
+  up = await startConsoleFolder({
+    tier: {
+      relief: {},
+      redis: { port: redisPort, tags: ["$.user"] },
+      indexes: [{ name: "users", prefixes: ["sess:"], fields }],
+    },
+  });
+  client = up.client;
+  dead = [...(await add("web-0", 1_000)), ...(await add("web-0", 10)), ...(await add("web-1", 20))];
+  await settle(dead.length, { reject: { error } });
+});
+afterAll(() => up.remove());
+
+async function add(pod: string, length: number, options = {}): Promise<string[]> {
+  const items = Array.from({ length }, () => ({ request: { width: 7 }, options }));
+  const added = await up.call(pod, `/v1/demands/${demand}/items/batch`, { items });
+  return added.items.map(({ ticket }: Json) => ticket);
+}
+
+/** Works as `worker-0`, until `count` items are settled. */
+async function settle(count: number, outcome: Json): Promise<void> {
+  let left = count;
+  await eventually(async () => {
+    const pull = { max: Math.min(100, left), wait: "1s" };
+    const { items } = await up.call("worker-0", "/v1/capabilities/thumbnailer/pull", pull);
+    const entries = items.map(({ lease }: Json) => ({ lease, ...outcome }));
+    if (entries.length > 0) await up.call("worker-0", "/v1/leases/settle", { settle: entries });
+    left -= entries.length;
+    return left === 0;
+  });
+}
+
+async function listAll(filter: ItemFilter, from?: string): Promise<ItemRow[]> {
+  const { items, next } = await client.read("items", { ...filter, ...(from && { cursor: from }) });
+  expect(items.length).toBeLessThanOrEqual(100);
+  return [...items, ...(next === undefined ? [] : await listAll(filter, next))];
+}
+
+const ticketsOf = (items: readonly ItemRow[]) => items.map(({ ticket }) => ticket).sort();
+
+test("the overview, Demand and workers routes aggregate all pods, and name them", async () => {
+  const row = { name: demand, dead: 1_030, waiting: 0, isPartial: false, workers: 1 };
+  await eventually(async () => {
+    expect(await client.read("overview", {})).toMatchObject({ demands: [row], silent: [] });
+    return true;
+  });
+  const worker = { name: "worker-0", capability: "thumbnailer", demand, failed: 1_030 };
+  const detail = await client.read("demand", { name: demand });
+  expect(detail).toMatchObject({
+    demand: row,
+    request: "images.v1.ThumbnailRequest",
+    failures: [{ code: error.code, count: 1_030 }],
+    queues: [
+      { pod: "web-0", dead: 1_010 },
+      { pod: "web-1", dead: 20 },
+    ],
+    workers: [worker],
+  });
+  expect(detail.problems.map(({ code }) => code)).toContain("ITEMS_DEAD");
+  expect(detail.history.some(({ runP50Ms }) => runP50Ms !== null)).toBe(true);
+  expect(detail.demand.failedPerSecond).toBeGreaterThan(0);
+  expect((await client.read("workers", {})).workers).toMatchObject([
+    { ...worker, attempts: 1_030, running: 0, isGone: false, slots: expect.any(Number) },
+  ]);
+  await expect(client.read("demand", { name: "other" })).rejects.toThrow(/^404 /);
+});
+
+test("a paginated list has each item of each pod once, newest first", async () => {
+  const items = await listAll({ state: "dead", worker: "worker-0", search: error.code });
+  expect(ticketsOf(items)).toEqual(dead.toSorted());
+  expect([items[0], items.at(-1)]).toMatchObject([
+    { pod: "web-1", worker: "worker-0", ...error },
+    { pod: "web-0" },
+  ]);
+  expect(await listAll({ worker: "web-0" })).toEqual([]);
+});
+
+test("an item has its pod, attempts and payloads, and search recognizes tickets", async () => {
+  const ticket = dead.at(-1) ?? "";
+  expect(await client.read("item", { ticket })).toMatchObject({
+    state: "dead",
+    pod: "web-1",
+    item: { attempts: [{ worker: "worker-0", end: "failed", ...error }] },
+  });
+  expect(await client.read("payloads", { ticket })).toEqual({ request: '{\n  "width": 7\n}' });
+  const found = [ticket, error.code, "order-17"].map((text) => client.read("search", { text }));
+  expect((await Promise.all(found)).map(({ isTicket }) => isTicket)).toEqual([true, false, false]);
+});
+
+test("spillway items and explain print the same data, with untrusted text escaped", () => {
+  const all = runCli(["items", up.folder, "--code", error.code, "--limit", "2000", "--json"]);
+  expect(JSON.parse(all.stdout)).toMatchObject({ hasMore: false, problems: [] });
+  expect(ticketsOf(JSON.parse(all.stdout).items)).toEqual(dead.toSorted());
+  const escaped = "NO_IMAGE: first\\nsecond \\u001b[2J";
+  const { code, stdout } = runCli(["items", up.folder, demand, "--limit", "1"]);
+  const [title, , row = "", end] = stdout.split("\n");
+  expect([code, title, end]).toEqual([0, expect.stringContaining("the newest 1 item"), ""]);
+  const [ticket = "", ...cells] = row.trim().split(/ {2,}/);
+  expect(cells).toEqual([
+    demand,
+    "web-1",
+    "dead",
+    expect.any(String),
+    "1",
+    "worker-0",
+    "-",
+    escaped,
+  ]);
+  const explained = runCli(["explain", up.folder, ticket]).stdout;
+  expect(explained).toMatch(/in the queue of web-1\n.*\nattempts\n.*worker-0 {2}failed after/);
+  expect(explained).toContain(escaped);
+});
+
+test("an action reports how many items it changed, and why it skipped the others", async () => {
+  const [delayed = ""] = await add("web-1", 1, { delay: "1h" });
+  const tickets = [...dead.splice(0, 1), ...dead.splice(-1), delayed];
+  expect(await client.change("change-items", { action: "discard", tickets })).toEqual({
+    changed: 2,
+    problems: [expect.stringMatching(/^1 of the items: .*delayed/)],
+  });
+  expect(await client.change("change-items", { action: "cancel", tickets })).toMatchObject({
+    changed: 1,
+    problems: [expect.stringMatching(/^2 of the items: /)],
+  });
+  await expect(client.read("item", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
+});
+
+test("a redrive by code handles over 1,000 items, but no more than the confirmed count", async () => {
+  const change = { demand, code: error.code, limit: dead.length - 3 };
+  expect(await client.change("redrive-code", change)).toEqual({
+    changed: change.limit,
+    problems: [expect.stringMatching(/agreed to: 3\./)],
+  });
+  expect(await listAll({ state: "dead" })).toHaveLength(3);
+});
+
+test("sessions are listed and revoked by tag or query, without exposing ids or values", async () => {
+  const redis = await RespClient.open(redisPort);
+  for (const id of ["secret1", "secret2", "secret3"]) {
+    await redis.send("SET", `sess:${id}`, '{"user":"ann","cart":"secret"}');
+  }
+  redis.close();
+  const tier = "carts";
+  expect((await client.read("tiers", {})).tiers).toMatchObject([
+    { name: tier, isShared: true, fronts: 2, indexes: ["users"] },
+  ]);
+  const [byTag, byQuery] = [
+    { tier, tag: "ann" },
+    { tier, index: "users", query: "@user:{ann}" },
+  ];
+  const lists = [await client.read("sessions", byTag), await client.read("sessions", byQuery)];
+  expect(lists.map(({ total }) => total)).toEqual([3, 3]);
+  expect(JSON.stringify(lists)).not.toMatch(/secret|"ann"/);
+  const [first, second] = lists[0]?.sessions.map(({ handle }) => handle) ?? [];
+  const one = { changed: 1, problems: [] };
+  expect(await client.change("end-sessions", { ...byTag, handle: first })).toEqual(one);
+  expect(await client.change("end-sessions", { ...byQuery, handle: second })).toEqual(one);
+  expect(await client.change("end-sessions", byTag)).toEqual(one);
+  expect((await client.read("sessions", byQuery)).total).toBe(0);
+});
+
+test("pagination neither skips nor repeats items when a queue moves to another pod", async () => {
+  const before = ticketsOf(await listAll({ demand, state: "ready" }));
+  const newer = await add("web-0", 150, { delay: "1h" });
+  await add("web-1", 1, { delay: "1h" });
+  const first = await client.read("items", { demand });
+  process.kill(up.sidecar("web-0").pid ?? 0, "SIGTERM");
+  await eventually(
+    async () => (await up.call("web-1", `/v1/demands/${demand}`)).counts.delayed > 150,
+  );
+  const listed = ticketsOf([...first.items, ...(await listAll({ demand }, first.next))]);
+  expect(listed).toEqual([...new Set(listed)]);
+  expect(listed).toEqual(expect.arrayContaining([...before, ...newer]));
+});

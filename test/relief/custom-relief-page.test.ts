@@ -1,0 +1,31 @@
+/** The programs of docs/custom-relief.md run as they stand there. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { repository } from "../support/running-folder.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { blocksOf } from "../tidy/page-rules.ts";
+
+const blocks = blocksOf(readFileSync(join(repository, "docs/custom-relief.md"), "utf8"));
+
+function run(cwd: string, ...args: string[]): string {
+  return execFileSync(process.execPath, args, { cwd, encoding: "utf8" });
+}
+
+test("the SQLite store passes the contract suite under node:test", () => {
+  const folder = temporaryFolder();
+  mkdirSync(join(folder, "node_modules"));
+  symlinkSync(repository, join(folder, "node_modules/spillway"));
+  for (const { text } of blocks) {
+    const name = /^\/\/ (\S+\.ts)\n/.exec(text)?.[1];
+    if (name !== undefined) writeFileSync(join(folder, name), text);
+  }
+  const report = run(folder, "--test", "--test-reporter=tap", "sqlite-store.test.ts");
+  expect(report).toMatch(/^# pass \d\d\n# fail 0$/m);
+});
+
+test("spillway/relief can be required", () => {
+  const program = 'console.log(typeof require("spillway/relief").storeContract)';
+  expect(run(repository, "--input-type=commonjs", "--eval", program)).toBe("function\n");
+});
