@@ -53,6 +53,7 @@ export function rerunCommand(script: string | undefined, path: string, testName?
 }
 
 function suiteCommand(script: string | undefined): string {
-  if (script === "test") return "npm test --";
-  return script?.startsWith("test:") === true ? `npm run ${script} --` : "npx vitest run";
+  const seed = process.env["SEED"] === undefined ? "" : `SEED=${process.env["SEED"]} `;
+  if (script === "test") return `${seed}npm test --`;
+  return seed + (script?.startsWith("test:") === true ? `npm run ${script} --` : "npx vitest run");
 }

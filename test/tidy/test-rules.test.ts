@@ -1,4 +1,6 @@
+import { dirname } from "node:path";
 import { expect, test } from "vitest";
+import { nightlyParts } from "../ci/parts.ts";
 import { timeLimitFindings, unitTestFindings, withHelpers } from "./test-rules.ts";
 import { asLines, readFiles } from "./tree.ts";
 
@@ -55,4 +57,10 @@ test("every test file is in a folder that a script runs", () => {
     "test/linearizability/porcupine.test.ts",
     "test/pods/audit.test.ts",
   ]);
+});
+
+test("every folder of nightly files and of pod tests is run by a nightly part", () => {
+  const commands = Object.values(nightlyParts).flat().join("\n");
+  const folders = testsIn(/^test\/(nightly|pods)\/.+\//).map(({ path }) => `${dirname(path)}/`);
+  expect(folders.filter((folder) => !commands.includes(folder))).toEqual([]);
 });

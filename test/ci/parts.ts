@@ -1,0 +1,67 @@
+/** The steps of `.ci/run`, and of each part of `.ci/nightly`. A step is a command for bash. */
+import { randomInt } from "node:crypto";
+
+/** Builds Kubernetes 1.36, or downloads the version that `KUBERNETES` names. */
+const getKubernetes = "node_modules/.bin/node test/pods/programs.ts";
+
+export const runSteps = [
+  "npm test",
+  "npm run check",
+  "npm run test:programs",
+  "npm run test:python",
+  "npm run test:porcupine",
+  "npm run sim -- sessions --seeds 300",
+  getKubernetes,
+  "npm run test:chart -- --project rendered",
+  "npm run test:pods -- install/story",
+];
+
+/** It stands in the commands, so that the report shows how to repeat a failure. */
+const seed = randomInt(1, 1_000_000) * 1_000;
+
+const files = (folder: string) => [`npm run test:nightly -- test/nightly/${folder}/`];
+const pods = (folder: string) => [
+  getKubernetes,
+  `npm run test:pods -- test/pods/${folder}/ test/pods/audit`,
+];
+const simulate = (name: string, seeds: number) =>
+  `npm run sim -- ${name} --seed ${seed} --seeds ${seeds}`;
+
+export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
+  breaks: files("breaks"),
+  browser: files("browser"),
+  pages: files("pages"),
+  sessions: files("sessions"),
+  work: files("work"),
+  frameworks: ["npm run test:frameworks"],
+  seeds: [
+    `SEED=${seed} npx vitest run --project unit --project component`,
+    `SEED=${seed} npm run test:programs -- redis/listener streams/bad-input`,
+    simulate("sessions", 1_000),
+    simulate("queues", 500),
+    ...["dedicated", "membership", "repeats", "work"].map((name) => simulate(name, 100)),
+  ],
+  tortures: [
+    "npm run torture -- linearizability --histories 100",
+    "npm run torture -- table --kills 300",
+    "npm run torture -- table --kills 40 --own-pids",
+    "npm run torture -- sessions --sessions 20000 --kills 8",
+    "npm run torture -- streams --kills 40",
+    "npm run torture -- operations",
+  ],
+  // This only checks that the benchmarks run. Their speed on a shared machine means little.
+  benchmarks: [
+    getKubernetes,
+    ..."table transport sidecar work control operator pods sessions redis console"
+      .split(" ")
+      .map((name) => `npm run bench -- ${name} --size small`),
+  ],
+  cluster: [getKubernetes, "npm run test:cluster"],
+  chart: [getKubernetes, "npm run test:chart"],
+  "pods-install": pods("install"),
+  "pods-load": pods("load"),
+  "pods-operator": pods("operator"),
+  "pods-queues": pods("queues"),
+  "pods-sessions": pods("sessions"),
+  "pods-session-faults": pods("session-faults"),
+};
