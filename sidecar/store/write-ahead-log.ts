@@ -99,6 +99,11 @@ interface Segment {
   bytes: number;
 }
 
+interface ActiveSegment {
+  readonly segment: Segment;
+  readonly handle: LogFileHandle;
+}
+
 /** The location of an item's live entry. */
 interface Location {
   readonly segment: Segment;
@@ -120,7 +125,7 @@ export class WriteAheadLog {
   #liveBytes = 0;
   #lastNumber: number;
   /** If undefined, the next append starts a new segment. */
-  #active: { readonly segment: Segment; readonly handle: LogFileHandle } | undefined;
+  #active: ActiveSegment | undefined;
   readonly #writeLock = new Mutex();
   /**
    * Held for one frame. It is separate from `#writeLock`, because a write may wait for compaction.
@@ -310,20 +315,22 @@ export class WriteAheadLog {
   }
 
   /** The active segment. A new one is started if the frame would not fit. */
-  async #activeFor(
-    sizeBytes: number,
-  ): Promise<{ readonly segment: Segment; readonly handle: LogFileHandle }> {
+  async #activeFor(sizeBytes: number): Promise<ActiveSegment> {
     const isFull = (this.#active?.segment.bytes ?? 0) + sizeBytes > this.#maxSegmentBytes;
     if (isFull) await this.#seal();
-    if (this.#active !== undefined) return this.#active;
+    const active = (this.#active ??= await this.#startSegment());
+    // An empty segment is new, or an earlier sync of its folder has failed.
+    if (active.segment.bytes === 0) await this.#syncFolder();
+    return active;
+  }
+
+  async #startSegment(): Promise<ActiveSegment> {
     this.#lastNumber += 1;
     const name = `queues.${String(this.#lastNumber).padStart(numberDigits, "0")}`;
     const segment = { path: join(this.#folder, name), bytes: 0 };
-    const active = { segment, handle: await this.#fs.open(segment.path, "ax", 0o600) };
-    this.#active = active;
+    const handle = await this.#fs.open(segment.path, "ax", 0o600);
     this.#segments.push(segment);
-    await this.#syncFolder();
-    return active;
+    return { segment, handle };
   }
 
   /** Makes the creation and the deletion of segments durable. */

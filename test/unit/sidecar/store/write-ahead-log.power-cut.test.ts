@@ -148,3 +148,16 @@ test.each([
     }
   }
 });
+
+test("a commit is durable although the first sync of its segment's folder has failed", async () => {
+  const run = new Run();
+  const open = run.fs.open.bind(run.fs);
+  run.fs.open = (path, flags) => {
+    if (path !== folder) return open(path, flags);
+    run.fs.open = open;
+    return Promise.reject(new Error("EMFILE"));
+  };
+  await expect(run.change("commit", { a: "1" })).rejects.toThrow("EMFILE");
+  await run.change("commit", { a: "2" });
+  expectRecovery(run.points);
+});
