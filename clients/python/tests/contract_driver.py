@@ -1,4 +1,4 @@
-"""The Python side of test/conformance/clients, which describes the calls in driver.ts.
+"""The Python side of test/integration/clients, which describes the calls in driver.ts.
 
 It reads one call from each line of stdin, and writes replies and events as JSON lines.
 """

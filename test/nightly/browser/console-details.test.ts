@@ -11,7 +11,7 @@ import { repository } from "../../support/running-folder.ts";
 import { RunningShop } from "../../support/running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 
-/** `SAVE_SCREENSHOT=1 npm run test:nightly -- console-details -t screenshots` renews those of the docs. */
+/** CONTRIBUTING.md has the command that renews the screenshots of the docs. */
 const isSavingScreenshots = process.env["SAVE_SCREENSHOT"] === "1";
 
 const appearances = [

@@ -99,7 +99,7 @@ export const sessionSituations: readonly Situation[] = [
     next: "First switch the nodes off. Then run the `kubectl delete pod` command in the message.",
     reproducedBy: {
       file: "test/cluster/dead-nodes.test.ts",
-      test: "spillway status has the command that a person must run",
+      test: "spillway status prints the command that removes stuck relief pods",
     },
   },
   {
@@ -133,7 +133,7 @@ export const sessionSituations: readonly Situation[] = [
     next: "Spread the pods of `TIER-relief` over three nodes, or give them disks.",
     reproducedBy: {
       file: "test/cluster/losses.test.ts",
-      test: "all relief pods are lost together",
+      test: "SessionsLost is reported when all relief pods are lost at once",
     },
   },
 ];

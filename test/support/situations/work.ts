@@ -155,7 +155,7 @@ const attempts: readonly Situation[] = [
     next: "Start the operator. The primary then goes on alone, and fills a new backup.",
     reproducedBy: {
       file: "test/unit/cli/up/folder-status.test.ts",
-      test: "a replicated queue without its pair is a problem",
+      test: "a replicated queue without a primary or backup is a problem",
     },
   },
   {

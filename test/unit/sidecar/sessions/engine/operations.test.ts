@@ -1,4 +1,4 @@
-/** test/integration/redis compares the outcomes with those of Redis. These are the other rules. */
+/** test/relief/redis compares the outcomes with those of Redis. These are the other rules. */
 import { expect, test } from "vitest";
 import { eventKindOf } from "../../../../../sidecar/sessions/engine/events.ts";
 import { encodeHash } from "../../../../../sidecar/sessions/engine/hash-value.ts";
