@@ -39,8 +39,8 @@ interface Item {
   lease: string | undefined;
   progress: string | undefined;
   outcome: OutcomeView | undefined;
-  /** Of `performance.now`. */
-  notBeforeMs: number;
+  /** A release with a delay sets it until the delay has passed. */
+  isDelayed: boolean;
 }
 
 /** Names of the one demand, the one capability and their contract. */
@@ -163,7 +163,7 @@ export class MemoryNode implements NodeService, WorkService {
       lease: undefined,
       progress: undefined,
       outcome: undefined,
-      notBeforeMs: 0,
+      isDelayed: false,
     };
     this.#items.set(ticket, item);
     const key = options.idempotencyKey ?? origin;
@@ -348,8 +348,11 @@ export class MemoryNode implements NodeService, WorkService {
         this.#end(item, "dead", { run: 1, kind: "error", error: settlement.error });
         break;
       case "release":
-        item.notBeforeMs = performance.now() + (settlement.delayMs ?? 0);
-        setTimeout(() => this.#notifyChange(), settlement.delayMs ?? 0).unref();
+        item.isDelayed = (settlement.delayMs ?? 0) > 0;
+        setTimeout(() => {
+          item.isDelayed = false;
+          this.#notifyChange();
+        }, settlement.delayMs).unref();
         this.#requeue(item);
         break;
       case "heartbeat":
@@ -428,9 +431,8 @@ export class MemoryNode implements NodeService, WorkService {
 
   #grantable(): Item[] {
     const free = Math.max(0, this.slots - this.#occupied.size);
-    const nowMs = performance.now();
     return [...this.#items.values()]
-      .filter(({ state, notBeforeMs }) => state === "ready" && notBeforeMs <= nowMs)
+      .filter(({ state, isDelayed }) => state === "ready" && !isDelayed)
       .slice(0, free);
   }
 
