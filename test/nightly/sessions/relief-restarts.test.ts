@@ -2,10 +2,10 @@
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { eventually } from "../support/eventually.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
-import { type TierPlan, TierProcesses } from "../support/tier-processes.ts";
-import { idsOf, TierUsers } from "../support/tier-users.ts";
+import { eventually } from "../../support/eventually.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { type TierPlan, TierProcesses } from "../../support/tier-processes.ts";
+import { idsOf, TierUsers } from "../../support/tier-users.ts";
 
 const ids = idsOf("ann", 100);
 const restarted = [["relief-1"], ["relief-1", "relief-2"]];

@@ -5,11 +5,11 @@
 import { execFileSync, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import type { AgentSecurity } from "../../sidecar/peers/agent/index.ts";
-import { createTestCluster } from "../support/certificates.ts";
-import type { DiscoveryLine, DiscoveryProgramOptions } from "../support/discovery-program.ts";
-import { eventually } from "../support/eventually.ts";
-import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
+import type { AgentSecurity } from "../../../sidecar/peers/agent/index.ts";
+import { createTestCluster } from "../../support/certificates.ts";
+import type { DiscoveryLine, DiscoveryProgramOptions } from "../../support/discovery-program.ts";
+import { eventually } from "../../support/eventually.ts";
+import { canMakeNetworkNamespaces, skipUnless } from "../../support/skip-unless.ts";
 
 const periodMs = 200;
 const port = 17_081;
