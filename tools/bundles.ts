@@ -3,7 +3,15 @@
  * `npm run build` runs it. A bundled program starts with half the CPU time of a compiled one, which
  * loads a thousand files.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { build } from "rolldown";
 import { unbundledPackages } from "../rolldown.config.ts";
@@ -55,17 +63,35 @@ async function programs(): Promise<Files> {
     },
     write: false,
   });
-  return Object.fromEntries(
-    output.flatMap((it) => (it.type === "chunk" ? [[it.fileName, it.code]] : [])),
-  );
+  const chunks = output.filter((it) => it.type === "chunk");
+  return {
+    ...Object.fromEntries(chunks.map((it) => [it.fileName, it.code])),
+    "THIRD-PARTY-LICENSES": licencesOf(chunks.flatMap((it) => it.moduleIds)),
+  };
+}
+
+/** Returns the licences of the packages that these modules belong to. */
+function licencesOf(modulePaths: readonly string[]): string {
+  const folders = modulePaths.flatMap((it) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(it) ?? []);
+  const notices = [...new Set(folders)].map((folder) => {
+    const manifest = JSON.parse(read(folder, "package.json")) as Record<string, string>;
+    const texts = readdirSync(folder)
+      .filter((name) => /^(licen[cs]e|notice|copying)/i.test(name))
+      .map((name) => read(folder, name));
+    const { name, version, license } = manifest;
+    return [`===== ${name} ${version} (${license})`, ...texts].join("\n\n");
+  });
+  return `${[...new Set(notices)].sort().join("\n\n")}\n`;
 }
 
 const files = { ...(await consolePage()), ...(await programs()) };
 for (const [name, text] of Object.entries(files)) {
   const path = join(dist, name);
   mkdirSync(dirname(path), { recursive: true });
+  if (existsSync(path) && read(path) === text) continue;
   // A program that starts during a build must not read half a file.
-  if (!existsSync(path) || read(path) !== text) writeFileSync(path, text);
+  writeFileSync(`${path}.${process.pid}`, text);
+  renameSync(`${path}.${process.pid}`, path);
 }
 for (const name of readdirSync(join(dist, chunkFolder))) {
   if (!(`${chunkFolder}/${name}` in files)) rmSync(join(dist, chunkFolder, name));

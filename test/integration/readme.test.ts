@@ -1,4 +1,4 @@
-/** The README's programs run as they stand there. */
+/** The packed package: the README's programs run with it as they stand there. */
 import { execFile } from "node:child_process";
 import { globSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -30,3 +30,10 @@ test.each(programs.map(({ text }, index) => [index + 1, text, said[index]] as co
     expect(stdout.trim().split("\n")).toEqual(lines);
   },
 );
+
+test("the package has the licences of the packages that it bundles", () => {
+  const text = readFileSync(join(cwd, "node_modules/spillway/dist/THIRD-PARTY-LICENSES"), "utf8");
+  for (const name of ["fastify", "@kubernetes/client-node"]) {
+    expect(text).toContain(readFileSync(join(top, "node_modules", name, "LICENSE"), "utf8"));
+  }
+});
