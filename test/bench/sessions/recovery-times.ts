@@ -17,9 +17,16 @@ export const measureFaults: Part = async ({ faultRounds }, figures) => {
     for (const ms of waitsMs) figures.add(`longest wait when ${fault}`, sdkSystem, "ms", ms);
   }
   const errors = faults.reduce((sum, it) => sum + (it.mayFail ? 0 : it.errors), 0);
+  const ofFronts = faults.filter(({ fault }) => fault.startsWith("a front"));
+  const otherMs = Math.max(...ofFronts.flatMap((it) => it.uncachedWaitsMs));
   return [
     ...faults.map(({ fault, waitsMs, promisedMs }) =>
       ratio(`${fault}: longest wait, ms`, Math.max(...waitsMs), `<= ${promisedMs || noWaitMs}`),
+    ),
+    ratio(
+      "a front fails: longest wait for keys that it has not cached, ms",
+      otherMs,
+      `<= ${noWaitMs}`,
     ),
     ratio("failed calls in planned stops and faults of other fronts", errors, "<= 0"),
   ];

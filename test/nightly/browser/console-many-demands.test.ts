@@ -4,7 +4,7 @@ import { fakeNamespace } from "../../support/fake-namespace.ts";
 import { launchChromium } from "../../support/running-shop.ts";
 
 // Run it alone for the figure that it prints, whose goal is 1 s.
-test("the page shows 500 Demands without waiting for pods that do not respond", async () => {
+test("the page shows 500 Demands although no pod responds", async () => {
   const { addDemand, addPod, kubeconfig } = await fakeNamespace();
   for (let index = 0; index < 500; index++) addDemand(`demand-${index}`, `app-${index % 100}`);
   for (let index = 0; index < 100; index++) {

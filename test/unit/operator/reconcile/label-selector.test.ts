@@ -26,8 +26,9 @@ describe("parseLabelSelector", () => {
     },
   );
 
-  test("quickly refuses a selector with 100,000 labels", () => {
-    const labels = Array.from({ length: 100_000 }, (_, index) => `l${index.toString(36)}=`);
+  test("refuses a selector with 500,000 labels in linear time", () => {
+    // Quadratic time would exceed the test's timeout.
+    const labels = Array.from({ length: 500_000 }, (_, index) => `l${index.toString(36)}=`);
     expect(parseLabelSelector(labels.join(","))).toBeUndefined();
     expect(parseLabelSelector(labels.slice(0, 500).join(","))?.matchExpressions).toHaveLength(500);
   });

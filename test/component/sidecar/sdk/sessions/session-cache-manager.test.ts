@@ -67,10 +67,16 @@ describe("SessionCacheManager", () => {
       ["device 0, seen", ...Array.from({ length: 48 }, (_, at) => `device ${at + 2}`)].toSorted(),
     );
     const [first = expect.fail("there is none")] = listed;
-    // To the minute.
-    expect(Math.abs(first.createdAtMs - beganAtMs)).toBeLessThan(60_000);
-    expect(Math.abs(first.lastUsedAtMs - beganAtMs)).toBeLessThan(5_000);
-    expect(Math.abs(first.expiresAtMs - beganAtMs - 30 * 60_000)).toBeLessThan(5_000);
+    const endedAtMs = Date.now();
+    // The table rounds its times, and the creation to the minute.
+    for (const [atMs, precisionMs] of [
+      [first.createdAtMs, 60_000],
+      [first.lastUsedAtMs, 2_000],
+      [first.expiresAtMs - 30 * 60_000, 2_000],
+    ] as const) {
+      expect(atMs).toBeGreaterThan(beganAtMs - precisionMs);
+      expect(atMs).toBeLessThan(endedAtMs + precisionMs);
+    }
     await sessions.revoke({ handle: first.handle });
     const left = await sessions.list({ tag: "ann" });
     expect(left.map(({ handle }) => handle)).toEqual(listed.slice(1).map(({ handle }) => handle));

@@ -14,7 +14,7 @@ test("a pod is allowed with the injection patch", () => {
   expect(verdict.type === "allowed" && verdict.patch.length).toBeGreaterThan(5);
 });
 
-test("a mount path of a million slashes and a letter is validated within a second", () => {
+test("a mount path of a million slashes and a letter is validated in linear time", () => {
   const mountPath = `${"/".repeat(1_000_000)}x`;
   const volumeMounts = [{ name: "v", mountPath }];
   const containers = [{ name: "app", image: "localhost/app:1", volumeMounts }];

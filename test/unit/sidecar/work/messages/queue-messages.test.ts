@@ -58,7 +58,7 @@ test("a pod that has been running for no time at all gets no copy", () => {
   expect(offered(5.5)).toBeDefined();
 });
 
-test("numbers that other pods are told in turn are none that no message has room for", () => {
+test("a number in a hand-over is refused if it is too large to be forwarded", () => {
   const given = (incarnation: bigint) =>
     decodeRequest(
       toBinary(
