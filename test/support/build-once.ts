@@ -1,5 +1,11 @@
 import { spawnSync } from "node:child_process";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
+
+const scratch = join(import.meta.dirname, "../../tmp");
+
+/** The npm package of the latest build, once a test has packed it. */
+export const packedArchive = join(scratch, "package.tgz");
 
 /**
  * Builds dist/ before the first test, because tests with processes run what ships. A type error is
@@ -10,7 +16,8 @@ export function setup(): void {
   if (process.env["SPILLWAY_TESTS_BUILT_BY"] === String(process.pid)) return;
   process.env["SPILLWAY_TESTS_BUILT_BY"] = String(process.pid);
   // Child processes inherit it, and then compile each module only once.
-  process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "../../tmp/compile-cache");
+  process.env["NODE_COMPILE_CACHE"] ??= join(scratch, "compile-cache");
+  rmSync(packedArchive, { force: true });
   const { error } = spawnSync("npm", ["run", "--silent", "build"], { stdio: "inherit" });
   if (error !== undefined) throw error;
 }

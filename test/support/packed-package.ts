@@ -1,10 +1,29 @@
 /** Installs the package as a user gets it, with only the packed files and their dependencies. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
 import { top } from "../tidy/tree.ts";
+import { packedArchive } from "./build-once.ts";
+
+/** Packing takes seconds, so the files of a run share the archive. Two of them may pack at once. */
+function pack(): void {
+  mkdirSync(dirname(packedArchive), { recursive: true });
+  const draft = mkdtempSync(`${packedArchive}-`);
+  const args = ["pack", "--ignore-scripts", "--silent", "--pack-destination", draft];
+  const name = execFileSync("npm", args, { cwd: top, encoding: "utf8" }).trim();
+  renameSync(join(draft, name), packedArchive);
+  rmSync(draft, { recursive: true });
+}
 
 /**
  * Unpacks it into `node_modules` of a folder. Other packages are symlinks, so this needs no
@@ -14,11 +33,9 @@ import { top } from "../tidy/tree.ts";
 export function installPacked(folder: string, others: readonly string[] = []): void {
   const own = join(folder, "node_modules/spillway");
   mkdirSync(own, { recursive: true });
-  const { version, dependencies } = JSON.parse(readFileSync(join(top, "package.json"), "utf8"));
-  // The tests have built it already.
-  const pack = ["pack", "--ignore-scripts", "--silent", "--pack-destination", own];
-  execFileSync("npm", pack, { cwd: top });
-  execFileSync("tar", ["-xf", `spillway-${version}.tgz`, "--strip-components=1"], { cwd: own });
+  const { dependencies } = JSON.parse(readFileSync(join(top, "package.json"), "utf8"));
+  if (!existsSync(packedArchive)) pack();
+  execFileSync("tar", ["-xf", packedArchive, "--strip-components=1"], { cwd: own });
   for (const name of [...Object.keys(dependencies), ...others]) {
     const link = join(folder, "node_modules", name);
     mkdirSync(dirname(link), { recursive: true });
