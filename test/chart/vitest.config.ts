@@ -2,7 +2,7 @@ import { defineConfig } from "vitest/config";
 import { SuiteReporter } from "../ci/suite-reporter.ts";
 
 /** Files that install the chart on an API server. All others look at what it renders. */
-const installing = ["accepted", "checked", "hook", "life", "limited-namespace"].map(
+const installing = ["accepted", "checked", "hook", "lifecycle", "limited-namespace"].map(
   (name) => `test/chart/helm/${name}.test.ts`,
 );
 
