@@ -46,8 +46,8 @@
  * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
  *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, stops
  *   holding back its replies, and retries that write (sidecar/work/queue-on-disk.ts). Earlier
- *   writes that the failed sync covered are not repeated. The invariants on syncs do not hold for
- *   them, nor for compaction's copies among them.
+ *   writes that the failed sync covered are not repeated. A power cut can then lose them, even
+ *   if they are copies whose original segment compaction has deleted.
  * - Compaction fails: it is logged, and tried again after the next write.
  *
  * The design is that of a log-structured store. See M. Rosenblum, J. Ousterhout, "The Design and

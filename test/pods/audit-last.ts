@@ -1,4 +1,4 @@
-/** The order of the files: by name, and last the one that looks at what the others had done. */
+/** Files run in the order of their names. The audit runs last, because it checks their requests. */
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 export class AuditLast extends BaseSequencer {

@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
  * After this time we assume that the process hangs. A busy machine can be several times slower than
  * a quiet one.
  */
-const hangsAfterMs = 60_000;
+export const hangsAfterMs = 60_000;
 
 /** How long `eventually` asks, and how often. */
 export interface EventuallyOptions {

@@ -1,14 +1,12 @@
 /** Rules that keep tests from failing on a slow machine. */
 import { dirname, join } from "node:path";
 import ts from "typescript";
+import { hangsAfterMs } from "../support/eventually.ts";
 import { lineOf, syntaxOf, walk } from "./source-rules.ts";
 import type { Finding, SourceFile } from "./tree.ts";
 
 const realClock = /\b(performance\.now|Date\.now|process\.hrtime(\.bigint)?)\(/;
 const upperBound = /^toBe(LessThan|LessThanOrEqual|CloseTo)$/;
-
-/** The default deadline of `eventually`. */
-const hangsAfterMs = 60_000;
 
 /**
  * Finds upper bounds on a reading of a real clock, and waits that give up before `eventually` does.
@@ -77,7 +75,7 @@ const notInUnitTests: readonly (readonly [RegExp, string])[] = [
   [/\b(test|it|describe)\.(skip|skipIf|runIf)\b|\bskipUnless\(/, "may skip a test"],
 ];
 
-/** @param helpers the unit test's file, and then its helpers. */
+/** Finds child processes, real waits and skips in the files that `withHelpers` returns. */
 export function unitTestFindings([test, ...helpers]: readonly SourceFile[]): Finding[] {
   if (test === undefined) return [];
   const remedy = "use a fake (test/support/fake-time.ts), or move the test to test/component";

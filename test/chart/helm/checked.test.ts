@@ -90,7 +90,7 @@ describe.each(["policy", "webhook"])(
       await run("uninstall spillway -n platform");
     });
 
-    /** What is admission's: no operator runs here. */
+    /** No operator runs here, so only the lines about admission count. */
     async function admission(): Promise<CheckLine[]> {
       const lines = await check("platform");
       return lines.filter(({ subject }) =>
