@@ -57,6 +57,8 @@ export interface PodReport {
   readonly replica: QueueVersion | undefined;
   /** In `term`, the primary acknowledges no change before this replica has it. */
   readonly isCurrent: boolean;
+  /** The pod knows that the members of `term` have ended, so its replica will not change. */
+  readonly isFinal?: boolean;
   /** The sidecar has begun to stop, which the authority may not know otherwise. */
   readonly isStopping?: boolean;
   /** The replica is on a disk that outlives the pod. A Demand has `diskCount` such pods or none. */
@@ -151,7 +153,9 @@ export function reviewTerm(review: DemandReview): TermDecision | undefined {
     return { term: following(known, known.primary, known.backup), cause: "recovered" };
   }
   const { current } = review;
-  if (!isComplete && review.waitedMs < reportsWaitMs) return undefined;
+  // A pod may have been filled and proposed since its last report that has arrived.
+  const isFinal = current === undefined || heard.every(({ report }) => report?.isFinal);
+  if (!(isComplete && isFinal) && review.waitedMs < reportsWaitMs) return undefined;
   return nameFittest(
     heard.filter(({ isEligible }) => isEligible).sort(byFitness),
     current,

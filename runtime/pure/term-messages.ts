@@ -38,11 +38,12 @@ export function statusToMessage(demandUid: string, { report, request }: PodStatu
 
 /** The caller must have checked the numbers and node ids. */
 export function statusFromMessage(message: QueueStatus): PodStatus {
-  const { term, replica, isCurrent, isStopping, hasDisk, request } = message;
+  const { term, replica, isCurrent, isFinal, isStopping, hasDisk, request } = message;
   const report = {
     term: term && termFromMessage(term),
     replica: replica && { primarySince: replica.primarySince, tick: replica.tick },
     isCurrent,
+    isFinal,
     isStopping,
     hasDisk,
   };

@@ -36,6 +36,10 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.interrupted).toBeGreaterThan(0);
 });
 
+test("a backup that was proposed during an outage of the operator continues the queue", () => {
+  expect(runReplicationSimulation(326_332_028).violation).toBeUndefined();
+});
+
 test("the same seed gives the same run", () => {
   expect(runReplicationSimulation(2)).toEqual(runReplicationSimulation(2));
 });

@@ -197,7 +197,8 @@ export class QueuePod {
     const isStopping = this.#isStopping;
     const term = this.#isUnknownToDisk ? undefined : this.#term;
     const hasDisk = this.#log !== undefined;
-    return { term, replica: this.#replica.version, isCurrent, isStopping, hasDisk };
+    const isFinal = this.#haveMembersEnded;
+    return { term, replica: this.#replica.version, isCurrent, isFinal, isStopping, hasDisk };
   }
 
   begin(nowMs: number): void {
@@ -225,10 +226,13 @@ export class QueuePod {
       case "watchUnacknowledged":
         this.#forwarder.watchUnacknowledged();
         return;
-      case "authority":
+      case "authority": {
+        const hadEnded = this.#haveMembersEnded;
         this.#witnesses.setPods(input.pods);
+        if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
         return;
+      }
       case "podConnected":
       case "podDisconnected":
         this.#connectionChanged(input, nowMs);
@@ -295,6 +299,12 @@ export class QueuePod {
   /** No term may name this pod yet, because its successor could not tell that it had the disk. */
   get #isUnknownToDisk(): boolean {
     return this.#log?.finishedWrite === 0;
+  }
+
+  get #haveMembersEnded(): boolean {
+    const term = this.#term;
+    const hasEnded = (member?: Member) => member === undefined || this.#witnesses.hasEnded(member);
+    return term !== undefined && hasEnded(term.primary) && hasEnded(term.backup);
   }
 
   get #primary(): Primary | undefined {

@@ -18,7 +18,7 @@ type Pod = DemandReview["pods"][number];
 function pod(nodeId: string, over: Partial<Pod> = {}, report: Partial<PodReport> = {}): Pod {
   return {
     ...{ ...member(nodeId), state: "running", isEligible: true, startedAtMs: 0, host: "host" },
-    report: { term, replica: undefined, isCurrent: false, ...report },
+    report: { term, replica: undefined, isCurrent: false, isFinal: true, ...report },
     ...over,
   };
 }
@@ -92,6 +92,12 @@ describe("when primary and backup have terminated", () => {
     const pods = [...pairEnded, pod("c"), late];
     expect(review(pods, { waitedMs: reportsWaitMs - 1 })).toBeUndefined();
     expect(review(pods, { waitedMs: reportsWaitMs })?.term.primary).toEqual(c);
+  });
+
+  test("the authority waits 5 s for a pod that may have been filled since its report", () => {
+    const pods = [...pairEnded, pod("c"), pod("d", {}, { isFinal: false })];
+    expect(review(pods, { waitedMs: reportsWaitMs - 1 })).toBeUndefined();
+    expect(review(pods, { waitedMs: reportsWaitMs })?.cause).toBe("empty");
   });
 
   test("an ineligible pod, such as a Job's, is never chosen", () => {

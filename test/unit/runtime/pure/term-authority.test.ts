@@ -5,7 +5,7 @@ import { removedRetentionMs, TermAuthority } from "../../../../runtime/pure/term
 const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
 const [a, b, c] = [member("a"), member("b"), member("c")];
 const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
-const report = { term, replica: undefined, isCurrent: false };
+const report = { term, replica: undefined, isCurrent: false, isFinal: true };
 
 function pod(nodeId: string, over: Partial<DemandPod> = {}): DemandPod {
   return {
