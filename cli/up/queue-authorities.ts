@@ -13,7 +13,7 @@ import {
 import { MemberSchema, TermSchema } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import type { DemandPod, Member, Term, TermDecision } from "../../runtime/pure/queue-term.ts";
-import { TermAuthority } from "../../runtime/pure/term-authority.ts";
+import { noticeFor, TermAuthority } from "../../runtime/pure/term-authority.ts";
 import {
   memberOf,
   noticeToMessage,
@@ -126,8 +126,9 @@ export class QueueAuthorities {
       }
       const notice = authority.notice();
       if (notice === undefined) continue;
-      const line = `${toJsonString(TermNoticeSchema, noticeToMessage(demand, notice))}\n`;
       for (const { nodeId } of replicas) {
+        const message = noticeToMessage(demand, noticeFor(nodeId, notice));
+        const line = `${toJsonString(TermNoticeSchema, message)}\n`;
         const socket = this.#sidecars.get(nodeId)?.socket;
         if (socket?.writable !== true || sent.get(socket) === line) continue;
         sent.set(socket, line);

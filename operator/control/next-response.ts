@@ -21,13 +21,21 @@ import type { PodRecord } from "./pod-record.ts";
 import type { ResponseKind, Attachment } from "./attachment.ts";
 import type { SnapshotHistory } from "./snapshot.ts";
 
+/** The notices of one replicated queue. */
+export interface Notices {
+  /** The members of the term get this one. */
+  readonly full: TermNotice;
+  /** All other pods get this one. It stays the same object until it changes. */
+  readonly brief: TermNotice;
+}
+
 /** The state from which responses are built. */
 export interface ResponseSources {
   /** Undefined while the pod is not assigned. Only queued responses are sent then. */
   readonly record: PodRecord | undefined;
   readonly peers: SnapshotHistory<Peer> | undefined;
   /** By the uid of the Demand. */
-  readonly notices: ReadonlyMap<string, TermNotice>;
+  readonly notices: ReadonlyMap<string, Notices>;
   /** Whether the operator has been the leader for long enough to know all peers. */
   readonly isSettled: boolean;
   readonly nowMs: number;
@@ -148,7 +156,9 @@ function nextNotice(
   { notices }: ResponseSources,
 ): ResponseKind | undefined {
   for (const { uid } of assignment.demands) {
-    const value = notices.get(uid);
+    const { full, brief } = notices.get(uid) ?? {};
+    const members = [full?.term?.primary?.nodeId, full?.term?.backup?.nodeId];
+    const value = members.includes(assignment.pod.uid) ? full : brief;
     if (value === undefined || attachment.sentNotices?.has(value) === true) continue;
     (attachment.sentNotices ??= new WeakSet()).add(value);
     return { case: "termNotice", value };

@@ -11,6 +11,8 @@
  *   and its removal was not seen, the API server is asked, because the cache may be behind.
  * - A queue is not given up while a member that is no longer selected may still have it.
  * - A new leader gives the sidecars time to reconnect before it gives a queue up for lost.
+ * - Thousands of Demands may select thousands of pods. So an authority knows the pods only during a
+ *   reconcile, and the notice and the pods' statuses are charged to the namespace's quota.
  */
 import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { ItemLoss, StoredTerm } from "../../resources/index.ts";
@@ -60,16 +62,21 @@ const cacheRetryMs = 1_000;
 /** The end of a pod that is not selected does not enqueue the Demand, so it is polled. */
 const unselectedPollMs = 5_000;
 
+/** The memory for a pod's status in the control stream, and for an entry in a notice. */
+const statusBytes = 512;
+const listedPodBytes = 320;
+
 interface Queue {
+  readonly namespace: string;
+  chargedBytes: number;
   readonly authority: TermAuthority;
   stored: TermVersion;
   /** The last term that this leader tried to store. The response may have been lost. */
   attempt?: { readonly term: StoredTerm; readonly cause: TermDecision["cause"] };
   /** The uids of members whose pods are known not to exist. */
   gone: readonly string[];
+  /** It is empty between two reconciles. */
   pods: readonly DemandPod[];
-  /** The pods that were selected before, and still exist. */
-  unselected: readonly DemandPod[];
   /** The last report of a primary. */
   report?: DemandReport | undefined;
   loss?: ItemLoss;
@@ -99,16 +106,30 @@ export class TermLoop {
 
   /** Forgets a deleted Demand. */
   forget(uid: string): void {
-    if (this.#queues.delete(uid)) this.#components.sidecars.setTerm(uid, undefined, []);
+    const queue = this.#queues.get(uid);
+    if (queue === undefined) return;
+    this.#queues.delete(uid);
+    this.#components.cluster.quota.charge(queue.namespace, -queue.chargedBytes);
+    this.#components.sidecars.setTerm(uid, undefined, []);
   }
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, { signal }: ReconcileContext): Promise<ReconcileResult> {
-    const { cluster } = this.#components;
-    const demand = cluster.demands.get(key);
+    const demand = this.#components.cluster.demands.get(key);
     // An invalid spec selects nothing, which must not look like the end of all pods.
     if (demand?.cachedSpec?.summary?.isReplicated !== true) return {};
     const queue = this.#queueOf(demand);
+    try {
+      return await this.#decide(demand, queue, signal);
+    } finally {
+      queue.pods = [];
+      queue.authority.setPods([]);
+      this.#charge(demand, queue);
+    }
+  }
+
+  async #decide(demand: CachedDemand, queue: Queue, signal: AbortSignal): Promise<ReconcileResult> {
+    const { cluster } = this.#components;
     if (isNewer(demand.metadata.resourceVersion, queue.stored.resourceVersion)) {
       this.#learn(demand, queue, versionOf(demand));
     }
@@ -140,9 +161,24 @@ export class TermLoop {
     if (known !== undefined) return known;
     const authority = new TermAuthority(this.#components.leaderSinceMs() + reconnectMs);
     authority.stored(demand.term && termFromStored(demand.term));
-    const queue = { authority, stored: versionOf(demand), gone: [], pods: [], unselected: [] };
-    this.#queues.set(demand.metadata.uid, queue);
+    const { namespace, uid } = demand.metadata;
+    const stored = versionOf(demand);
+    const queue = { namespace, chargedBytes: 0, authority, stored, gone: [], pods: [] };
+    this.#queues.set(uid, queue);
     return queue;
+  }
+
+  #charge(demand: CachedDemand, queue: Queue): void {
+    const { cluster, sidecars } = this.#components;
+    const { uid } = demand.metadata;
+    if (this.#queues.get(uid) !== queue) return;
+    const reporting = cluster
+      .podsSelectedBy(demand)
+      .filter(({ metadata }) => sidecars.stateOf(metadata.uid ?? "")?.queues?.has(uid) === true);
+    const bytes =
+      reporting.length * statusBytes + (queue.notice?.pods.length ?? 0) * listedPodBytes;
+    cluster.quota.charge(queue.namespace, bytes - queue.chargedBytes);
+    queue.chargedBytes = bytes;
   }
 
   /** Takes what the API server has returned. A term of this leader gets its events now. */
@@ -196,13 +232,13 @@ export class TermLoop {
       return pod === undefined ? [] : [{ pod, status: state?.queues?.get(demand.metadata.uid) }];
     });
     const pods = found.map(({ pod }) => pod);
-    queue.unselected = this.#unselectedPods(demand, queue, pods);
     queue.pods = pods;
-    queue.authority.setPods(pods, queue.unselected);
+    queue.authority.setPods(pods, this.#unselectedMembers(demand, queue));
     for (const { pod, status } of found) {
-      if (status === undefined || this.#heard.has(status)) continue;
-      this.#heard.add(status);
-      queue.authority.heard({ nodeId: pod.nodeId, incarnation: pod.incarnation }, status);
+      if (status === undefined) continue;
+      const isRepeat = status.request !== undefined && this.#heard.has(status);
+      if (status.request !== undefined) this.#heard.add(status);
+      queue.authority.heard(pod, isRepeat ? { report: status.report } : status);
     }
     const { term } = queue.stored;
     if (term === undefined) return;
@@ -215,12 +251,10 @@ export class TermLoop {
     if (isAbandoned && !mayReturn) this.#recordLoss(queue, term, false);
   }
 
-  #unselectedPods(demand: CachedDemand, queue: Queue, selected: readonly DemandPod[]): DemandPod[] {
+  #unselectedMembers(demand: CachedDemand, queue: Queue): DemandPod[] {
     const { cluster, sidecars } = this.#components;
-    const uids = new Set([...queue.pods, ...queue.unselected].map(({ nodeId }) => nodeId));
-    for (const { uid } of membersOf(queue)) uids.add(uid);
-    for (const { nodeId } of selected) uids.delete(nodeId);
-    return [...uids].flatMap((uid) => {
+    return membersOf(queue).flatMap(({ uid }) => {
+      if (queue.pods.some(({ nodeId }) => nodeId === uid)) return [];
       const cached = cluster.podOf(uid);
       if (cached === undefined || cached.metadata.namespace !== demand.metadata.namespace)
         return [];

@@ -26,7 +26,7 @@ export interface PodStatus {
   readonly request?: TermRequest | undefined;
 }
 
-/** From the authority to every pod of the Demand. */
+/** From the authority to the members of the term. Other pods get a `briefNotice`. */
 export interface TermNotice {
   readonly term: Term;
   /** At most 64: the members of the term, also if they have ended, and the fittest others. */
@@ -47,15 +47,31 @@ export interface AuthorityLink {
   watch(demand: string, listener: (notice: TermNotice) => void): () => void;
 }
 
-/** Every pod gets every notice, so its size must not grow with the Demand. */
+/** Each start or stop of a pod causes a notice, so its size must not grow with the Demand. */
 const maxNoticePods = 64;
 
 /** How long a pod retains the queue of a Demand that no longer selects it, maybe by mistake. */
 export const removedRetentionMs = 600_000;
 
 /**
+ * The notice for the pods outside the term, which need only the state of its members. It must not
+ * change with other pods, or a rollout of n pods would send n² notices.
+ */
+export function briefNotice({ term, pods }: TermNotice): TermNotice {
+  const ofMember = (member: Member | undefined) =>
+    pods.filter((it) => it.nodeId === member?.nodeId);
+  return { term, pods: [term.primary, term.backup].flatMap(ofMember) };
+}
+
+/** The notice that this pod is sent. */
+export function noticeFor(nodeId: NodeId, notice: TermNotice): TermNotice {
+  const { primary, backup } = notice.term;
+  return nodeId === primary.nodeId || nodeId === backup?.nodeId ? notice : briefNotice(notice);
+}
+
+/**
  * After each input, and at `nextDeadlineMs`, call `decide`. Store its term with a
- * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods.
+ * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods (`noticeFor`).
  */
 export class TermAuthority {
   #term: Term | undefined;
@@ -104,7 +120,8 @@ export class TermAuthority {
   /**
    * @param pods all that the Demand selects. Any other member of a term counts as ended, so that
    *   its partner continues without it.
-   * @param unselected those that it has selected before, and that still exist.
+   * @param unselected those that it has selected before, and that still exist. Only the members of
+   *   the term are needed, if `heard` repeats the reports of pods that are selected again.
    */
   setPods(pods: readonly DemandPod[], unselected: readonly DemandPod[] = []): void {
     this.#pods = pods;

@@ -3,6 +3,7 @@ import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
 import type { DemandPod, Term } from "../../runtime/pure/queue-term.ts";
 import {
   type AuthorityLink,
+  noticeFor,
   TermAuthority,
   type TermNotice,
 } from "../../runtime/pure/term-authority.ts";
@@ -89,9 +90,10 @@ export class MemoryAuthority {
     authority.setPods(pods);
     const decision = authority.decide(this.#time.nowMs(), this.#time.nowEpochMs());
     if (decision !== undefined) authority.stored(decision.term);
-    const notice = authority.notice();
-    const text = JSON.stringify(notice);
+    const full = authority.notice();
     for (const [nodeId, listener] of listeners) {
+      const notice = full && noticeFor(nodeId, full);
+      const text = JSON.stringify(notice);
       if (notice === undefined || !this.#pods.has(nodeId) || listener.last === text) continue;
       listener.last = text;
       listener.call(notice);

@@ -7,7 +7,7 @@ import {
   type TermDecision,
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
-import { TermAuthority } from "../../../runtime/pure/term-authority.ts";
+import { noticeFor, TermAuthority } from "../../../runtime/pure/term-authority.ts";
 import type { SimPod } from "./sim-pod.ts";
 import type { SimWorker } from "./sim-worker.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -126,7 +126,8 @@ export class SimOperator {
     if (notice === undefined) return;
     for (const { pod } of this.#pods.values()) {
       if (this.#told.has(pod) || !pod.isAlive) continue;
-      const tell = (): void => pod.run(() => pod.handle({ type: "authority", ...notice }));
+      const input = { type: "authority", ...noticeFor(pod.id, notice) } as const;
+      const tell = (): void => pod.run(() => pod.handle(input));
       if (this.#carry(operatorId, pod.id, tell)) this.#told.add(pod);
     }
     for (const worker of this.#workers) {

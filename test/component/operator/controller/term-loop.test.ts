@@ -2,11 +2,14 @@ import { inspect } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
+import { TermLoop } from "../../../../operator/controller/term-loop.ts";
 import { termFromStored } from "../../../../operator/controller/term-store.ts";
+import { keyOf } from "../../../../operator/kubernetes/index.ts";
 import { workOfRoute } from "../../../../operator/reconcile/index.ts";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { StoredTerm } from "../../../../resources/index.ts";
 import type { Term, TermRequest } from "../../../../runtime/pure/queue-term.ts";
+import { collectGarbage } from "../../../support/collect-garbage.ts";
 import {
   type ControllerRig,
   controllerRig,
@@ -63,6 +66,15 @@ function says(
   const status = { report: { term, replica: undefined, isCurrent: false }, request };
   const more = { incarnation: 1n, queues: new Map([[demandUid, status]]) };
   rig.sidecars.reports(uid, demandUid, create(ReportSchema, { demands }), more);
+}
+
+async function syncedCluster(): Promise<ClusterCache> {
+  const { client, dependencies, metrics, sidecars } = rig;
+  const scope = { watchNamespaces: [], namespaceQuotaBytes: 2 ** 26, bundlePem: () => "" };
+  const cluster = new ClusterCache({ client, dependencies, metrics, sidecars, ...scope });
+  for (const cache of cluster.caches) cache.start();
+  await rig.until(() => cluster.caches.every((it) => it.unsynced.length === 0), "the caches");
+  return cluster;
 }
 
 const lastNotice = () => rig.sidecars.notices.at(-1);
@@ -223,13 +235,39 @@ test("a backup takes over while the namespace is full", async () => {
   expect(lastNotice()?.term.primary).toEqual(primary);
 });
 
+test("the statuses of a queue's pods count against the namespace's quota", async () => {
+  await rig.stop();
+  rig = await controllerRig([], 8 * 420_000);
+  const pods = Array.from({ length: 100 }, (_, index) => putPod(`p${index}`));
+  putDemand();
+  await rig.lead();
+  await rig.until(() => rig.sidecars.assigned.size === pods.length, "the assignments");
+  expect(written("NamespaceFull")).toEqual([]);
+  for (const pod of pods) says(pod, {});
+  await rig.until(() => written("NamespaceFull").length > 0, "the event");
+});
+
+test("the term loop retains nothing for a pod that a Demand merely selects", async () => {
+  for (let index = 0; index < 400; index += 1) putPod(`p${index}`);
+  for (let index = 0; index < 200; index += 1) {
+    const demand = shopDemand(`d${index}`, (it) => (it.spec.queue = { durability: "Replicated" }));
+    rig.server.put(shopPaths.demands, demand);
+  }
+  const cluster = await syncedCluster();
+  const ignore = () => undefined;
+  const more = { recorder: { record: ignore }, leaderSinceMs: () => 0, onChange: ignore };
+  const loop = new TermLoop({ ...rig, ...more, cluster });
+  const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed);
+  const [beforeBytes, { signal }] = [heapBytes(), new AbortController()];
+  for (const it of cluster.demands.list()) await loop.reconcile(keyOf(it), { signal });
+  expect((heapBytes() - beforeBytes) / (400 * 200)).toBeLessThan(30);
+  expect(cluster.demands.list().map((it) => loop.observedOf(it)?.eligiblePods)).toContain(400);
+  await Promise.all(cluster.caches.map((cache) => cache.stop()));
+});
+
 test("scaling counts only the primary's runnable items", async () => {
   const { a, b } = threePods();
-  const { client, dependencies, metrics, sidecars } = rig;
-  const scope = { watchNamespaces: [], namespaceQuotaBytes: 2 ** 26, bundlePem: () => "" };
-  const cluster = new ClusterCache({ client, dependencies, metrics, sidecars, ...scope });
-  for (const cache of cluster.caches) cache.start();
-  await rig.until(() => cluster.caches.every((it) => it.unsynced.length === 0), "the caches");
+  const cluster = await syncedCluster();
   const route = cluster.demands.list()[0]?.cachedSpec?.summary?.route ?? "";
   const work = () => workOfRoute([...cluster.queuesIn(route)].flat(), cluster.nowMs());
   says(b, { primaryTerm: 4n });

@@ -49,6 +49,25 @@ test("only the Demand's pods get its latest term, once on each stream", () => {
   expect(only(rig.takeAll(rig.attach(own.pod)), "termNotice").term?.number).toBe(2);
 });
 
+test("only the members of a term hear of other pods", () => {
+  const rig = HubRig.leading();
+  const demands = [replicated()];
+  const [member, other] = [rig.attached({ demands }), rig.attached({ demands }, testPod("other"))];
+  const podUids = [member.pod.uid, other.pod.uid];
+  const listed = (state: "running" | "stopping", ...others: string[]) => {
+    const rest = { incarnation: 1, isEligible: true, startedAtMs: 0, host: "", state };
+    const pods = [member.pod.uid, ...others].map((nodeId) => ({ nodeId, ...rest }));
+    const notice = { term: termOf(member.pod.uid), pods };
+    rig.handle({ type: "term", demandUid: demands[0]?.uid ?? "", notice, podUids });
+    return [member, other].map(({ stream }) =>
+      rig.takeAll(stream).flatMap((it) => (it.case === "termNotice" ? it.value.pods.length : [])),
+    );
+  };
+  expect(listed("running", "b")).toEqual([[2], [1]]);
+  expect(listed("running", "b", "c")).toEqual([[3], []]);
+  expect(listed("stopping", "b", "c")).toEqual([[3], [1]]);
+});
+
 test("a worker's peers mark the primary, in the incarnation that the term names", () => {
   const rig = HubRig.leading();
   const demand = replicated();
