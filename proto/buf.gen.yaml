@@ -4,5 +4,21 @@ plugins:
   - local: [node, ../node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es]
     out: gen
     opt: [target=ts, import_extension=ts, erasable_syntax=true]
+  # The messages that every item or session causes: runtime/protobuf/codec.ts.
+  - local: [node, ../tools/protoc-gen-codec.ts]
+    out: gen
+    strategy: all
+    opt:
+      - spillway.app.v1.ProduceRequest
+      - spillway.app.v1.ProduceResponse
+      - spillway.app.v1.SessionsRequest
+      - spillway.app.v1.SessionsResponse
+      - spillway.app.v1.WorkRequest
+      - spillway.app.v1.WorkResponse
+      - spillway.queues.v1.Item
+      - spillway.queues.v1.PodMessage
+      - spillway.queues.v1.ToQueue
+      - spillway.work.v1.ToDemand
+      - spillway.work.v1.ToProvider
 inputs:
   - directory: .

@@ -4,7 +4,7 @@ import { countValues, type ValueCount } from "./value-count.ts";
 import { WireLayouts } from "./wire-layout.ts";
 
 /** The default limit on the values of one message, including its absent fields. */
-const maxMessageValues = 1_000_000;
+export const maxMessageValues = 1_000_000;
 
 /** The decoder's own limit. */
 const maxDepth = 100;

@@ -14,12 +14,13 @@ export class SlabAllocator {
 
   /** @returns a copy of `bytes` from `start` to `end`, exclusive. */
   copy(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    const copy = this.#allocate(end - start);
+    const copy = this.allocate(end - start);
     copy.set(bytes.subarray(start, end));
     return copy;
   }
 
-  #allocate(sizeBytes: number): Uint8Array {
+  /** @returns zeroed bytes that are never handed out again. */
+  allocate(sizeBytes: number): Uint8Array {
     if (sizeBytes > maxSharedBytes) return new Uint8Array(sizeBytes);
     if (this.#used + sizeBytes > this.#slab.byteLength) {
       this.#slab = new ArrayBuffer(slabBytes);

@@ -228,6 +228,7 @@ const operatorModules: readonly Module[] = [
 
 /** Every module that may exist, with its imports. A folder inside another one stands before it. */
 export const modules: readonly Module[] = [
+  ioModule("proto/gen/codecs", ["proto/gen", "runtime"]),
   ioModule("proto/gen", [], messages),
   pureModule("runtime/pure", ["proto/gen"], messages),
   ioModule(

@@ -2,15 +2,8 @@
  * What the handler of a bidirectional stream sees. A program sends commands, and the handler sends
  * events. Handlers know nothing of HTTP/2, so the SDK also runs them in its own process.
  */
-import {
-  create,
-  type DescMessage,
-  type DescMethod,
-  type MessageInitShape,
-  type MessageShape,
-  toBinary,
-} from "@bufbuild/protobuf";
-import { readMessage } from "../../../runtime/pure/read-message.ts";
+import type { DescMethod } from "@bufbuild/protobuf";
+import type { Codec } from "../../../runtime/protobuf/codec.ts";
 import type { Refusal } from "../refusal.ts";
 
 /** The sidecar's end of a stream. */
@@ -61,13 +54,13 @@ export function methodPath({ parent, name }: Pick<DescMethod, "parent" | "name">
 }
 
 /** The codec of a message that has one repeated field. */
-export function batchCodec<Schema extends DescMessage, Entry>(
-  schema: Schema,
-  wrap: (entries: Entry[]) => MessageInitShape<Schema>,
-  unwrap: (batch: MessageShape<Schema>) => readonly Entry[],
+export function batchCodec<Batch, Entry>(
+  codec: Codec<Batch>,
+  wrap: (entries: Entry[]) => NoInfer<Batch>,
+  unwrap: (batch: Batch) => readonly Entry[],
 ): BatchCodec<Entry> {
   return {
-    encode: (entries) => toBinary(schema, create(schema, wrap(entries))),
-    decode: (bytes) => unwrap(readMessage(schema, bytes)),
+    encode: (entries) => codec.encode(wrap(entries)),
+    decode: (bytes) => unwrap(codec.decode(bytes)),
   };
 }

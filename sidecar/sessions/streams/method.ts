@@ -1,10 +1,12 @@
 /** The method of `spillway.app.v1.SessionService`, for the sidecar and for the SDK. */
 import {
+  sessionsRequestCodec,
+  sessionsResponseCodec,
+} from "../../../proto/gen/codecs/app-sessions.ts";
+import {
   type SessionCommand,
   type SessionEvent,
   SessionService,
-  SessionsRequestSchema,
-  SessionsResponseSchema,
 } from "../../../proto/gen/spillway/app/v1/sessions_pb.ts";
 import { batchCodec, methodPath, type StreamMethod } from "../../http/grpc/stream.ts";
 
@@ -12,13 +14,13 @@ import { batchCodec, methodPath, type StreamMethod } from "../../http/grpc/strea
 export const sessionsMethod: StreamMethod<SessionCommand, SessionEvent> = {
   path: methodPath(SessionService.method.sessions),
   commands: batchCodec(
-    SessionsRequestSchema,
-    (commands) => ({ commands }),
+    sessionsRequestCodec,
+    (commands) => ({ $typeName: "spillway.app.v1.SessionsRequest", commands }) as const,
     ({ commands }) => commands,
   ),
   events: batchCodec(
-    SessionsResponseSchema,
-    (events) => ({ events }),
+    sessionsResponseCodec,
+    (events) => ({ $typeName: "spillway.app.v1.SessionsResponse", events }) as const,
     ({ events }) => events,
   ),
 };

@@ -2,6 +2,7 @@
  * Encodes, decodes and validates the messages between the pods of a replicated queue. The options
  * of a forwarded add are not validated here, because the queue refuses only that add for them.
  */
+import { podMessageCodec } from "../../../proto/gen/codecs/queues-replication.ts";
 import {
   type AddResult,
   type Changes,
@@ -9,21 +10,21 @@ import {
   type Forward,
   type Member,
   type PodMessage,
-  PodMessageSchema,
   type Results,
   type Term,
   type Version,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { isTicket } from "../engine/index.ts";
-import { compileCodec } from "./compiled-codec.ts";
 import { isCounter, isTime, isValidRecord } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
-const codec = compileCodec(PodMessageSchema);
+/** Decoded payloads share these slabs, because they are freed in about the order of arrival. */
+const payloads = new SlabAllocator();
 
 /** @returns bytes that the caller owns. */
 export function encodePodMessage(message: PodMessage): Uint8Array {
-  return codec.encode(message);
+  return podMessageCodec.encode(message);
 }
 
 /**
@@ -31,7 +32,7 @@ export function encodePodMessage(message: PodMessage): Uint8Array {
  * @returns undefined if the message is malformed or has values out of range.
  */
 export function decodePodMessage(bytes: Uint8Array): PodMessage | undefined {
-  const message = codec.decode(bytes);
+  const message = podMessageCodec.tryDecode(bytes, payloads);
   if (message === undefined) return undefined;
   const { term, kind } = message;
   const isValid =

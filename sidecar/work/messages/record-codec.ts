@@ -1,20 +1,17 @@
 /** Encodes and validates the records of items. */
+import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import {
   type Item,
-  ItemSchema,
   type Record as QueueRecord,
   type RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import { countErrorChars, isTicket, largestPayloadBytes, maxErrorChars } from "../engine/index.ts";
-import { compileCodec } from "./compiled-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
-
-const codec = compileCodec(ItemSchema);
 
 /** @returns bytes that the caller owns. */
 export function encodeItem(item: Item): Uint8Array {
-  return codec.encode(item);
+  return itemCodec.encode(item);
 }
 
 /** Longer than any item lives: 300 years. */

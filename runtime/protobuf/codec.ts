@@ -1,0 +1,57 @@
+/**
+ * The codec of the messages that every item or session causes. protobuf-es interprets the schema,
+ * which takes longer than all other work on an item. So `npm run proto` compiles the messages that
+ * proto/buf.gen.yaml lists into plain functions (tools/protoc-gen-codec.ts), in proto/gen/codecs.
+ *
+ * Tests compare the result with protobuf-es. The differences: groups and a uint32 that overflows
+ * are refused, a field with another wire type is skipped, unknown fields are dropped, and a message
+ * field that occurs twice is not merged.
+ */
+import { SlabAllocator } from "../pure/slab-allocator.ts";
+import { WireReader, WireWriter } from "./wire-cursors.ts";
+
+const writer = new WireWriter();
+
+/** Encodes and decodes one type of message. */
+export class Codec<Message> {
+  readonly #write: (to: WireWriter, message: Message) => number;
+  readonly #read: (from: WireReader, end: number) => Message;
+  /** Encoded messages of one type have similar lifetimes. */
+  readonly #encoded = new SlabAllocator();
+
+  constructor(
+    write: (to: WireWriter, message: Message) => number,
+    read: (from: WireReader, end: number) => Message,
+  ) {
+    this.#write = write;
+    this.#read = read;
+  }
+
+  /** @returns bytes that the caller owns. @throws {RangeError} if a number does not fit. */
+  encode(message: Message): Uint8Array {
+    try {
+      const bytes = this.#encoded.allocate(this.#write(writer, message));
+      writer.copyTo(bytes);
+      return bytes;
+    } finally {
+      writer.reset();
+    }
+  }
+
+  /**
+   * @param slabs receives a copy of each payload. Without it, payloads are views of `bytes`.
+   * @throws {RangeError} if the bytes are malformed or have too many values.
+   */
+  decode(bytes: Uint8Array, slabs?: SlabAllocator): Message {
+    return this.#read(new WireReader(bytes, slabs), bytes.length);
+  }
+
+  /** @returns undefined where `decode` throws. */
+  tryDecode(bytes: Uint8Array, slabs?: SlabAllocator): Message | undefined {
+    try {
+      return this.decode(bytes, slabs);
+    } catch {
+      return undefined;
+    }
+  }
+}
