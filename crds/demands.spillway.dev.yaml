@@ -814,8 +814,11 @@ spec:
                       type: integer
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Changes only when the queue was lost.
+                      description: Changes only when another queue begins.
                       format: int64
+                    closed:
+                      description: The queue has ended, and any loss was reported. The next pod begins another.
+                      type: boolean
                 items:
                   type: object
                   description: Number of items in each state, in all queues. Updated every 30 s at most.
@@ -880,7 +883,7 @@ spec:
                   maximum: 1000000000000
                   format: int64
                 losses:
-                  description: Queues that were lost with unfinished items in the last hour, the latest 50.
+                  description: Queues that were lost in the last hour, the latest 50.
                   maxItems: 50
                   type: array
                   items:
@@ -889,7 +892,6 @@ spec:
                       - pod
                       - start
                       - cause
-                      - items
                       - time
                     description: A queue that was lost.
                     properties:
@@ -911,10 +913,16 @@ spec:
                           - OldReplica
                         description: What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.
                       items:
+                        description: Unfinished items in the queue, as last reported. Absent if that is unknown.
                         type: integer
                         minimum: 0
                         maximum: 9007199254740991
-                        description: Unfinished items in the queue, as its sidecar last reported.
+                        format: int64
+                      deadItems:
+                        description: Dead items in a replicated queue, as last reported. Absent if none.
+                        type: integer
+                        minimum: 0
+                        maximum: 9007199254740991
                         format: int64
                       time:
                         type: string

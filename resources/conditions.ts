@@ -30,9 +30,9 @@ export const conditionReasons = {
   NoPrimary:
     "Two or more relief pods of a SessionTier are not ready, so some or all partitions have no primary. Reads and writes of their sessions fail with `SESSIONS_AWAY`, and nobody is signed out. See docs/runbooks/sessions-without-primary.md. For a Demand with durability Replicated: its primary has ended, does not report or is no longer selected, and no other pod has taken over yet. Adds wait, and then fail with `QUEUE_AWAY`. If it stays like this, look at the pods in `status.term`.",
   NoEligiblePod:
-    "No pod may keep the queue of a Demand with durability Replicated, so adds fail with `QUEUE_AWAY`. Pods of Jobs never keep it. Start other pods, or use `queue.dedicated`.",
+    "No pod runs that may keep the queue of a Demand with durability Replicated, as after the end of a Job. The next pod that starts begins a new queue.",
   PrimaryAlone:
-    "A replicated queue has no backup, and would be lost with its primary. It needs a second pod that is not part of a Job, keeps running, and has free memory.",
+    "A replicated queue has no backup, and would be lost with its primary. It needs a second pod that keeps running and has free memory.",
   BackupNotConfirming:
     "The backup of a replicated queue does not confirm changes. The primary waits for it, and replaces it after a few seconds. If it stays like this, look at the network between the pods in `status.term`.",
   BackupOnSameNode:

@@ -41,7 +41,10 @@ const term = z
     primary: member("The pod that has the queue."),
     backup: member("The pod that has its replica. Absent while the primary is alone.").optional(),
     primarySince: whole("The number of the term in which this pod became the primary."),
-    queueId: whole("Changes only when the queue was lost."),
+    queueId: whole("Changes only when another queue begins."),
+    closed: z.boolean().optional().meta({
+      description: "The queue has ended, and any loss was reported. The next pod begins another.",
+    }),
   })
   .meta({
     description:

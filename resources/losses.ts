@@ -21,14 +21,15 @@ const itemLoss = z
         description:
           "What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.",
       }),
-    items: count("Unfinished items in the queue, as its sidecar last reported."),
+    items: sumField("Unfinished items in the queue, as last reported. Absent if that is unknown."),
+    deadItems: sumField("Dead items in a replicated queue, as last reported. Absent if none."),
     time: timeField("When it happened."),
   })
   .meta({ description: "A queue that was lost." });
 
 /** `status.losses` of a Demand. */
 export const itemLossesField = z.array(itemLoss).max(maxLosses).optional().meta({
-  description: "Queues that were lost with unfinished items in the last hour, the latest 50.",
+  description: "Queues that were lost in the last hour, the latest 50.",
 });
 
 const sessionLoss = z.strictObject({
@@ -66,23 +67,33 @@ export function isLossShown({ time }: { readonly time: string }, nowEpochMs: num
   return nowEpochMs - Date.parse(time) < lossShownMs;
 }
 
+function describeItems({ items, deadItems = 0 }: Pick<ItemLoss, "items" | "deadItems">): string {
+  if (items === undefined) return "an unknown number of items";
+  if (items + deadItems === 0)
+    return "any items that were added after its last report, which had none";
+  const unfinished = items > 0 ? [`${items.toLocaleString("en")} unfinished`] : [];
+  const dead = deadItems > 0 ? [`${deadItems.toLocaleString("en")} dead`] : [];
+  const noun = items + deadItems === 1 ? "item" : "items";
+  return `about ${[...unfinished, ...dead].join(" and ")} ${noun}, as last reported`;
+}
+
 /** The message about lost items, for an event and for `spillway status`. */
 export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): string {
   const { pod, cause, items, time } = loss;
-  const noun = items === 1 ? "item" : "items";
-  const what = `about ${items.toLocaleString("en")} unfinished ${noun}, as last reported`;
+  const what = describeItems(loss);
+  const lost = items === undefined ? "may have lost" : "lost";
   const messages = {
     SidecarRestarted:
-      `The Demand ${demand} lost ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
+      `The Demand ${demand} ${lost} ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
       "was only in memory. Add the items again. With durability: Disk they outlive a crash.",
     PodEnded:
-      `The Demand ${demand} lost ${what}: the pod ${pod} ended at ${time}, and no other pod took ` +
+      `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and no other pod took ` +
       "over its queue. Add the items again. docs/queues.md says how to keep them.",
     PodUnreachable:
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
       `responded since ${time}. The items are lost unless it comes back with its queue.`,
     PairEnded:
-      `The Demand ${demand} lost ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
+      `The Demand ${demand} ${lost} ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
       "left. Add the items again. Run three pods on different nodes, or use queue.dedicated.",
     OldReplica:
       `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +

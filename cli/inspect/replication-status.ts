@@ -64,7 +64,7 @@ export function replicationProblems(name: string, status: ReplicationStatus): Pr
   if (state === "noPrimary") {
     const why =
       primary === undefined
-        ? "none has been chosen. Start a pod that is not part of a Job, and"
+        ? "none has been chosen yet. If this lasts,"
         : `${primary} does not report as one. A backup takes over in seconds. If none does,`;
     return [problem("NO_PRIMARY", `${queue} has no primary, so adds wait: ${why} ${authority}`)];
   }
@@ -76,8 +76,8 @@ export function replicationProblems(name: string, status: ReplicationStatus): Pr
   }
   if (state === "redundant") return [];
   const text =
-    `${queue} has no backup, and would be lost with its primary ${primary}. Start a second pod ` +
-    "that is not part of a Job. If one runs, check that the two reach each other and have free " +
+    `${queue} has no backup, and would be lost with its primary ${primary}. Start a second pod. ` +
+    "If one runs, check that the two reach each other and have free " +
     "memory";
   return [problem("NO_BACKUP", text)];
 }

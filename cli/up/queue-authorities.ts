@@ -12,7 +12,13 @@ import {
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { MemberSchema, TermSchema } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
-import type { DemandPod, Member, Term, TermDecision } from "../../runtime/pure/queue-term.ts";
+import {
+  type DemandPod,
+  isLoss,
+  type Member,
+  type Term,
+  type TermDecision,
+} from "../../runtime/pure/queue-term.ts";
 import { noticeFor, TermAuthority } from "../../runtime/pure/term-authority.ts";
 import {
   memberOf,
@@ -35,6 +41,7 @@ interface Queue {
   readonly replicas: readonly Replica[];
   /** All others. They may still have its queue. */
   readonly others: readonly Replica[];
+  readonly hasDisks: boolean;
   /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
   readonly file: string | undefined;
   /** The notice that each sidecar got last. */
@@ -47,18 +54,27 @@ interface Sidecar extends Member {
   readonly startedAtMs: number;
 }
 
+/** Called when a queue is lost. @param term its last term. */
+export type LossListener = (demand: string, term: Term, decision: TermDecision) => void;
+
 /** How often an authority that waits for reports is asked again. */
 const reviewPeriodMs = 250;
 
 export class QueueAuthorities {
   readonly #output: Pick<Output, "event">;
   readonly #persistentFolder: string | undefined;
+  readonly #onLoss: LossListener;
   readonly #queues = new Map<string, Queue>();
   readonly #sidecars = new Map<string, Sidecar>();
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(output: Pick<Output, "event">, persistentFolder: string | undefined) {
+  constructor(
+    output: Pick<Output, "event">,
+    persistentFolder: string | undefined,
+    onLoss: LossListener,
+  ) {
+    this.#onLoss = onLoss;
     this.#persistentFolder = persistentFolder;
     this.#output = output;
   }
@@ -75,14 +91,15 @@ export class QueueAuthorities {
     for (const demand of demands) {
       const { metadata, spec } = demand.resource;
       if (spec.queue.durability !== "Replicated") continue;
-      const folder = hasStorage(demand) ? this.#persistentFolder : undefined;
+      const hasDisks = hasStorage(demand);
+      const folder = hasDisks ? this.#persistentFolder : undefined;
       const file = folder && join(folder, `${metadata.name}.term`);
       const known = this.#queues.get(metadata.name);
       const { authority, sent } = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
       if (known === undefined && file !== undefined) authority.stored(readTerm(file));
       const own = replicas.filter((it) => hasDemand(it, demand.resource));
       const others = replicas.filter((it) => !own.includes(it));
-      this.#queues.set(metadata.name, { authority, sent, file, replicas: own, others });
+      this.#queues.set(metadata.name, { authority, sent, file, hasDisks, replicas: own, others });
     }
     this.#decide();
   }
@@ -114,15 +131,15 @@ export class QueueAuthorities {
   }
 
   #decide(): void {
-    for (const [demand, { authority, replicas, others, sent, file }] of this.#queues) {
+    for (const [demand, { authority, replicas, others, sent, file, hasDisks }] of this.#queues) {
       const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
       const podOf = (replica: Replica) => this.#podOf(replica, dedicatedTo) ?? [];
-      authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf));
+      authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf), { hasDisks });
       const decision = authority.decide(performance.now(), Date.now());
       if (decision !== undefined) {
         if (file !== undefined) this.#writeTerm(file, decision.term);
+        if (authority.term && isLoss(decision)) this.#onLoss(demand, authority.term, decision);
         authority.stored(decision.term);
-        this.#report(demand, decision, replicas);
       }
       const notice = authority.notice();
       if (notice === undefined) continue;
@@ -160,14 +177,6 @@ export class QueueAuthorities {
       isEligible: dedicatedTo === ownerName,
       host: "",
     };
-  }
-
-  #report(demand: string, { term, cause }: TermDecision, replicas: readonly Replica[]): void {
-    if (cause !== "oldReplica" && cause !== "empty") return;
-    const name = replicas.find(({ nodeId }) => nodeId === term.primary.nodeId)?.name;
-    const how = cause === "empty" ? "an empty queue" : "an older replica, without the last changes";
-    const text = `the Demand ${demand} lost its primary and backup. ${name} continues with ${how}`;
-    this.#output.event("warn", text);
   }
 }
 

@@ -11,7 +11,8 @@ import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { maxLosses } from "../../resources/index.ts";
-import { type LostItems, formatLostItems, takeLostItems } from "./lost-items.ts";
+import type { Term, TermDecision } from "../../runtime/pure/queue-term.ts";
+import { formatLostItems, type LostItems, lostQueue, takeLostItems } from "./lost-items.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "./output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
@@ -186,10 +187,22 @@ export class Replica {
         this.#failStart?.(`ended with ${how}`);
         this.#logRestart(name, how, restartInMs);
         // When `up` itself stops, the sidecar logs what is lost.
-        if (restartInMs !== undefined) this.#recordLosses();
+        if (restartInMs !== undefined)
+          this.#recordLosses(takeLostItems(this.plan.paths.unsavedFile, Date.now()));
         onChanged();
       },
     });
+  }
+
+  /** Records that a replicated queue was lost whose primary was this replica's sidecar. */
+  queueLost(demand: string, term: Term, decision: TermDecision): void {
+    const loss = lostQueue(demand, decision, Date.now());
+    // A primary without a backup leaves its number in a file, which is read when it has exited.
+    const isInFile = term.backup === undefined && decision.deadItems === undefined;
+    const text = `the Demand ${demand} lost its queue with ${this.plan.name}, which had no backup`;
+    if (isInFile) this.#components.output.event("warn", text);
+    else this.#recordLosses([loss]);
+    this.#components.onChanged();
   }
 
   #superviseProgram(plan: ProcessPlan): SupervisedProcess {
@@ -220,9 +233,8 @@ export class Replica {
     });
   }
 
-  #recordLosses(): void {
-    const { name, paths } = this.plan;
-    const lost = takeLostItems(paths.unsavedFile, Date.now());
+  #recordLosses(lost: readonly LostItems[]): void {
+    const { name } = this.plan;
     for (const loss of lost) this.#components.output.event("warn", formatLostItems(name, loss));
     this.#losses = [...this.#losses, ...lost].slice(-maxLosses);
   }

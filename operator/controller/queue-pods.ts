@@ -7,8 +7,13 @@ import type { PodState } from "./reported.ts";
 
 /** Whether a selected pod may be the primary or the backup of the Demand's queue. */
 export function isEligiblePod({ cachedSpec }: CachedDemand, pod: CachedPod): boolean {
-  if (cachedSpec?.summary?.dedicated !== undefined) return dedicatedDemandOf(pod) !== undefined;
-  return pod.isOfJob !== true;
+  return cachedSpec?.summary?.dedicated === undefined || dedicatedDemandOf(pod) !== undefined;
+}
+
+/** Whether a selected pod has yet to start, and could then take the queue over. */
+export function isPendingPod(demand: CachedDemand, pod: CachedPod): boolean {
+  const { pending, deleted } = observedPod(pod);
+  return pending && !deleted && isEligiblePod(demand, pod);
 }
 
 /**
@@ -29,6 +34,7 @@ export function demandPodOf(
     incarnation: Number(state?.incarnation ?? 0),
     state: deleted || state?.report?.draining === true ? "stopping" : "running",
     isEligible: isEligiblePod(demand, cached),
+    ...(cached.isOfJob && { isOfJob: true }),
     startedAtMs: createdAtMs,
     host: state?.kubeNode ?? "",
   };

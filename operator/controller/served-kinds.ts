@@ -56,7 +56,11 @@ export function servedDemands(
         { ...observed, ...supply, removed, replication, dedicated },
         nowMs,
       );
-      const lost = (outcome.status.losses ?? []).reduce((sum, { items }) => sum + items, 0);
+      // An unknown number counts as one, so that the alert fires.
+      const lost = (outcome.status.losses ?? []).reduce(
+        (sum, { items = 1, deadItems = 0 }) => sum + items + deadItems,
+        0,
+      );
       gauges.set("items", metadata, lost);
       return outcome;
     },

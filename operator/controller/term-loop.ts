@@ -16,7 +16,12 @@
  */
 import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { ItemLoss, StoredTerm } from "../../resources/index.ts";
-import { type DemandPod, hasEnded, type TermDecision } from "../../runtime/pure/queue-term.ts";
+import {
+  type DemandPod,
+  hasEnded,
+  isLoss,
+  type TermDecision,
+} from "../../runtime/pure/queue-term.ts";
 import {
   type PodStatus,
   TermAuthority,
@@ -28,11 +33,11 @@ import type {
   ReconcileContext,
   ReconcileResult,
 } from "../kubernetes/index.ts";
-import { deepEqual, lossOfTerm, type ObservedTerm, termEvents } from "../reconcile/index.ts";
+import { deepEqual, failoverEvents, lossOfTerm, type ObservedTerm } from "../reconcile/index.ts";
 import type { CachedDemand } from "./cached-resource.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
 import type { Sidecars } from "./ports.ts";
-import { demandPodOf } from "./queue-pods.ts";
+import { demandPodOf, isPendingPod } from "./queue-pods.ts";
 import { reloadMs } from "./quota/namespace-quota.ts";
 import { recordEvents, requeue } from "./resource-loop.ts";
 import { isNewer } from "./status-writer.ts";
@@ -72,7 +77,7 @@ interface Queue {
   readonly authority: TermAuthority;
   stored: TermVersion;
   /** The last term that this leader tried to store. The response may have been lost. */
-  attempt?: { readonly term: StoredTerm; readonly cause: TermDecision["cause"] };
+  attempt?: { readonly term: StoredTerm; readonly decision: TermDecision };
   /** The uids of members whose pods are known not to exist. */
   gone: readonly string[];
   /** It is empty between two reconciles. */
@@ -140,14 +145,15 @@ export class TermLoop {
     if (isBehind) return requeue(isFull ? reloadMs : cacheRetryMs);
     this.#observePods(demand, queue);
     const decision = queue.authority.decide(cluster.nowMs(), cluster.nowMs());
-    this.#publish(demand, queue);
+    // A status must not call the primary missing when it has only finished.
+    if (decision?.cause !== "finished") this.#publish(demand, queue);
     if (decision === undefined) {
       if (queue.observed?.awaitsSelector === true) return requeue(unselectedPollMs);
       const waitMs = queue.authority.nextDeadlineMs() - cluster.nowMs();
       return requeue(waitMs > 0 ? waitMs : Infinity);
     }
     const term = termToStored(decision.term, (uid) => this.#nameOf(uid, queue));
-    queue.attempt = { term, cause: decision.cause };
+    queue.attempt = { term, decision };
     const stored = await this.#store.compareAndSet(demand, { known: queue.stored, term }, signal);
     if (stored === undefined) return {};
     this.#learn(demand, queue, stored);
@@ -189,20 +195,19 @@ export class TermLoop {
     const { attempt, report } = queue;
     if (attempt === undefined || !deepEqual(attempt.term, after)) return;
     delete queue.attempt;
-    const { cause } = attempt;
-    const { ready = 1n, leased = 0n, delayed = 0n } = report?.counts ?? {};
-    const wasEmpty = ready + leased + delayed === 0n;
-    const events = termEvents({ before, after: attempt.term, cause, wasEmpty });
-    recordEvents(this.#components.recorder, { kind: "Demand", metadata }, events);
-    if (cause !== "empty" && cause !== "oldReplica") return;
-    if (before !== undefined) this.#recordLoss(queue, before, cause === "oldReplica");
-    queue.report = undefined;
-  }
-
-  #recordLoss(queue: Queue, term: StoredTerm, hasOldReplica: boolean): void {
-    const items = Number(queue.report?.unsavedItems ?? 0);
-    const loss = lossOfTerm(term, { items, hasOldReplica }, this.#components.cluster.nowMs());
-    if (items > 0 && loss.start !== queue.loss?.start) queue.loss = loss;
+    if (before === undefined) return;
+    const { cluster, recorder } = this.#components;
+    const events = failoverEvents(before, attempt.term);
+    if (isLoss(attempt.decision)) {
+      const dead = Number(report?.counts?.dead ?? 0);
+      const reported = report && { items: Number(report.unsavedItems), deadItems: dead };
+      const lost = { demand: metadata.name, term: before, decision: attempt.decision, reported };
+      const { loss, event } = lossOfTerm(lost, cluster.nowMs());
+      queue.loss = loss;
+      events.push(event);
+    }
+    recordEvents(recorder, { kind: "Demand", metadata }, events);
+    if (before.queueId !== attempt.term.queueId) queue.report = undefined;
   }
 
   /** Whether the pod of a member exists, although the cache does not have it. */
@@ -233,7 +238,10 @@ export class TermLoop {
     });
     const pods = found.map(({ pod }) => pod);
     queue.pods = pods;
-    queue.authority.setPods(pods, this.#unselectedMembers(demand, queue));
+    queue.authority.setPods(pods, this.#unselectedMembers(demand, queue), {
+      isPodPending: cluster.podsSelectedBy(demand).some((it) => isPendingPod(demand, it)),
+      hasDisks: demand.cachedSpec?.summary?.dedicated?.storage !== undefined,
+    });
     for (const { pod, status } of found) {
       if (status === undefined) continue;
       const isRepeat = status.request !== undefined && this.#heard.has(status);
@@ -243,12 +251,12 @@ export class TermLoop {
     const { term } = queue.stored;
     if (term === undefined) return;
     queue.report = this.#lastReportOf(demand, term) ?? queue.report;
-    // The next term may be far away, and the loss is certain now.
-    const isAbandoned =
-      queue.authority.isReviewing && !queue.pods.some(({ isEligible }) => isEligible);
-    const hasDisks = demand.cachedSpec?.summary?.dedicated?.storage !== undefined;
-    const mayReturn = hasDisks || queue.authority.awaitsSelector(cluster.nowMs());
-    if (isAbandoned && !mayReturn) this.#recordLoss(queue, term, false);
+    // A primary that has left may have terminated before this reconcile.
+    const { uid: nodeId } = term.primary;
+    const state = sidecars.stateOf(nodeId) ?? cluster.removedPod(nodeId)?.state;
+    const report = state?.queues?.get(demand.metadata.uid)?.report;
+    const from = { nodeId, incarnation: Number(state?.incarnation) };
+    if (report?.hasLeft === true) queue.authority.heard(from, { report });
   }
 
   #unselectedMembers(demand: CachedDemand, queue: Queue): DemandPod[] {
@@ -317,12 +325,12 @@ export class TermLoop {
 }
 
 function isNeedlesslyTogether({ term, pods }: TermNotice): boolean {
-  const [primary, backup] = [term.primary, term.backup].map(
-    (member) => pods.find(({ nodeId }) => nodeId === member?.nodeId)?.host,
+  const [primary, backup] = [term.primary, term.backup].map((member) =>
+    pods.find(({ nodeId }) => nodeId === member?.nodeId),
   );
-  const isApart = ({ isEligible, state, host }: DemandPod) =>
-    isEligible && state === "running" && host !== primary;
-  return primary === backup && pods.some(isApart);
+  const isBetter = ({ isEligible, isOfJob, state, host }: DemandPod) =>
+    isEligible && state === "running" && host !== primary?.host && (!isOfJob || backup?.isOfJob);
+  return primary?.host === backup?.host && pods.some(isBetter);
 }
 
 function membersOf({ stored: { term } }: Queue): StoredTerm["primary"][] {

@@ -52,7 +52,7 @@ export class TermStore {
     const locator = { namespace, name, subresource: "status" };
     const options = { type: "merge", fieldManager: fieldManagers.demandTerm, timeoutMs } as const;
     // In a merge patch, only null removes a field.
-    const status = { term: { ...term, backup: term.backup ?? null } };
+    const status = { term: { ...term, backup: term.backup ?? null, closed: term.closed ?? null } };
     let { resourceVersion } = known;
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -101,15 +101,17 @@ export function versionOf({ term, metadata }: CachedDemand): TermVersion {
   return { term, resourceVersion: metadata.resourceVersion };
 }
 
-export function termFromStored({ primary, backup, ...numbers }: StoredTerm): Term {
+export function termFromStored({ primary, backup, closed, ...numbers }: StoredTerm): Term {
   const memberOf = ({ uid, incarnation }: StoredTerm["primary"]) => ({ nodeId: uid, incarnation });
-  return { ...numbers, primary: memberOf(primary), backup: backup && memberOf(backup) };
+  const members = { primary: memberOf(primary), backup: backup && memberOf(backup) };
+  return { ...numbers, ...members, ...(closed && { isClosed: true }) };
 }
 
 export function termToStored(
-  { primary, backup, ...numbers }: Term,
+  { primary, backup, isClosed, ...numbers }: Term,
   nameOf: (podUid: string) => string,
 ): StoredTerm {
   const of = ({ nodeId: uid, incarnation }: Member) => ({ pod: nameOf(uid), uid, incarnation });
-  return { ...numbers, primary: of(primary), ...(backup && { backup: of(backup) }) };
+  const members = { primary: of(primary), ...(backup && { backup: of(backup) }) };
+  return { ...numbers, ...members, ...(isClosed && { closed: true }) };
 }

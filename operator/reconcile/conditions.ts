@@ -75,6 +75,7 @@ export function stableTime(previous: string | undefined, atMs: number): string {
  */
 const routineReasons: ReadonlySet<ConditionReason> = new Set([
   "NoPods",
+  "NoEligiblePod",
   "NoProviders",
   "BelowDesired",
   "Scaling",

@@ -12,7 +12,7 @@ export {
 } from "./capability.ts";
 export type { ObservedDedicatedPods } from "./dedicated-pods.ts";
 export { reconcileDemand } from "./demand.ts";
-export { lossOfTerm, termEvents } from "./replicated-demand.ts";
+export { failoverEvents, lossOfTerm } from "./replicated-demand.ts";
 export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
 export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
 export { type ObservedRelays, reconcileTier } from "./session-tier.ts";

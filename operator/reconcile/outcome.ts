@@ -31,7 +31,8 @@ export const eventReasons = {
   ItemsLost: "A queue ended with unfinished items, and no other pod took it over.",
   ItemsUnreachable: "A pod with unfinished items is not ready, and does not respond.",
   Failover: "The primary of a replicated queue failed, and its backup continues with all items.",
-  QueueLost: "The primary and the backup of a replicated queue have both ended.",
+  QueueLost:
+    "The primary and the backup of a replicated queue have both ended, and the primary did not report an empty queue when it stopped.",
   ReliefPodReplaced:
     "The operator deleted a relief pod by force, because its node did not confirm that it had stopped.",
   SessionsLost: "All relief pods of a SessionTier came back without their sessions.",

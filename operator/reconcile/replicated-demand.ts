@@ -1,5 +1,5 @@
 /** What the status and the events of a Demand say about its replicated queue. */
-import type { ItemLoss, StoredTerm } from "../../resources/index.ts";
+import { formatItemLoss, type ItemLoss, type StoredTerm } from "../../resources/index.ts";
 import type { TermDecision } from "../../runtime/pure/queue-term.ts";
 import { type ConditionValue, formatTime } from "./conditions.ts";
 import type { ObservedTerm, QueueReport, SelectedPod } from "./observed.ts";
@@ -24,7 +24,7 @@ export function replicatedQueueOf(
   const selected = pods.find(({ pod }) => pod.uid === term?.primary.uid);
   const report = ended.includes("primary") ? undefined : selected?.report;
   if (term === undefined || report === undefined || !isFresh(report, nowMs)) {
-    const missing = eligiblePods === 0 ? noEligiblePod : noPrimary;
+    const missing = eligiblePods === 0 || term?.closed === true ? noEligiblePod : noPrimary;
     const outage = observed.awaitsSelector === true ? notSelected : missing;
     return { primary: undefined, outage, redundant: outage };
   }
@@ -43,8 +43,7 @@ export function replicatedQueueOf(
 const noEligiblePod: ConditionValue = {
   status: "False",
   reason: "NoEligiblePod",
-  message:
-    "No pod runs that may keep the queue, so adds fail. Pods of Jobs never keep it. Start other pods, or use queue.dedicated.",
+  message: "No pod runs that may keep the queue. The next one that starts begins a new queue.",
 };
 
 const noPrimary: ConditionValue = {
@@ -64,8 +63,7 @@ const notSelected: ConditionValue = {
 const noSecondPod: ConditionValue = {
   status: "False",
   reason: "PrimaryAlone",
-  message:
-    "No other pod runs that may keep the queue. Start a second one that is not part of a Job.",
+  message: "No other pod runs that may keep the queue. Start a second one.",
 };
 
 const noBackupYet: ConditionValue = {
@@ -100,38 +98,38 @@ const confirmed: ConditionValue = {
   message: "The backup confirms every change, and takes over if the primary is lost.",
 };
 
-/** The change from one stored term to the next. */
-interface TermChange {
-  readonly before: StoredTerm | undefined;
-  readonly after: StoredTerm;
-  readonly cause: TermDecision["cause"];
-  /** The primary's last report had no unfinished items. */
-  readonly wasEmpty: boolean;
-}
-
-/** A planned change of places, and a new backup, cause no event. */
-export function termEvents({ before, after, cause, wasEmpty }: TermChange): ReconcileEvent[] {
-  const former = before === undefined ? "The primary" : `The primary ${before.primary.pod}`;
-  const next = `Pod ${after.primary.pod}`;
-  if (cause === "empty" || cause === "oldReplica") {
-    const how = cause === "empty" ? "an empty queue" : "an older replica, without the last changes";
-    const what = wasEmpty ? " No item was unfinished, as last reported." : "";
-    const note = `${former} has ended, and no backup was left. ${next} continues with ${how}.${what}`;
-    return [{ type: wasEmpty ? "Normal" : "Warning", reason: "QueueLost", note }];
-  }
-  if (before === undefined || before.primarySince === after.primarySince) return [];
-  if (after.backup?.uid === before.primary.uid) return [];
-  const note = `${former} has ended or does not respond. ${next} continues the queue with all items.`;
+/** A planned change of places, a new backup and a new queue are no failover. */
+export function failoverEvents(before: StoredTerm, after: StoredTerm): ReconcileEvent[] {
+  const isTakeOver = before.queueId === after.queueId && before.primarySince !== after.primarySince;
+  if (!isTakeOver || after.backup?.uid === before.primary.uid) return [];
+  const note = `The primary ${before.primary.pod} has ended or does not respond. Pod ${after.primary.pod} continues the queue with all items.`;
   return [{ type: "Warning", reason: "Failover", note }];
 }
 
-/** The record of the items that were lost with the members of a term. */
+/** What is known when the queue of a term is lost. */
+interface LostTerm {
+  readonly demand: string;
+  readonly term: StoredTerm;
+  readonly decision: Pick<TermDecision, "cause" | "deadItems">;
+  /** What a primary last reported. Undefined if none has reported to this leader. */
+  readonly reported: { readonly items: number; readonly deadItems: number } | undefined;
+}
+
+/** The record and the event of the items that were lost with the members of a term. */
 export function lossOfTerm(
-  { primary }: StoredTerm,
-  { items, hasOldReplica }: { readonly items: number; readonly hasOldReplica: boolean },
+  { demand, term: { primary }, decision, reported }: LostTerm,
   nowMs: number,
-): ItemLoss {
-  const start = `${primary.uid}/${primary.incarnation}`;
-  const cause = hasOldReplica ? "OldReplica" : "PairEnded";
-  return { pod: primary.pod, start, cause, items, time: formatTime(nowMs) };
+): { readonly loss: ItemLoss; readonly event: ReconcileEvent } {
+  const { items, deadItems = 0 } =
+    decision.deadItems === undefined ? { ...reported } : { items: 0, ...decision };
+  const loss: ItemLoss = {
+    pod: primary.pod,
+    start: `${primary.uid}/${primary.incarnation}`,
+    cause: decision.cause === "oldReplica" ? "OldReplica" : "PairEnded",
+    ...(items !== undefined && { items }),
+    ...(deadItems > 0 && { deadItems }),
+    time: formatTime(nowMs),
+  };
+  const note = formatItemLoss(demand, loss);
+  return { loss, event: { type: "Warning", reason: "QueueLost", note } };
 }

@@ -16,12 +16,14 @@ export interface Member {
 /** The primary and the backup of a queue. */
 export interface Term {
   readonly number: number;
-  /** Grows only when the queue was lost, which ends all its leases. */
+  /** Grows only when another queue begins, which ends all its leases. */
   readonly queueId: number;
   readonly primary: Member;
   /** The number of the term in which the primary became it. */
   readonly primarySince: number;
   readonly backup: Member | undefined;
+  /** The queue has ended in this term, and any loss was reported. Only the authority knows it. */
+  readonly isClosed?: boolean;
 }
 
 export type TermId = Pick<Term, "number" | "queueId">;
@@ -37,8 +39,10 @@ export interface TermRequest {
 export interface DemandPod extends Member {
   /** `ended` only if the API server says so. Silence proves nothing. */
   readonly state: "running" | "stopping" | "ended";
-  /** Whether it may be primary or backup. The pod of a Job may not. */
+  /** Whether it may be primary or backup. If the Demand has dedicated pods, no other may. */
   readonly isEligible: boolean;
+  /** The pod of a Job is about to end, so it is primary or backup only if no other pod can be. */
+  readonly isOfJob?: boolean;
   readonly startedAtMs: number;
   /** Its Kubernetes node. */
   readonly host: string;
@@ -63,12 +67,26 @@ export interface PodReport {
   readonly isStopping?: boolean;
   /** The replica is on a disk that outlives the pod. A Demand has `diskCount` such pods or none. */
   readonly hasDisk?: boolean;
+  /** The pod has drained, and will never act for a queue again. It counts as ended. */
+  readonly hasLeft?: boolean;
+  /** The dead items of the queue that the pod closed when it left. It had no unfinished ones. */
+  readonly deadItems?: number;
 }
 
-/** A term to store, and why. The last two causes mean a loss, and need an event. */
+/** A term to store, and why. */
 export interface TermDecision {
   readonly term: Term;
-  readonly cause: "requested" | "first" | "recovered" | "proposedBackup" | "oldReplica" | "empty";
+  /** `finished` and `abandoned` only close the current term. `first` also follows a closed one. */
+  readonly cause:
+    | ("requested" | "first" | "recovered" | "proposedBackup" | "finished")
+    | ("oldReplica" | "empty" | "abandoned");
+  /** Set if the primary has closed the queue itself, so that only these items are lost. */
+  readonly deadItems?: number;
+}
+
+/** Whether a decision needs a warning. The end of a queue gets at most one. */
+export function isLoss({ cause }: TermDecision): boolean {
+  return cause === "oldReplica" || cause === "empty" || cause === "abandoned";
 }
 
 /** How long the authority waits for the reports of all pods before it decides with fewer. */
@@ -182,7 +200,8 @@ function nameFittest(
   const number = Math.max(current?.number ?? 0, replica?.primarySince ?? 0) + 1;
   const term = { number, queueId, primary, primarySince: number, backup: undefined };
   if (current === undefined) return { term, cause: "first" };
-  const cause = replica === undefined ? "empty" : "oldReplica";
+  const loss = replica === undefined ? "empty" : "oldReplica";
+  const cause = current.isClosed === true ? "first" : loss;
   return { term: { ...term, queueId: Math.max(queueId, current.queueId + 1) }, cause };
 }
 
@@ -213,6 +232,7 @@ function byFitness(one: DemandReview["pods"][number], other: DemandReview["pods"
     (right?.replica?.primarySince ?? 0) - (left?.replica?.primarySince ?? 0) ||
     (right?.replica?.tick ?? 0) - (left?.replica?.tick ?? 0) ||
     Number(other.state === "running") - Number(one.state === "running") ||
+    Number(one.isOfJob === true) - Number(other.isOfJob === true) ||
     other.startedAtMs - one.startedAtMs
   );
 }

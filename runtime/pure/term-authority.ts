@@ -8,6 +8,7 @@ import {
   grantTerm,
   hasEnded,
   isLaterTerm,
+  isLoss,
   isSameMember,
   type Member,
   needsReview,
@@ -31,6 +32,16 @@ export interface TermNotice {
   readonly term: Term;
   /** At most 64: the members of the term, also if they have ended, and the fittest others. */
   readonly pods: readonly DemandPod[];
+  /** No eligible pod runs outside the term, but one is starting. Only the members need it. */
+  readonly isPodStarting?: boolean;
+}
+
+/** What the list of a Demand's pods does not show. */
+export interface DemandFacts {
+  /** An eligible pod exists, but its sidecar has not started yet. */
+  readonly isPodPending?: boolean;
+  /** The queue is on disks, so it outlives all pods. */
+  readonly hasDisks?: boolean;
 }
 
 /** A sidecar's link to the authority of its replicated queues. */
@@ -80,6 +91,9 @@ export class TermAuthority {
   readonly #statuses = new Map<NodeId, PodStatus & { readonly from: Member }>();
   readonly #patientUntilMs: number;
   #reviewSinceMs: number | undefined;
+  #facts: DemandFacts = {};
+  /** The last report of a primary that has left. It outlasts the pod. */
+  #farewell: { readonly from: Member; readonly deadItems: number } | undefined;
 
   /** @param patientUntilMs until then a review waits for every pod, which may still reconnect. */
   constructor(patientUntilMs = -Infinity) {
@@ -102,6 +116,7 @@ export class TermAuthority {
   awaitsSelector(nowMs: number): boolean {
     const isKept = (member: Member | undefined): boolean =>
       this.#unselected.some((it) => it.nodeId === member?.nodeId && !hasEnded(member, it));
+    if (this.#term?.isClosed === true) return false;
     const isRetained = nowMs < (this.#reviewSinceMs ?? nowMs) + removedRetentionMs;
     return [this.#term?.primary, this.#term?.backup].some(isKept) && isRetained && this.isReviewing;
   }
@@ -123,7 +138,12 @@ export class TermAuthority {
    * @param unselected those that it has selected before, and that still exist. Only the members of
    *   the term are needed, if `heard` repeats the reports of pods that are selected again.
    */
-  setPods(pods: readonly DemandPod[], unselected: readonly DemandPod[] = []): void {
+  setPods(
+    pods: readonly DemandPod[],
+    unselected: readonly DemandPod[] = [],
+    facts: DemandFacts = {},
+  ): void {
+    this.#facts = facts;
     this.#pods = pods;
     this.#unselected = unselected;
     const known = new Set(pods.map(({ nodeId }) => nodeId));
@@ -135,8 +155,13 @@ export class TermAuthority {
     }
   }
 
-  /** @param from the pod, as its connection was authenticated. Give it to `setPods` first. */
+  /**
+   * @param from the pod, as its connection was authenticated. Give it to `setPods` first, unless it
+   *   is the primary and has ended.
+   */
   heard(from: Member, status: PodStatus): void {
+    const { hasLeft, deadItems = 0 } = status.report;
+    if (hasLeft && isSameMember(from, this.#term?.primary)) this.#farewell = { from, deadItems };
     this.#statuses.set(from.nodeId, { ...status, from });
   }
 
@@ -145,14 +170,18 @@ export class TermAuthority {
     const current = this.#current;
     if (!this.isReviewing && current !== undefined) {
       this.#reviewSinceMs = undefined;
+      // A pod that was not selected for a long time has returned, and continues the term.
+      const isReopened = current.isClosed && this.#reportOf(current.primary) !== undefined;
+      if (isReopened) return { term: { ...current, isClosed: false }, cause: "recovered" };
       return this.#grant(current);
     }
     this.#reviewSinceMs ??= nowMs;
+    const closing = current && this.#close(current, nowMs);
+    if (closing !== undefined) return closing;
     const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
     const waitedMs = nowMs < this.#patientUntilMs ? 0 : nowMs - this.#reviewSinceMs;
     const decision = reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
-    const isLoss = decision?.cause === "empty" || decision?.cause === "oldReplica";
-    return isLoss && this.awaitsSelector(nowMs) ? undefined : decision;
+    return decision && isLoss(decision) && this.awaitsSelector(nowMs) ? undefined : decision;
   }
 
   notice(): TermNotice | undefined {
@@ -163,12 +192,16 @@ export class TermAuthority {
       ...pod,
       isEligible: pod.isEligible && this.#reportOf(pod) !== undefined,
     }));
-    const rankOf = ({ nodeId, isEligible, state }: DemandPod): number =>
-      nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId
-        ? 2
-        : Number(isEligible && state === "running");
+    const isMember = ({ nodeId }: Member): boolean =>
+      nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId;
+    const isSpare = (pod: DemandPod): boolean =>
+      pod.isEligible && pod.state === "running" && !isMember(pod);
+    const rankOf = (pod: DemandPod): number =>
+      isMember(pod) ? 3 : Number(isSpare(pod)) * (pod.isOfJob ? 1 : 2);
     pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
-    return { term, pods: pods.slice(0, maxNoticePods) };
+    const isPodStarting =
+      !pods.some(isSpare) && (this.#facts.isPodPending === true || this.#allPods().some(isSpare));
+    return { term, pods: pods.slice(0, maxNoticePods), ...(isPodStarting && { isPodStarting }) };
   }
 
   /** A stored term counts as gone if a pod knows a later one, as after a restore of etcd. */
@@ -177,6 +210,25 @@ export class TermAuthority {
       if (report.term !== undefined && isLaterTerm(report.term, this.#term)) return undefined;
     }
     return this.#term;
+  }
+
+  /**
+   * Records the end of a queue that nobody can continue. The next pod may start days later, and
+   * meet an authority that knows only the stored term.
+   */
+  #close(current: Term, nowMs: number): TermDecision | undefined {
+    if (current.isClosed === true) return undefined;
+    const term = { ...current, isClosed: true };
+    const { from, deadItems = 0 } = this.#farewell ?? {};
+    // With a backup, the pod may have left unaware that its partner had handed the queue to it.
+    if (isSameMember(from, current.primary) && current.backup === undefined) {
+      return { term, cause: deadItems === 0 ? "finished" : "abandoned", deadItems };
+    }
+    const mayContinue =
+      this.#facts.hasDisks === true ||
+      this.awaitsSelector(nowMs) ||
+      this.#allPods().some(({ isEligible, state }) => isEligible && state !== "ended");
+    return mayContinue ? undefined : { term, cause: "abandoned" };
   }
 
   #grant(current: Term): TermDecision | undefined {
@@ -207,7 +259,9 @@ export class TermAuthority {
   #allPods(): readonly DemandPod[] {
     const pods = new Map<NodeId, DemandPod>();
     for (const pod of this.#pods) {
-      const isStopping = pod.state === "running" && this.#reportOf(pod)?.isStopping === true;
+      const report = this.#reportOf(pod);
+      if (report?.hasLeft === true) continue;
+      const isStopping = pod.state === "running" && report?.isStopping === true;
       pods.set(pod.nodeId, isStopping ? { ...pod, state: "stopping" } : pod);
     }
     const reported = this.#current ? [] : [...this.#statuses.values()].map((it) => it.report.term);

@@ -38,7 +38,8 @@ export function statusToMessage(demandUid: string, { report, request }: PodStatu
 
 /** The caller must have checked the numbers and node ids. */
 export function statusFromMessage(message: QueueStatus): PodStatus {
-  const { term, replica, isCurrent, isFinal, isStopping, hasDisk, request } = message;
+  const { term, replica, isCurrent, isFinal, isStopping, hasDisk, hasLeft, deadItems, request } =
+    message;
   const report = {
     term: term && termFromMessage(term),
     replica: replica && { primarySince: replica.primarySince, tick: replica.tick },
@@ -46,6 +47,7 @@ export function statusFromMessage(message: QueueStatus): PodStatus {
     isFinal,
     isStopping,
     hasDisk,
+    ...(hasLeft && { hasLeft, deadItems }),
   };
   if (request?.primary === undefined) return { report };
   const after = { number: request.afterNumber, queueId: request.afterQueueId };
@@ -53,10 +55,12 @@ export function statusFromMessage(message: QueueStatus): PodStatus {
   return { report, request: { after, primary: memberOf(request.primary), backup } };
 }
 
-export function noticeToMessage(demandUid: string, { term, pods }: TermNotice): NoticeMessage {
+export function noticeToMessage(demandUid: string, notice: TermNotice): NoticeMessage {
+  const { term, pods, isPodStarting = false } = notice;
   return create(TermNoticeSchema, {
     demandUid,
     term,
+    isPodStarting,
     pods: pods.map(({ state, ...pod }) => ({
       ...pod,
       isStopping: state === "stopping",
@@ -69,9 +73,9 @@ export function noticeToMessage(demandUid: string, { term, pods }: TermNotice): 
 export function noticeFromMessage(message: NoticeMessage): TermNotice | undefined {
   const term = message.term && termFromMessage(message.term);
   const pods = message.pods.map((pod): DemandPod => {
-    const { hasEnded, isStopping, isEligible, startedAtMs, host } = pod;
+    const { hasEnded, isStopping, isEligible, isOfJob, startedAtMs, host } = pod;
     const state = hasEnded ? "ended" : isStopping ? "stopping" : "running";
-    return { ...memberOf(pod), state, isEligible, startedAtMs, host };
+    return { ...memberOf(pod), state, isEligible, ...(isOfJob && { isOfJob }), startedAtMs, host };
   });
-  return term && { term, pods };
+  return term && { term, pods, ...(message.isPodStarting && { isPodStarting: true }) };
 }

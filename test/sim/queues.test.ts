@@ -23,7 +23,15 @@ test("rollouts and crashes of producers from 12 seeds lose no item and interrupt
 });
 
 test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", () => {
-  const totals = { adds: 0, stops: 0, faults: 0, moves: 0, interrupted: 0 };
+  const totals = {
+    adds: 0,
+    stops: 0,
+    faults: 0,
+    moves: 0,
+    interrupted: 0,
+    jobPods: 0,
+    cleanEnds: 0,
+  };
   for (let seed = 1; seed <= 25; seed++) {
     const { violation, facts } = runReplicationSimulation(seed);
     expect(violation, `seed ${String(seed)}`).toBeUndefined();
@@ -34,6 +42,8 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.faults).toBeGreaterThan(50);
   expect(totals.moves).toBeGreaterThan(80);
   expect(totals.interrupted).toBeGreaterThan(0);
+  expect(totals.jobPods).toBeGreaterThan(10);
+  expect(totals.cleanEnds).toBeGreaterThan(2);
 });
 
 test("a backup that was proposed during an outage of the operator continues the queue", () => {

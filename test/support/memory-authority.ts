@@ -1,6 +1,6 @@
 /** The authority of replicated queues, for several nodes in one process. */
 import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
-import type { DemandPod, Term } from "../../runtime/pure/queue-term.ts";
+import type { DemandPod, Term, TermDecision } from "../../runtime/pure/queue-term.ts";
 import {
   type AuthorityLink,
   noticeFor,
@@ -23,6 +23,7 @@ interface Queue {
 export class MemoryAuthority {
   /** While this is set, the authority makes no decisions and sends no notices. */
   isUnavailable = false;
+  lastDecision: TermDecision | undefined;
   readonly #time: typeof realTime;
   readonly #queues = new Map<string, Queue>();
   readonly #pods = new Map<string, DemandPod>();
@@ -33,10 +34,17 @@ export class MemoryAuthority {
   }
 
   /** The link for `startNode`, which must be given the same `incarnation`. */
-  linkOf(nodeId: string, incarnation: number, { isEligible = true } = {}): AuthorityLink {
+  linkOf(nodeId: string, incarnation: number, { isOfJob = false } = {}): AuthorityLink {
     const from = { nodeId, incarnation };
     const startedAtMs = this.#time.nowMs() + this.#pods.size;
-    const pod: DemandPod = { ...from, state: "running", isEligible, startedAtMs, host: "" };
+    const pod: DemandPod = {
+      ...from,
+      state: "running",
+      isEligible: true,
+      isOfJob,
+      startedAtMs,
+      host: "",
+    };
     this.#pods.set(nodeId, pod);
     return {
       send: (demand, status) => {
@@ -90,6 +98,7 @@ export class MemoryAuthority {
     authority.setPods(pods);
     const decision = authority.decide(this.#time.nowMs(), this.#time.nowEpochMs());
     if (decision !== undefined) authority.stored(decision.term);
+    this.lastDecision = decision ?? this.lastDecision;
     const full = authority.notice();
     for (const [nodeId, listener] of listeners) {
       const notice = full && noticeFor(nodeId, full);

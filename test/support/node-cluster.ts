@@ -194,7 +194,7 @@ export class NodeCluster {
       self,
       neighbourhood: new Neighbourhood({ ...components, self, transport }),
       receiveBudget: transport.receiveBudget,
-      authority: this.authority.linkOf(nodeId, self.incarnation, { isEligible: !spec.isJob }),
+      authority: this.authority.linkOf(nodeId, self.incarnation, { isOfJob: spec.isJob === true }),
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,

@@ -1,7 +1,8 @@
 /** The inputs and effects of a `QueuePod`. */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { DemandPod, Member, Term, TermRequest } from "../../../runtime/pure/queue-term.ts";
+import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
+import type { TermNotice } from "../../../runtime/pure/term-authority.ts";
 import type { DemandEffect, DemandInput, ItemSnapshot } from "../engine/index.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
@@ -30,7 +31,7 @@ export type QueuePodInput =
   /** At any other pod than the primary, a channel is closed and a call is refused. */
   | PrimaryInput
   /** What the authority says. `pods` has the term's members, and others only if this pod is one. */
-  | { readonly type: "authority"; readonly term: Term; readonly pods: readonly DemandPod[] }
+  | ({ readonly type: "authority" } & TermNotice)
   /**
    * Messages between this pod and another arrive in order from now on, and none that were sent
    * before. Give this input before any message of the new connection.
@@ -40,8 +41,10 @@ export type QueuePodInput =
   | { readonly type: "podDisconnected"; readonly nodeId: NodeId }
   | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
   | ReplicaWritten
-  /** This pod is stopping. It should end when `canEnd` is true, or its grace period is over. */
-  | { readonly type: "stopping" };
+  /** This pod is stopping. Its program may still add items. */
+  | { readonly type: "stopping" }
+  /** Follows `stopping` when the program has ended. The pod should end once `isDrained` is true. */
+  | { readonly type: "drain" };
 
 export type QueuePodEffect =
   /** Those of the primary's queue, once the backup has confirmed them, and replies to adds. */

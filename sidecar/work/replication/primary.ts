@@ -19,7 +19,7 @@ import { BackupStream } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
 import type { ReplicaLog } from "./replica-log.ts";
-import { patience, type Witnesses } from "./witnesses.ts";
+import { patience, replacementWaitMs, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */
 const cooldownMs = 10_000;
@@ -45,6 +45,8 @@ export class Primary {
   #tick = 0;
   #sentGrants = 0;
   #lastTickMs: number;
+  /** Since when the backup has been stopping, with no pod in sight that could replace it. */
+  #unreplacedSinceMs: number | undefined;
 
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
@@ -89,6 +91,11 @@ export class Primary {
   /** Whether the backup has every change. */
   get isCaughtUp(): boolean {
     return this.#committedTick >= this.#tick;
+  }
+
+  /** Whether no other pod may take over, or is being filled. */
+  get isAlone(): boolean {
+    return this.#streams.length === 0;
   }
 
   get uncommittedBytes(): number {
@@ -174,10 +181,14 @@ export class Primary {
   }
 
   /**
-   * Looks for a backup if the present one is silent, stopping, missing, or on this host.
+   * Looks for a backup if the present one is silent, stopping, missing, on this host, or a Job's.
+   * @param isFinished this pod is about to close the queue, and needs no backup for that.
    * @returns the backup that the next term should have, or undefined if this term is right.
    */
-  reviewBackups(nowMs: number): { readonly backup: Member | undefined } | undefined {
+  reviewBackups(
+    nowMs: number,
+    isFinished: boolean,
+  ): { readonly backup: Member | undefined } | undefined {
     const isGood = (it: BackupStream): boolean =>
       !isSilent(it, nowMs) && this.#witnesses.isStaying(it.peer);
     for (const stream of this.#streams) {
@@ -186,10 +197,11 @@ export class Primary {
     }
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
     const first = this.#streams.find(isGood);
-    const better = this.#sharesHost(first)
-      ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillAnother(nowMs, true))
+    const better = this.#isMisplaced(first)
+      ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillAnother(nowMs, first))
       : undefined;
-    const good = better ?? first ?? this.#fillAnother(nowMs, false);
+    const good = better ?? first ?? this.#fillAnother(nowMs);
+    const releasesBackup = this.#hasWaitedInVain(good, nowMs) || isFinished;
     if (good?.phase.name === "complete") good.propose(this.#term.number);
     const needed = this.#streams.filter((it) => it.isNeeded);
     if (good?.isNeeded === true) {
@@ -199,7 +211,7 @@ export class Primary {
     const hasDisk = this.#log?.isFailing(nowMs) === false;
     const kept = needed.filter(
       ({ peer, silentSinceMs: sinceMs }) =>
-        (!hasDisk || this.#witnesses.isStaying(peer)) &&
+        (!(hasDisk || releasesBackup) || this.#witnesses.isStaying(peer)) &&
         !this.#witnesses.givesUp(peer, { sinceMs, nowMs }, patience.primary),
     );
     return kept.length < needed.length ? { backup: kept[0]?.peer } : undefined;
@@ -225,15 +237,36 @@ export class Primary {
     return tick;
   }
 
-  /** Whether this is the term's backup, and the loss of one host would needlessly take both. */
-  #sharesHost(stream: BackupStream | undefined): boolean {
-    const witnesses = this.#witnesses;
-    if (stream?.phase.name !== "named" || !witnesses.spansHosts) return false;
-    return witnesses.hostOf(stream.peer.nodeId) === witnesses.hostOf(this.#term.primary.nodeId);
+  /**
+   * Whether a stopping backup has waited long enough for a pod that does not come. If this pod is
+   * stopping too, the backup stays, because either of them may be the one that finishes the work.
+   */
+  #hasWaitedInVain(good: BackupStream | undefined, nowMs: number): boolean {
+    const [witnesses, self] = [this.#witnesses, this.#term.primary];
+    const isWaiting = good === undefined && !this.isAlone && witnesses.isStaying(self);
+    const isInVain = isWaiting && !witnesses.expectsSuccessorTo(self);
+    this.#unreplacedSinceMs = isInVain ? (this.#unreplacedSinceMs ?? nowMs) : undefined;
+    return nowMs - (this.#unreplacedSinceMs ?? nowMs) >= replacementWaitMs;
   }
 
-  /** Prefers a pod on another host, and then the one that started last, which will stay longest. */
-  #fillAnother(nowMs: number, mustBeApart: boolean): BackupStream | undefined {
+  /** Whether this is the term's backup, and another pod might be a better one. */
+  #isMisplaced(stream: BackupStream | undefined): boolean {
+    if (stream?.phase.name !== "named") return false;
+    return this.#drawbackOf(stream.peer) > Number(!this.#witnesses.spansHosts);
+  }
+
+  /** The pod of a Job is the last choice, and a pod on this host the one before it. */
+  #drawbackOf(pod: Member): number {
+    const witnesses = this.#witnesses;
+    const isNear = witnesses.hostOf(pod.nodeId) === witnesses.hostOf(this.#term.primary.nodeId);
+    return 2 * Number(witnesses.isOfJob(pod)) + Number(isNear);
+  }
+
+  /**
+   * Of equal pods it prefers the one that started last, which will stay longest.
+   * @param present only a better pod than this backup will do.
+   */
+  #fillAnother(nowMs: number, present?: BackupStream): BackupStream | undefined {
     for (const [nodeId, untilMs] of this.#cooldownsUntilMs) {
       if (untilMs <= nowMs) this.#cooldownsUntilMs.delete(nodeId);
     }
@@ -242,12 +275,15 @@ export class Primary {
       pod.nodeId !== self &&
       !this.#cooldownsUntilMs.has(pod.nodeId) &&
       !this.#streams.some(({ peer }) => isSameMember(peer, pod));
-    const isNear = ({ host }: DemandPod): number => Number(host === this.#witnesses.hostOf(self));
+    const limit = present === undefined ? Infinity : this.#drawbackOf(present.peer);
     const [best] = [...this.#witnesses.pods]
       .filter((pod) => pod.isEligible && pod.state === "running" && isFree(pod))
-      .sort((one, other) => isNear(one) - isNear(other) || other.startedAtMs - one.startedAtMs);
-    if (best === undefined || (mustBeApart && isNear(best) === 1)) return undefined;
-    return this.#open(memberOf(best));
+      .filter((pod) => this.#drawbackOf(pod) < limit)
+      .sort(
+        (one, other) =>
+          this.#drawbackOf(one) - this.#drawbackOf(other) || other.startedAtMs - one.startedAtMs,
+      );
+    return best && this.#open(memberOf(best));
   }
 
   #open(peer: Member, base?: QueueVersion): BackupStream {

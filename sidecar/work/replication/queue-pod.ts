@@ -21,6 +21,14 @@
  * the term changes, and it may take over, because the authority may have agreed unheard. A
  * backup on the primary's host is replaced in the same way once a pod runs on another host.
  *
+ * **The pod of a Job** is the last choice. As the backup it is replaced once another pod is filled,
+ * and as the primary it changes places with a backup that is not a Job's.
+ *
+ * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
+ * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off
+ * its items, does the same, and closes the queue. A pod that is no longer needed *leaves*: it never
+ * acts for a queue again, and reports that. So the authority can tell a clean end from a loss.
+ *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
  * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits.
@@ -29,6 +37,7 @@
  *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
+ *   A pod that has left stays in this phase.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
  * - `handingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
@@ -42,7 +51,8 @@
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
- * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
+ * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits, and
+ *   the pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
  *   The queue gets a new id, and what that replica lacks is lost.
  *
@@ -64,7 +74,7 @@ import {
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
 import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
-import { type DemandQueue, UncommittedEffects } from "../engine/index.ts";
+import { type DemandQueue, UncommittedEffects, type WorkRefusal } from "../engine/index.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 import type {
   Outgoing,
@@ -77,7 +87,7 @@ import { termToMessage } from "./pod-messages.ts";
 import { Primary, type PrimaryEffect } from "./primary.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaLog, type StoredReplica } from "./replica-log.ts";
-import { patience, Witnesses } from "./witnesses.ts";
+import { patience, replacementWaitMs, Witnesses } from "./witnesses.ts";
 
 /** The period of heartbeats, probes and repeated requests for a term. */
 const heartbeatMs = 500;
@@ -88,6 +98,11 @@ const maxPauseMs = 2_000;
 
 const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
 const alive = { case: "alive", value: { $typeName: "spillway.queues.v1.Alive" } } as const;
+
+const draining: WorkRefusal = {
+  code: "DRAINING",
+  detail: "This pod is shutting down and takes no more items. Add them at another pod.",
+};
 
 type Phase =
   | { readonly name: "forwarder" }
@@ -121,9 +136,15 @@ export class QueuePod {
   #term: Term | undefined;
   #termMessage: TermMessage | undefined;
   #lastRequest: TermRequest | undefined;
-  #isStopping = false;
+  #stoppingSinceMs: number | undefined;
+  #isDraining = false;
+  /** The last part of the report, once this pod has left. */
+  #farewell: Pick<PodReport, "hasLeft" | "deadItems"> | undefined;
+  #isRemoved = false;
   #isShortOfMemory = false;
   #heartbeatAtMs = 0;
+  /** Since when the primary has not responded to adds, or has been disconnected. */
+  #unansweredSinceMs = Infinity;
   /** Set while a primary sends changes here, because it may be about to propose this pod. */
   #filledUntilMs: number | undefined;
   #effects: QueuePodEffect[] = [];
@@ -153,8 +174,39 @@ export class QueuePod {
   get canEnd(): boolean {
     if (this.#isIdle) return true;
     // The disk has the queue, and no pod is left that could take it over meanwhile.
-    const isLast = this.#isStopping && !this.#witnesses.hasSuccessorTo(this.#components.self);
+    const isLast = this.isStopping && !this.#witnesses.hasSuccessorTo(this.#components.self);
     return isLast && this.#log !== undefined && this.#forwarder.pendingAdds === 0;
+  }
+
+  get isStopping(): boolean {
+    return this.#stoppingSinceMs !== undefined;
+  }
+
+  /** Whether a pod that drains should end now. It changes only in a tick. */
+  get isDrained(): boolean {
+    // The authority grants no terms to the pods of a Demand that was removed.
+    const isAbandoned = this.#isRemoved && this.#forwarder.pendingAdds === 0;
+    return this.#isDraining && (this.canEnd || isAbandoned);
+  }
+
+  /** Whether another eligible pod is starting, or is running and not stopping. */
+  get hasSuccessor(): boolean {
+    return this.#witnesses.expectsSuccessorTo(this.#components.self);
+  }
+
+  /** The unfinished items that neither a disk nor a pod which stays has. */
+  unsavedItems(nowMs: number): number {
+    const backup = this.isRedundant(nowMs) ? this.#term?.backup : undefined;
+    const isSaved = backup !== undefined && this.#witnesses.isStaying(backup);
+    return isSaved || this.#log !== undefined ? 0 : (this.queue?.openItems ?? 0);
+  }
+
+  /** Whether this pod's work may stand still until it hears from the authority. */
+  waitsForTerm(nowMs: number): boolean {
+    if (this.#farewell !== undefined || this.#isRemoved) return false;
+    if (this.#term === undefined || this.#haveMembersEnded) return true;
+    if (this.#phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
+    return this.isStopping || this.#lastRequest !== undefined;
   }
 
   /**
@@ -194,11 +246,12 @@ export class QueuePod {
 
   report(): PodReport {
     const isCurrent = this.#phase.name === "backup";
-    const isStopping = this.#isStopping;
+    const { isStopping } = this;
     const term = this.#isUnknownToDisk ? undefined : this.#term;
     const hasDisk = this.#log !== undefined;
     const isFinal = this.#haveMembersEnded;
-    return { term, replica: this.#replica.version, isCurrent, isFinal, isStopping, hasDisk };
+    const replica = this.#replica.version;
+    return { term, replica, isCurrent, isFinal, isStopping, hasDisk, ...this.#farewell };
   }
 
   begin(nowMs: number): void {
@@ -215,7 +268,7 @@ export class QueuePod {
   take(input: QueuePodInput, nowMs: number): void {
     switch (input.type) {
       case "add":
-        this.#forwarder.add(input, nowMs);
+        this.#forwarder.add(this.#isDraining ? { ...input, refusal: draining } : input, nowMs);
         return;
       case "addCancelled":
         this.#forwarder.abandon(input.call);
@@ -228,7 +281,7 @@ export class QueuePod {
         return;
       case "authority": {
         const hadEnded = this.#haveMembersEnded;
-        this.#witnesses.setPods(input.pods);
+        this.#witnesses.setPods(input.pods, input.isPodStarting);
         if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
         return;
@@ -246,8 +299,12 @@ export class QueuePod {
         this.#log?.written(input, nowMs);
         return;
       case "stopping":
-        this.#isStopping = true;
+        this.#stoppingSinceMs ??= nowMs;
         this.#effects.push({ type: "reportChanged" });
+        return;
+      case "drain":
+        // The queue itself goes on taking the adds of other pods.
+        this.#isDraining = true;
         return;
       default:
         this.#takeForQueue(input, nowMs);
@@ -264,6 +321,8 @@ export class QueuePod {
     const term = this.#term;
     if (term !== undefined) {
       for (const value of this.#forwarder.flush()) {
+        if (value.adds.length > 0)
+          this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, nowMs);
         this.#send(term.primary.nodeId, { case: "forward", value }, nowMs);
       }
       const phase = this.#phase;
@@ -271,6 +330,7 @@ export class QueuePod {
       if ("primary" in phase) this.#lead(phase, term, { nowMs, isHeartbeat });
       if (isHeartbeat) this.#probe(nowMs);
     }
+    if (this.#isDraining) this.#leaveIfDone(nowMs);
     if (this.#log !== undefined) {
       const committed = { tick: 0, write: this.#log.finishedWrite };
       this.#perform(this.#confirmations.release(committed), nowMs);
@@ -311,8 +371,33 @@ export class QueuePod {
     return "primary" in this.#phase ? this.#phase.primary : undefined;
   }
 
+  /** Whether this is the last primary, and has done all its work. */
+  #isFinished(nowMs: number): boolean {
+    if (!this.#isDraining || this.#isRemoved || this.hasSuccessor) return false;
+    // A notice from before the stop cannot show the pod that replaces this one.
+    const isNoticed = !this.#witnesses.isStaying(this.#components.self);
+    const hasWaited = nowMs - (this.#stoppingSinceMs ?? nowMs) >= replacementWaitMs;
+    const isEmpty = this.queue?.openItems === 0 && this.#forwarder.pendingAdds === 0;
+    return isEmpty && (isNoticed || hasWaited);
+  }
+
+  /** A pod with a disk never leaves, because its successor continues its part. */
+  #leaveIfDone(nowMs: number): void {
+    if (this.#farewell !== undefined || this.#log !== undefined) return;
+    const primary = this.#primary;
+    if (!this.#isIdle && !(primary?.isAlone === true && this.#isFinished(nowMs))) return;
+    this.#farewell = { hasLeft: true, deadItems: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
+    if (primary !== undefined) this.#turnAway(primary.open.channels, primary.open.calls);
+    this.#phase = { name: "forwarder" };
+    this.#replica.drop();
+    this.#effects.push({ type: "reportChanged" });
+  }
+
   #takeForQueue(input: PrimaryInput, nowMs: number): void {
     const phase = this.#phase;
+    if (input.type === "remove" || input.type === "configure") {
+      this.#isRemoved = input.type === "remove";
+    }
     if (input.type === "memory") this.#isShortOfMemory = input.isShort;
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
@@ -335,7 +420,10 @@ export class QueuePod {
     nowMs: number,
   ): void {
     const { nodeId } = input;
-    if (nodeId === this.#term?.primary.nodeId) this.#forwarder.repeatAll(nowMs);
+    if (nodeId === this.#term?.primary.nodeId) {
+      this.#forwarder.repeatAll(nowMs);
+      this.#unansweredSinceMs = input.type === "podConnected" ? Infinity : nowMs;
+    }
     if (input.type === "podConnected") this.#perform(this.#primary?.resend(nodeId) ?? [], nowMs);
     else if (this.#phase.name === "handingOver") this.#phase.deferred.push(input);
     else this.#primary?.adds.forget(nodeId, nowMs);
@@ -346,6 +434,7 @@ export class QueuePod {
       const term = termFromMessage(message.term);
       if (term !== undefined) this.#learn(term, nowMs);
     }
+    if (isSameMember(from, this.#term?.primary)) this.#unansweredSinceMs = Infinity;
     const { kind } = message;
     const phase = this.#phase;
     if (kind.case === "changes") this.#store(from, kind.value, nowMs);
@@ -364,7 +453,7 @@ export class QueuePod {
     if (term === undefined || this.#primary !== undefined) return;
     const isFromPrimary =
       isSameMember(from, term.primary) && changes.version?.primarySince === term.primarySince;
-    if (!isFromPrimary) {
+    if (!isFromPrimary || this.#farewell !== undefined) {
       this.#send(from.nodeId, alive, nowMs);
       return;
     }
@@ -399,7 +488,11 @@ export class QueuePod {
     const phase = this.#phase;
     const isSamePrimary =
       term.primarySince === before?.primarySince && term.queueId === before.queueId;
-    if (!isSamePrimary) this.#forwarder.repeatAll(nowMs);
+    if (!isSamePrimary) {
+      this.#forwarder.repeatAll(nowMs);
+      this.#unansweredSinceMs = Infinity;
+    }
+    if (this.#farewell !== undefined) return;
     if ("primary" in phase && isSamePrimary) {
       phase.primary.setTerm(term);
       if (phase.name === "handingOver") this.#resume(nowMs);
@@ -414,6 +507,7 @@ export class QueuePod {
       this.#phase = { name: "backup", heardAtMs: nowMs };
     } else {
       this.#phase = { name: "forwarder" };
+      if (phase.name === "backup") this.#filledUntilMs = undefined;
       const pair = [term.primary, term.backup];
       const isPair = pair.every((it) => it && !this.#witnesses.hasEnded(it));
       if (isPair && this.#log === undefined) this.#replica.drop();
@@ -462,17 +556,21 @@ export class QueuePod {
     const { primary } = phase;
     const { self } = this.#components;
     if (phase.name === "primary") primary.finish(nowMs);
-    const change = primary.reviewBackups(nowMs);
+    const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
     this.#perform(primary.flush(nowMs, isHeartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
-    const isLeaving = this.#isStopping || this.#log?.isFailing(nowMs) === true;
-    const successor = isLeaving ? primary.successor(nowMs) : undefined;
+    const successor = this.#wantsToHandOver(after, nowMs) ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;
     const hasPaused = phase.name === "primary" && phase.hasPaused;
     if (phase.name === "primary" && !hasPaused) {
       this.#phase = { name: "handingOver", primary, untilMs: nowMs + maxPauseMs, deferred: [] };
     }
     if (hasPaused || primary.isCaughtUp) this.#request({ after, primary: successor, backup: self });
+  }
+
+  #wantsToHandOver({ primary, backup = primary }: Term, nowMs: number): boolean {
+    const isLastChoice = this.#witnesses.isOfJob(primary) && !this.#witnesses.isOfJob(backup);
+    return isLastChoice || this.isStopping || this.#log?.isFailing(nowMs) === true;
   }
 
   #probe(nowMs: number): void {

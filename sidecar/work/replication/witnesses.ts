@@ -14,6 +14,9 @@ export const patience = {
   backup: { witnessedMs: 5_000, aloneMs: 10_000 },
 } as const;
 
+/** Within this time, a pod that replaces a stopping one appears in the authority's notice. */
+export const replacementWaitMs = 3_000;
+
 /** What arrives this soon after a silence began may have been sent before its cause. */
 const inFlightMs = 1_000;
 
@@ -22,6 +25,7 @@ export class Witnesses {
   #pods = new Map<NodeId, DemandPod>();
   #living = 0;
   #spansHosts = false;
+  #isPodStarting = false;
   #heardAtMs = -Infinity;
 
   get pods(): Iterable<DemandPod> {
@@ -33,7 +37,8 @@ export class Witnesses {
     return this.#spansHosts;
   }
 
-  setPods(pods: readonly DemandPod[]): void {
+  setPods(pods: readonly DemandPod[], isPodStarting = false): void {
+    this.#isPodStarting = isPodStarting;
     const eligible = pods.filter(({ isEligible, state }) => isEligible && state === "running");
     this.#spansHosts = new Set(eligible.map(({ host }) => host)).size > 1;
     this.#pods = new Map(pods.map((it) => [it.nodeId, it]));
@@ -60,6 +65,15 @@ export class Witnesses {
     return [...this.pods].some(
       (it) => it.nodeId !== nodeId && it.isEligible && it.state === "running",
     );
+  }
+
+  /** Whether there is such a pod, or one is starting. */
+  expectsSuccessorTo(member: Member): boolean {
+    return this.#isPodStarting || this.hasSuccessorTo(member);
+  }
+
+  isOfJob({ nodeId }: Member): boolean {
+    return this.#pods.get(nodeId)?.isOfJob === true;
   }
 
   hasEnded(member: Member): boolean {

@@ -38,7 +38,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
     checker: "slow-stop",
     firstSeed: 5,
     file: `${folder}primary.ts`,
-    from: "(!hasDisk || this.#witnesses.isStaying(peer)) &&",
-    to: "",
+    from: "(hasDisk || releasesBackup)",
+    to: "releasesBackup",
   },
 ];

@@ -192,12 +192,23 @@ export class Promises {
     }
   }
 
+  /** Whether this program waits for the response to an add, or for an outcome. */
+  isWaiting(caller: Caller): boolean {
+    const isAdding = [...this.#calls].some((it) => it.caller === caller);
+    return isAdding || (this.#awaited.get(caller)?.size ?? 0) > 0;
+  }
+
+  /** A job that the present queue has acknowledged, and that is not done. */
+  openJob(): Job | undefined {
+    const isOpen = (it: Job): boolean => !it.isDone && it.acknowledgedAtMs < Infinity;
+    return this.jobs.slice(this.#firstJob).find(isOpen);
+  }
+
   /** @returns what has not happened yet, although it must in the end. */
   missing(): Violation | undefined {
     const call = [...this.#calls].find(({ caller }) => caller.isAlive);
     if (call !== undefined) return new Violation("stuck", `an add at ${call.caller.id} hangs`);
-    const isOpen = (it: Job): boolean => !it.isDone && it.acknowledgedAtMs < Infinity;
-    const job = this.jobs.slice(this.#firstJob).find(isOpen);
+    const job = this.openJob();
     if (job !== undefined)
       return new Violation("item-lost", `job ${String(job.number)} is not done`);
     const [caller] = [...this.#awaited].find(([it, { size }]) => it.isAlive && size > 0) ?? [];

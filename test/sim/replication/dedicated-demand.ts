@@ -43,6 +43,7 @@ export class DedicatedDemand {
     const workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
     for (const worker of workers) network.add(worker);
     this.#operator = new SimOperator(dependencies, workers, ({ term }) => this.#onTerm(term));
+    this.#operator.hasDisks = true;
     this.#slots = [0, 1].map(() => {
       const disk = new SimDisk(dependencies, random.pick(weather === "rollouts" ? [20] : [5, 400]));
       disk.onFill = () => this.#strikeAimed("fill");
@@ -103,9 +104,8 @@ export class DedicatedDemand {
     const { world } = this.#dependencies;
     world.note(() => `${pod.id} is stopping`);
     this.#counts.stops += 1;
-    pod.isStopping = true;
     this.#operator.list(pod, "stopping");
-    pod.run(() => pod.handle({ type: "stopping" }));
+    pod.stop();
     world.after(graceMs, () => {
       if (pod.isAlive && this.#weather === "rollouts") {
         throw new Violation("slow-stop", `${pod.id} has used up its grace period`);
@@ -174,7 +174,7 @@ export class DedicatedDemand {
       ["stop both", () => this.#slots.map((it) => this.#stop(it.pod))],
       ["failing disk", () => (disk.failsUntilMs = world.nowMs + forMs)],
       ["freeze", () => pod.freeze(forMs)],
-      ["operator away", () => (this.#operator.awayUntilMs = world.nowMs + forMs)],
+      ["operator away", () => this.#operator.leave(forMs)],
       ["cut off", cut(isApart)],
       ["cut off from the operator", cut((...way) => isApart(...way) && way.includes(operatorId))],
     ];

@@ -10,10 +10,11 @@ import { World } from "../world.ts";
 import { CutNetwork } from "./partitioned-network.ts";
 import { DedicatedDemand } from "./dedicated-demand.ts";
 import { Promises } from "./checkers.ts";
+import { ScaledDemand } from "./scaled-demand.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
 import { periodMs, type Dependencies } from "./dependencies.ts";
 
-type Demand = Pick<SimDemand, "counts" | "staying">;
+type Demand = Pick<SimDemand, "staying"> & Pick<DedicatedDemand | SimDemand, "counts">;
 
 type Facts<Of extends Demand> = { readonly weather: Weather } & Of["counts"] & Promises["counts"];
 
@@ -27,9 +28,13 @@ const maxWaitsMs = { rollouts: 2_000, one: 17_000, many: Infinity } as const;
 
 const weathers = ["rollouts", "one", "many", "one", "many"] as const;
 
-/** Runs one seed in which the producers keep the queue. */
+/**
+ * Runs one seed in which the producers keep the queue. In every fourth they are scaled and run as
+ * Jobs. One fault can then lose the queue or stop it for long, so they have many faults or none.
+ */
 export function runReplicationSimulation(seed: number): SimResult<Facts<SimDemand>> {
-  return run(seed, SimDemand);
+  if (seed % 4 !== 3) return run(seed, SimDemand);
+  return run(seed, ScaledDemand, seed % 12 === 11 ? "many" : "rollouts");
 }
 
 /** Runs one seed in which dedicated pods keep it on their disks. */
@@ -40,10 +45,10 @@ export function runDedicatedSimulation(seed: number): SimResult<Facts<DedicatedD
 function run<Of extends Demand>(
   seed: number,
   Pods: new (dependencies: Dependencies, weather: Weather, busyUntilMs: number) => Of,
+  weather: Weather = weathers[seed % weathers.length] ?? "one",
 ): SimResult<Facts<Of>> {
   const random = new SeededRandom(seed);
   const world = new World();
-  const weather = weathers[seed % weathers.length] ?? "one";
   const options = queueOptions({
     retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
     ...(random.chance(0.5) && {
@@ -74,7 +79,8 @@ function run<Of extends Demand>(
     promises.checkRate();
     // A time is skipped while the item before it waits, and limits can make it wait.
     const isLimited = (options.rateLimit ?? options.maxRunning) !== undefined;
-    if (weather === "rollouts" && !isLimited) promises.checkTimes(busyUntilMs / periodMs - 1);
+    const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
+    if (isSteady && !isLimited) promises.checkTimes(busyUntilMs / periodMs - 1);
     const missing = promises.missing();
     if (missing !== undefined) throw missing;
   } catch (error) {
@@ -88,7 +94,9 @@ function run<Of extends Demand>(
 function addJobs(dependencies: Dependencies, demand: Demand): void {
   const { promises, random, world } = dependencies;
   if (world.nowMs >= busyUntilMs) return;
-  const pods = demand.staying().filter((it) => !it.isFrozen && it.engine.term !== undefined);
+  const pods = demand
+    .staying()
+    .filter((it) => it.isAdding && !it.isFrozen && it.engine.term !== undefined);
   for (let count = random.pick([1, 1, 1, 3]); count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
     const idempotencyKey = random.chance(0.5) ? `key-${String(promises.jobs.length)}` : undefined;

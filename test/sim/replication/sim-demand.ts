@@ -1,5 +1,6 @@
 /** The pods of the Demand, and what Kubernetes and bad luck do to them. */
 import {
+  isLoss,
   isSameMember,
   type Member,
   type Term,
@@ -21,16 +22,18 @@ const reportMs = 1_000;
 const lostNodeMs = 70_000;
 
 export class SimDemand {
-  readonly counts = { stops: 0, faults: 0, moves: 0, losses: 0 };
-  readonly #dependencies: Dependencies;
-  readonly #weather: Weather;
-  readonly #busyUntilMs: number;
-  readonly #operator: SimOperator;
+  readonly counts = { stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, jobPods: 0 };
+  protected readonly dependencies: Dependencies;
+  protected readonly weather: Weather;
+  protected readonly busyUntilMs: number;
+  protected readonly operator: SimOperator;
   readonly #workers: readonly SimWorker[];
-  readonly #pods = new Map<string, SimPod>();
+  protected readonly pods = new Map<string, SimPod>();
   /** The pods that ended although they were still needed, because their grace period was over. */
   readonly #forced = new Set<string>();
-  #term: Term | undefined;
+  protected term: Term | undefined;
+  /** Whether all pods were stopped, so that the queue may end without a fault. */
+  protected mayEnd = false;
   /** The members of the last term that had a backup. */
   #lastPair: readonly Member[] = [];
   /** The next fault strikes when the term changes. */
@@ -38,53 +41,64 @@ export class SimDemand {
   #allHurtUntilMs = 0;
 
   constructor(dependencies: Dependencies, weather: Weather, busyUntilMs: number) {
-    this.#dependencies = dependencies;
-    this.#weather = weather;
-    this.#busyUntilMs = busyUntilMs;
+    this.dependencies = dependencies;
+    this.weather = weather;
+    this.busyUntilMs = busyUntilMs;
     const { network, random, world } = dependencies;
     this.#workers = ["w1", "w2", "w3"].map((id) => new SimWorker(id, dependencies));
     for (const worker of this.#workers) network.add(worker);
-    this.#operator = new SimOperator(dependencies, this.#workers, (it) => this.#onTerm(it));
-    for (let count = random.integer(2, 6); count > 0; count--) this.#start();
-    world.after(5_000, () => this.#rollOut([], 1));
+    this.operator = new SimOperator(dependencies, this.#workers, (it) => this.onTerm(it));
+    for (let count = random.integer(2, 6); count > 0; count--) this.start();
+    world.after(5_000, () => this.drive());
     if (weather !== "rollouts") this.#planFault(10_000);
   }
 
   /** The pods that are neither stopping nor dead. */
   staying(): SimPod[] {
-    return [...this.#pods.values()].filter((it) => it.isAlive && !it.isStopping);
+    return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping);
   }
 
-  #start(nodeId = `p${String(this.#pods.size + 1)}`, incarnation = 1): void {
-    const operator = this.#operator;
-    const pod = new SimPod({ nodeId, incarnation }, this.#dependencies, {
-      requestTerm: (from, request) => operator.report(from, request),
-      reportChanged: (from) => operator.report(from),
-      canEnd: (from) => this.#end(from, 500),
-    });
+  /** Begins the planned changes of the pods. */
+  protected drive(): void {
+    this.#rollOut([], 1);
+  }
+
+  protected start({
+    nodeId = `p${String(this.pods.size + 1)}`,
+    incarnation = 1,
+    isOfJob = false,
+  } = {}): SimPod {
+    const operator = this.operator;
+    const listener = {
+      requestTerm: operator.report.bind(operator),
+      reportChanged: operator.report.bind(operator),
+      canEnd: (from: SimPod) => this.#end(from, 500),
+    };
+    const pod = new SimPod({ nodeId, incarnation }, this.dependencies, listener, { isOfJob });
+    this.dependencies.world.note(() => `${nodeId} starts${isOfJob ? " as a Job" : ""}`);
     pod.hurtUntilMs = this.#allHurtUntilMs;
-    this.#pods.set(nodeId, pod);
-    this.#dependencies.network.add(pod);
+    this.pods.set(nodeId, pod);
+    this.dependencies.network.add(pod);
     operator.list(pod, "running");
+    return pod;
   }
 
   #end(pod: SimPod, knownAfterMs: number): void {
     if (!pod.isAlive) return;
-    const { network, world } = this.#dependencies;
+    const { network, world } = this.dependencies;
     world.note(() => `${pod.id} ends`);
     pod.isAlive = false;
     network.reset(pod, knownAfterMs === lostNodeMs ? network.timeoutMs : () => network.delayMs());
-    world.after(knownAfterMs, () => this.#operator.list(pod, "ended"));
+    world.after(knownAfterMs, () => this.operator.list(pod, "ended"));
   }
 
-  #stop(pod: SimPod): void {
-    const { world } = this.#dependencies;
+  protected stop(pod: SimPod, programMs = 0): void {
+    const { world } = this.dependencies;
     world.note(() => `${pod.id} is stopping`);
     this.counts.stops += 1;
-    this.#start();
-    pod.isStopping = true;
-    this.#operator.list(pod, "stopping");
-    pod.run(() => pod.handle({ type: "stopping" }));
+    // The API server does not know that a Job is about to end.
+    if (!pod.isOfJob) this.operator.list(pod, "stopping");
+    pod.stop(programMs);
     world.after(graceMs, () => {
       if (pod.isAlive) this.#forced.add(pod.id);
       this.#end(pod, 500);
@@ -93,47 +107,72 @@ export class SimDemand {
 
   /** New pods do not become ready without the operator, so a rollout waits for it. */
   #rollOut(left: SimPod[], size: number): void {
-    const { random, world } = this.#dependencies;
-    if (world.nowMs >= this.#busyUntilMs) return;
+    const { random, world } = this.dependencies;
+    if (world.nowMs >= this.busyUntilMs) return;
     const [old, step] = left.length > 0 ? [left, size] : [this.staying(), random.integer(1, 3)];
-    if (!this.#operator.isAway) {
-      for (const pod of old.splice(0, step)) if (pod.isAlive) this.#stop(pod);
+    if (!this.operator.isAway) {
+      for (const pod of old.splice(0, step).filter((it) => it.isAlive)) {
+        this.start();
+        this.stop(pod);
+      }
     }
     const pauseMs = old.length > 0 ? random.integer(500, 6_000) : random.integer(10_000, 50_000);
     world.after(pauseMs, () => this.#rollOut(old, step));
   }
 
-  #onTerm({ term, cause }: TermDecision): void {
+  protected onTerm(decision: TermDecision): void {
+    const { term, cause } = decision;
     const { number, primary, backup } = term;
-    const { promises, world } = this.#dependencies;
     const members = `${primary.nodeId}, ${backup?.nodeId ?? "alone"}`;
-    world.note(() => `term ${String(number)} (${cause}): ${members}`);
-    const before = this.#term;
-    this.#term = term;
+    this.dependencies.world.note(() => `term ${String(number)} (${cause}): ${members}`);
+    const before = this.term;
+    this.term = term;
     if (before !== undefined && term.primarySince !== before.primarySince) this.counts.moves += 1;
-    if (before !== undefined && term.queueId !== before.queueId) {
-      // One fault can lose the queue: it keeps the term from changing for a whole grace period.
-      const isForced = [before.primary, before.backup].every(
-        (it) => it === undefined || this.#forced.has(it.nodeId),
-      );
-      if (this.#weather === "rollouts" || (this.#weather === "one" && !isForced)) {
-        throw new Violation("queue-lost", `the queue was lost in term ${String(before.number)}`);
-      }
-      this.#checkLoss(before, cause);
-      this.counts.losses += 1;
-      promises.queueLost();
+    if (before !== undefined && (term.queueId !== before.queueId || term.isClosed === true)) {
+      this.#checkReport(before, decision);
+      if (before.isClosed !== true) this.#checkEnd(before, decision);
+      this.dependencies.promises.queueLost();
     }
-    if (backup !== undefined) this.#lastPair = [primary, backup];
+    if (term.isClosed === true) this.#lastPair = [];
+    else if (backup !== undefined) this.#lastPair = [primary, backup];
     if (this.#isAimed) this.#fault();
+  }
+
+  /** Every loss is reported once, and a clean end is not. */
+  #checkReport(last: Term, decision: TermDecision): void {
+    const job = this.dependencies.promises.openJob();
+    // If the status is gone with all pods that knew a term, nobody knows that there was a queue.
+    const isUnknown = decision.cause === "first" && last.isClosed !== true;
+    if (job !== undefined && !isLoss(decision) && !isUnknown) {
+      throw new Violation("silent-loss", `job ${String(job.number)} is lost without a warning`);
+    }
+    const isClean = this.weather === "rollouts" && !this.#forced.has(last.primary.nodeId);
+    const isRepeat = last.isClosed === true && !this.operator.hasLostStatus;
+    if (isLoss(decision) && (isClean || isRepeat)) {
+      throw new Violation("false-loss", `the end of term ${String(last.number)} is called a loss`);
+    }
+  }
+
+  #checkEnd(last: Term, decision: TermDecision): void {
+    // One fault can lose the queue: it keeps the term from changing for a whole grace period.
+    const isForced = [last.primary, last.backup].every(
+      (it) => it === undefined || this.#forced.has(it.nodeId),
+    );
+    const isExcused = this.weather === "many" || (this.weather === "one" && isForced);
+    if (!isExcused && !this.mayEnd) {
+      throw new Violation("queue-lost", `the queue was lost in term ${String(last.number)}`);
+    }
+    if (isLoss(decision)) this.#checkLoss(last, decision.cause);
+    this.counts[isLoss(decision) ? "losses" : "cleanEnds"] += 1;
   }
 
   /** A loss must be no greater than necessary, given the pods that the operator has heard. */
   #checkLoss(last: Term, cause: TermDecision["cause"]): void {
-    for (const pod of this.#pods.values()) {
-      if (!pod.isAlive || !this.#operator.hasHeard(pod, last)) continue;
+    for (const pod of this.pods.values()) {
+      if (!pod.isAlive || pod.engine.isDrained || !this.operator.hasHeard(pod, last)) continue;
       // The pod's report that it was proposed takes a moment.
       const { term, atMs } = pod.proposed;
-      if (term === last.number && this.#dependencies.world.nowMs > atMs + reportMs) {
+      if (term === last.number && this.dependencies.world.nowMs > atMs + reportMs) {
         throw new Violation("needless-loss", `${pod.id} was proposed, and had the whole queue`);
       }
       if (cause === "empty" && this.#lastPair.some((it) => isSameMember(it, pod.self))) {
@@ -143,7 +182,7 @@ export class SimDemand {
   }
 
   #planFault(afterMs: number): void {
-    const { random, world } = this.#dependencies;
+    const { random, world } = this.dependencies;
     world.after(afterMs, () => {
       this.#isAimed = random.chance(0.5);
       if (!this.#isAimed) this.#fault();
@@ -151,13 +190,14 @@ export class SimDemand {
   }
 
   #fault(): void {
-    const { network, random, world } = this.#dependencies;
+    const { network, random, world } = this.dependencies;
     this.#isAimed = false;
-    if (world.nowMs >= this.#busyUntilMs || this.#term === undefined) return;
-    const { primary, backup = primary } = this.#term;
+    if (world.nowMs >= this.busyUntilMs || this.term === undefined) return;
+    const { primary, backup = primary } = this.term;
     const staying = this.staying();
-    const id = random.pick([primary, primary, backup, random.pick(staying).self]).nodeId;
-    const pod = this.#pods.get(id);
+    const any = staying.length === 0 ? primary : random.pick(staying).self;
+    const id = random.pick([primary, primary, backup, any]).nodeId;
+    const pod = this.pods.get(id);
     if (pod === undefined) return;
     const forMs = random.integer(2_000, 40_000);
     const untilMs = world.nowMs + forMs;
@@ -167,20 +207,20 @@ export class SimDemand {
     // A worker that is cut off alone, or with a forwarder, loses its leases while the queue works.
     const isForwarder = id !== primary.nodeId && id !== backup.nodeId;
     const isWorkerCut = name.endsWith(" cut off") || (isForwarder && name.includes("cut off with"));
-    if (isWorkerCut) this.#dependencies.promises.mayCountLapses = true;
+    if (isWorkerCut) this.dependencies.promises.mayCountLapses = true;
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.
     if (staying.length < 3) this.#allHurtUntilMs = untilMs;
-    const hurt = staying.length < 3 ? [...this.#pods.values()] : [pod];
-    const other = name === "one way" ? this.#pods.get(backup.nodeId) : undefined;
+    const hurt = staying.length < 3 ? [...this.pods.values()] : [pod];
+    const other = name === "one way" ? this.pods.get(backup.nodeId) : undefined;
     for (const it of other === undefined ? hurt : [...hurt, other]) it.hurtUntilMs = untilMs;
-    const isOne = this.#weather === "one";
+    const isOne = this.weather === "one";
     this.#planFault(isOne ? forMs + random.integer(15_000, 25_000) : random.integer(1_000, 20_000));
   }
 
   #faults(pod: SimPod, backup: string, forMs: number): [string, () => Cut | void][] {
-    const { network, random, world } = this.#dependencies;
+    const { network, random, world } = this.dependencies;
     const { id } = pod;
     const worker = random.pick(this.#workers).id;
     const apart = (side: readonly string[], reachesOperator: boolean): Cut => {
@@ -197,13 +237,17 @@ export class SimDemand {
       if (forMs > 12_000) network.reset(pod, network.timeoutMs);
     };
     const leave = (): void => {
-      this.#operator.awayUntilMs = world.nowMs + forMs;
-      if (random.chance(0.3)) this.#operator.loseStatus();
+      this.operator.leave(forMs);
+      if (random.chance(0.3)) this.operator.loseStatus();
     };
     return [
-      ["kill", () => lose(1_000, () => this.#start())],
-      ["restart", () => lose(lostNodeMs, () => this.#start(id, pod.self.incarnation + 1))],
-      ["lost node", () => lose(lostNodeMs, () => this.#start())],
+      ["kill", () => lose(1_000, () => this.start())],
+      [
+        "restart",
+        () =>
+          lose(lostNodeMs, () => this.start({ nodeId: id, incarnation: pod.self.incarnation + 1 })),
+      ],
+      ["lost node", () => lose(lostNodeMs, () => this.start())],
       ["freeze", freeze],
       ["operator away", leave],
       ["reset connections", () => network.reset(pod, () => network.delayMs())],

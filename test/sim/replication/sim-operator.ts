@@ -16,6 +16,8 @@ export const operatorId = "operator";
 
 /** How often what was lost on the way to or from the operator is sent again. */
 const retryMs = 500;
+/** The longest wait of a sidecar between two attempts to reach the operator. */
+const maxBackoffMs = 30_000;
 
 interface Listed {
   readonly pod: SimPod;
@@ -26,7 +28,8 @@ interface Listed {
 }
 
 export class SimOperator {
-  awayUntilMs = 0;
+  hasDisks = false;
+  hasLostStatus = false;
   readonly #dependencies: Dependencies;
   readonly #workers: readonly SimWorker[];
   readonly #onTerm: (decision: TermDecision) => void;
@@ -35,7 +38,11 @@ export class SimOperator {
   readonly #told = new Set<SimPod | SimWorker>();
   /** The arrival of the last message on each way, so that none overtakes another. */
   readonly #arrivalsMs = new Map<string, number>();
+  /** When each pod is connected again after an outage, by its id. */
+  readonly #backAtMs = new Map<string, number>();
   #authority = new TermAuthority();
+  #awayUntilMs = 0;
+  #isPodPending = false;
 
   constructor(
     dependencies: Dependencies,
@@ -46,6 +53,10 @@ export class SimOperator {
     this.#workers = workers;
     this.#onTerm = onTerm;
     const repeat = (): void => {
+      for (const id of this.isAway ? [] : this.#backAtMs.keys()) {
+        const pod = this.#pods.get(id)?.pod;
+        if (pod?.engine.waitsForTerm(dependencies.world.nowMs) !== false) this.#backAtMs.delete(id);
+      }
       for (const { pod, isReportDue } of this.#pods.values()) if (isReportDue) this.report(pod);
       this.#decide();
       this.#tell();
@@ -55,7 +66,22 @@ export class SimOperator {
   }
 
   get isAway(): boolean {
-    return this.#dependencies.world.nowMs < this.awayUntilMs;
+    return this.#dependencies.world.nowMs < this.#awayUntilMs;
+  }
+
+  /** The operator is away for a while. The pods' backoff grows meanwhile. */
+  leave(forMs: number): void {
+    this.#awayUntilMs = this.#dependencies.world.nowMs + forMs;
+    const backAtMs = this.#awayUntilMs + Math.min(forMs, maxBackoffMs);
+    for (const id of this.#pods.keys()) this.#backAtMs.set(id, backAtMs);
+  }
+
+  /** The API server has a pod whose sidecar has not started, or no longer has one. */
+  setPending(isPodPending: boolean): void {
+    this.#isPodPending = isPodPending;
+    this.#setPods();
+    this.#told.clear();
+    this.#tell();
   }
 
   /** Whether the pod's report of this term has arrived. */
@@ -73,7 +99,8 @@ export class SimOperator {
     } else if (state === "running") {
       const { nowMs: startedAtMs } = this.#dependencies.world;
       const host = `host-${String(this.#dependencies.random.integer(1, 3))}`;
-      const entry = { ...pod.self, state, isEligible: pod.isEligible, startedAtMs, host };
+      const { isEligible, isOfJob } = pod;
+      const entry = { ...pod.self, state, isEligible, isOfJob, startedAtMs, host };
       this.#pods.set(pod.id, { pod, entry, report: undefined, isReportDue: true });
     }
     this.#setPods();
@@ -83,6 +110,7 @@ export class SimOperator {
 
   /** The Demand's status is deleted while the operator restarts. */
   loseStatus(): void {
+    this.hasLostStatus = true;
     this.#authority = new TermAuthority();
     this.#setPods();
     for (const it of this.#pods.values())
@@ -97,8 +125,9 @@ export class SimOperator {
     const receive = (): void => {
       listed.isReportDue ||= this.isAway;
       if (this.isAway || this.#pods.get(pod.id) !== listed) return;
-      // The notice says which pods have reported, and which are stopping.
-      if (listed.report?.isStopping !== report.isStopping) this.#told.clear();
+      // The notice says which pods have reported, and which are stopping or have left.
+      const { isStopping, hasLeft } = listed.report ?? {};
+      if (isStopping !== report.isStopping || hasLeft !== report.hasLeft) this.#told.clear();
       listed.report = report;
       this.#authority.heard(pod.self, { report, request });
       this.#decide();
@@ -108,7 +137,11 @@ export class SimOperator {
   }
 
   #setPods(): void {
-    this.#authority.setPods([...this.#pods.values()].map(({ entry }) => entry));
+    const pods = [...this.#pods.values()].map(({ entry }) => entry);
+    this.#authority.setPods(pods, [], {
+      isPodPending: this.#isPodPending,
+      hasDisks: this.hasDisks,
+    });
   }
 
   #decide(): void {
@@ -140,7 +173,8 @@ export class SimOperator {
   /** @returns false if the message is lost. */
   #carry(from: string, to: string, arrive: () => void): boolean {
     const { network, world } = this.#dependencies;
-    if (this.isAway || network.isCut(from, to)) return false;
+    const backAtMs = this.#backAtMs.get(from === operatorId ? to : from) ?? 0;
+    if (this.isAway || world.nowMs < backAtMs || network.isCut(from, to)) return false;
     const way = `${from} ${to}`;
     const atMs = Math.max(this.#arrivalsMs.get(way) ?? 0, world.nowMs + 2 * network.delayMs());
     this.#arrivalsMs.set(way, atMs);

@@ -60,6 +60,9 @@ export class SimPod extends SimProcess {
   readonly self: Member;
   readonly engine: QueuePod;
   readonly isEligible: boolean;
+  readonly isOfJob: boolean;
+  /** False once its program only waits for outcomes. */
+  isAdding = true;
   isStopping = false;
   hurtUntilMs = 0;
   /** The last term in which a primary has told this pod that it is proposed, and since when. */
@@ -78,14 +81,16 @@ export class SimPod extends SimProcess {
     listener: PodListener,
     {
       isEligible = true,
+      isOfJob = false,
       disk,
-    }: { readonly isEligible?: boolean; readonly disk?: SimDisk | undefined } = {},
+    }: { isEligible?: boolean; isOfJob?: boolean; disk?: SimDisk | undefined } = {},
   ) {
     super(self.nodeId, dependencies.world);
     this.self = self;
     this.#dependencies = dependencies;
     this.#listener = listener;
     this.isEligible = isEligible;
+    this.isOfJob = isOfJob;
     this.#disk = disk;
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
@@ -104,7 +109,7 @@ export class SimPod extends SimProcess {
     this.engine = new QueuePod(components, disk?.mount());
     this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
-      if (this.isStopping && this.engine.canEnd && this.#calls.size === 0) listener.canEnd(this);
+      if (this.engine.isDrained && this.#calls.size === 0) listener.canEnd(this);
     });
   }
 
@@ -114,6 +119,13 @@ export class SimPod extends SimProcess {
       this.proposed = { term: kind.value.proposedIn, atMs: this.world.nowMs };
     }
     this.#ticker.handle(input);
+  }
+
+  /** The pod begins to stop, and its program ends some time later. */
+  stop(programMs = 0): void {
+    this.isStopping = true;
+    this.run(() => this.handle({ type: "stopping" }));
+    this.world.after(programMs, () => this.run(() => this.handle({ type: "drain" })));
   }
 
   /** The program adds a job. */

@@ -187,16 +187,6 @@ const attempts: readonly Situation[] = [
     reproducedBy: "pods",
   },
   {
-    name: "only-jobs",
-    what: "The Demand has `durability: Replicated`, but all its pods belong to Jobs.",
-    says: { condition: "Ready=False NoEligiblePod" },
-    next: "Start other pods, or create a Demand with `queue.dedicated`.",
-    reproducedBy: {
-      file: "test/unit/operator/reconcile/replicated-demand.test.ts",
-      test: "a queue without a primary is not ready, and its items are unknown",
-    },
-  },
-  {
     name: "filling",
     what: "The queue is nearly full.",
     says: { alert: "SpillwayQueueNearlyFull" },

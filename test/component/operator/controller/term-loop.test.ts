@@ -8,7 +8,7 @@ import { keyOf } from "../../../../operator/kubernetes/index.ts";
 import { workOfRoute } from "../../../../operator/reconcile/index.ts";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { StoredTerm } from "../../../../resources/index.ts";
-import type { Term, TermRequest } from "../../../../runtime/pure/queue-term.ts";
+import type { PodReport, TermRequest } from "../../../../runtime/pure/queue-term.ts";
 import { collectGarbage } from "../../../support/collect-garbage.ts";
 import {
   type ControllerRig,
@@ -59,11 +59,15 @@ function threePods() {
 
 function says(
   { uid }: { readonly uid: string },
-  { term, request, primaryTerm = 0n }: { term?: Term; request?: TermRequest; primaryTerm?: bigint },
+  said: { request?: TermRequest; primaryTerm?: bigint } & Partial<PodReport>,
 ): void {
+  const { request, primaryTerm = 0n, ...report } = said;
   const counts = { counts: { ready: 9n }, blockedItems: 5n, unsavedItems: 9n };
   const demands = [{ resource: { uid: demandUid }, primaryTerm, ...counts }];
-  const status = { report: { term, replica: undefined, isCurrent: false }, request };
+  const status = {
+    report: { term: undefined, replica: undefined, isCurrent: false, ...report },
+    request,
+  };
   const more = { incarnation: 1n, queues: new Map([[demandUid, status]]) };
   rig.sidecars.reports(uid, demandUid, create(ReportSchema, { demands }), more);
 }
@@ -84,17 +88,47 @@ const written = (words: string) =>
   rig.server.requests.filter((it) => JSON.stringify(it.body ?? "").includes(words));
 const termWrites = /PATCH .*fieldManager=spillway-demand-term/;
 
-test("the pod of a Job never gets the queue", async () => {
+test("the pod of a Job gets the queue if it is the only one, and hears of a starting pod", async () => {
   const job = putPod("job", { ownerReferences: [{ kind: "Job", name: "job" }] });
   putDemand();
   await rig.lead();
   says(job, {});
-  await rig.until(() => written("NoEligiblePod").length > 0, "the condition");
-  const web = putPod("web");
-  says(web, {});
   await noticed(1);
-  expect(lastNotice()?.term.primary.nodeId).toBe(web.uid);
-  expect(lastNotice()?.pods.map(({ isEligible }) => isEligible)).toEqual([true, false]);
+  expect(lastNotice()?.pods).toMatchObject([{ nodeId: job.uid, isOfJob: true }]);
+  expect(lastNotice()?.isPodStarting).toBeUndefined();
+  const pending = { ...shopPod("web"), status: { phase: "Pending" } };
+  rig.server.put(shopPaths.pods, pending);
+  await rig.until(() => lastNotice()?.isPodStarting === true, "the notice");
+});
+
+/** The only pod of a Demand reports this, and is then removed. */
+async function endAlone(said: Parameters<typeof says>[1] | undefined): Promise<void> {
+  const stored = { number: 7, queueId: 100, primarySince: 5, primary: putPod("a") };
+  putDemand(stored);
+  await rig.lead();
+  await noticed(7);
+  if (said !== undefined) says(stored.primary, { term: termFromStored(stored), ...said });
+  rig.server.remove(`${shopPaths.pods}/a`);
+  await rig.until(() => written('"closed":true').length > 0, "the closed term");
+}
+
+test("a primary that leaves an empty queue causes no warning, nor does the next queue", async () => {
+  await endAlone({ hasLeft: true, deadItems: 0 });
+  says(putPod("b"), { term: lastNotice()?.term, isFinal: true });
+  await noticed(8);
+  await rig.time.elapse(10_000);
+  expect(written('"closed":null').length).toBeGreaterThan(0);
+  expect([...written("QueueLost"), ...written("Failover"), ...written("PairEnded")]).toEqual([]);
+});
+
+test.each([
+  ["dead items", { hasLeft: true, deadItems: 3 }, '"PairEnded","items":0,"deadItems":3'],
+  ["a crash", { primaryTerm: 7n }, '"PairEnded","items":9,"time"'],
+  ["no report", undefined, '"PairEnded","time"'],
+])("the end of the last pod is a loss with what is known: %s", async (_name, said, record) => {
+  await endAlone(said);
+  await rig.until(() => written(record).length > 0, "the record");
+  await rig.until(() => written("QueueLost").length > 0, "the event");
 });
 
 test("a term is sent to pods only after it is stored, and a takeover emits an event", async () => {

@@ -98,3 +98,30 @@ test("a term request cannot add an ineligible pod", () => {
   // The new backup has not reported, and the primary is a member already.
   expect(grants(a, c, "a")).toBe(true);
 });
+
+test("the pod of a Job is named only for a newer replica, or if there is no other pod", () => {
+  const named = (tick: number, pods: readonly DemandPod[]) => {
+    const authority = authorityOf([pod("job", { isOfJob: true, startedAtMs: 9 }), ...pods]);
+    authority.heard(member("job"), { report: { ...report, replica: { primarySince: 5, tick } } });
+    authority.heard(c, { report: { ...report, replica: { primarySince: 5, tick: 1 } } });
+    return authority.decide(0, 200)?.term.primary.nodeId;
+  };
+  expect([named(1, [pod("c")]), named(2, [pod("c")]), named(1, [])]).toEqual(["c", "job", "job"]);
+});
+
+test("a primary that has left while it had a backup may not have known of its items", () => {
+  const authority = authorityOf([pod("a")]);
+  authority.heard(a, { report: { ...report, hasLeft: true } });
+  expect(authority.decide(0, 200)).toEqual({
+    term: { ...term, isClosed: true },
+    cause: "abandoned",
+  });
+});
+
+test("a closed term is opened again if its primary returns, so that a later loss is reported", () => {
+  const authority = authorityOf([pod("a")]);
+  authority.stored({ ...term, isClosed: true });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  authority.heard(a, { report });
+  expect(authority.decide(0, 200)?.term).toEqual({ ...term, isClosed: false });
+});

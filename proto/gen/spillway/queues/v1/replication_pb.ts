@@ -106,7 +106,7 @@ export type Term = Message<"spillway.queues.v1.Term"> & {
   number: number;
 
   /**
-   * Changes only when the queue was lost.
+   * Changes only when another queue begins.
    *
    * @generated from field: double queue_id = 2;
    */

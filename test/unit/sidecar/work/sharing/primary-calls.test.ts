@@ -95,5 +95,4 @@ test("a missing item is correctly reported as unknown, dropped or lost", async (
   expect(await pods.cluster.after(waiting, 1_000)).toMatchObject({
     refusal: { code: "QUEUE_LOST" },
   });
-  expect(pods.warnings).toContainEqual(expect.stringContaining("the queue was lost"));
 });
