@@ -37,7 +37,7 @@ export class QueueStatuses {
 
   /** @param uidOf returns undefined for a Demand that is not applied yet. */
   takeDue(nowMs: number, uidOf: (name: string) => string | undefined): StatusesMessage | undefined {
-    if (nowMs < this.nextDeadlineMs()) return undefined;
+    if (!this.#isChanged || nowMs < this.nextDeadlineMs()) return undefined;
     const queues = [...this.#statuses].flatMap(([demand, status]) => {
       const uid = uidOf(demand);
       return uid === undefined ? [] : [statusToMessage(uid, status)];

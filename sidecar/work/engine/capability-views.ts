@@ -28,6 +28,7 @@ export function capabilitySnapshot(state: CapabilityState, nowMs: number): Capab
     running: state.leases.occupied,
     slots: state.options.concurrency,
     demands,
+    ...([...state.targets.values()].some(lacksPrimary) && { waitsForPrimary: true }),
     joinedNodes: [...new Set(joined.map(({ nodeId }) => nodeId))],
     credit: joined.reduce((sum, { credit }) => sum + credit, 0),
     waitingPulls: state.pulls.size,
@@ -64,7 +65,15 @@ function targetSnapshot(
   };
 }
 
+function lacksPrimary(target: Target): boolean {
+  const isUnanswered = target.channel?.phase !== "joined" && target.refusal === undefined;
+  return target.term !== undefined && isUnanswered && (target.chosen || target.errorRate > 0);
+}
+
 function reasonOf(target: Target, nowMs: number): string {
+  if (lacksPrimary(target) && target.reason !== "") {
+    return `the Demand ${target.demand} has no primary that responds`;
+  }
   const waitMs = target.retryAtMs - nowMs;
   // A retry does not fix a contract, so the time of the next one is not shown.
   if (waitMs <= 0 || target.refusal === "incompatible") return target.reason;

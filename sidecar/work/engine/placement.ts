@@ -129,7 +129,7 @@ export function place(state: CapabilityState, nowMs: number): void {
   for (const target of state.targets.values()) {
     if (target.channel !== undefined) continue;
     if (target.chosen && nowMs >= target.chosenAtMs + connectTimeoutMs) {
-      target.reason = "its node could not be reached";
+      target.reason = "the Demand's pod could not be reached";
       recordAttempt(state, target, true, nowMs);
     }
   }

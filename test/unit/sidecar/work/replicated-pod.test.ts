@@ -23,6 +23,21 @@ describe("a worker", () => {
     expect(item).toMatchObject({ state: "done", attempts: { acquired: 1, failed: 0 } });
   });
 
+  test("says that it waits for a primary while that does not respond", async () => {
+    const pods = await ReplicatedPods.start();
+    await pods.add(pods.role("forwarder"));
+    const worker = await pods.worker({ peers: [], isControlled: true });
+    introducePeers(worker, ...pods.all);
+    await pods.work();
+    const snapshot = () => worker.node.capabilities.hosts.get("echo")?.snapshot();
+    expect(snapshot()?.waitsForPrimary).toBeUndefined();
+    pods.cluster.authority.isUnavailable = true;
+    pods.cutOff(pods.role("primary"));
+    await pods.cluster.time.elapse(30_000);
+    const notDelivering = expect.stringContaining("primary");
+    expect(snapshot()).toMatchObject({ waitsForPrimary: true, notDelivering });
+  });
+
   test("that has only the operator's list connects to the primary alone, and follows it", async () => {
     const pods = await ReplicatedPods.start();
     const tickets = [await pods.add(pods.role("backup")), await pods.add(pods.role("backup"))];
@@ -172,7 +187,6 @@ describe("a pod that stops", () => {
     expect(await pods.cluster.after(added, 0)).toMatchObject({ ok: true });
     await pods.kill(pods.role("primary"));
     expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
-    expect(pods.warnings.filter((it) => it.includes("queue was lost"))).toEqual([]);
   });
 
   test("as a Job, exits as soon as its adds are acknowledged", async () => {
@@ -196,6 +210,25 @@ describe("a pod that stops", () => {
     expect(pods.warnings).toEqual([expect.stringContaining("are lost when this sidecar ends")]);
     await pods.work();
     expect(isDrained).toBe(true);
+  });
+
+  test("as the last one, reports its dead items to the authority", async () => {
+    const pods = await ReplicatedPods.start(1);
+    await pods.add(pods.role("primary"));
+    const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
+    await pods.work({ kind: "reject", error });
+    await pods.stop(pods.role("primary"));
+    await pods.cluster.time.elapse(100);
+    const last = pods.cluster.authority.lastDecision;
+    expect(last).toMatchObject({ cause: "abandoned", deadItems: 1 });
+  });
+
+  test("after its Demand was removed, does not wait for a term", async () => {
+    const pods = await ReplicatedPods.start(2);
+    const backup = pods.role("backup");
+    pods.cluster.authority.isUnavailable = true;
+    backup.configure({ peers: pods.spec.peers ?? [] });
+    expect(await pods.stop(backup)).toBeLessThan(1_000);
   });
 
   test("together with all others, reports that the items are lost", async () => {

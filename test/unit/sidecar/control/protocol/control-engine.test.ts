@@ -335,3 +335,24 @@ describe("a control stream that closes", () => {
     expect(rig.all("log").filter(({ event }) => event === "lost")).toHaveLength(1);
   });
 });
+
+describe("a sidecar that has lost the operator", () => {
+  function attemptsIn(seconds: number, waitsForTerm: boolean, retryAfter?: { seconds: bigint }) {
+    const rig = new ControlEngineRig().running();
+    rig.status = { ...rig.status, waitsForTerm };
+    for (let second = 0; second < seconds; second++) {
+      rig.closeStream(retryAfter && { code: RefusalCode.STREAM_LIMIT, retryAfter });
+      rig.elapse(1_000);
+    }
+    return rig.all("connect").length - 1;
+  }
+
+  it("tries again every second while it waits for a term, and otherwise backs off", () => {
+    expect(attemptsIn(60, true)).toBe(60);
+    expect(attemptsIn(60, false)).toBeLessThan(10);
+  });
+
+  it("waits as long as the operator asks, also for a term", () => {
+    expect(attemptsIn(60, true, { seconds: 10n })).toBe(6);
+  });
+});
