@@ -226,7 +226,7 @@ spec:
                       fieldPath: .progressTimeout
                   type: object
                   default:
-                    duration: 15s
+                    duration: 45s
                   properties:
                     duration:
                       type: string
@@ -237,7 +237,7 @@ spec:
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('1h'))"
                           message: is out of range. Write a duration from 1s to 1h.
-                      default: 15s
+                      default: 45s
                     maxRuntime:
                       type: string
                       maxLength: 32

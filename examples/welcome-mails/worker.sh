@@ -20,7 +20,7 @@ while true; do
   lease=$(field lease)
   [ -n "$lease" ] || continue
 
-  # Your work goes here. If it takes longer than 15 s, another worker gets the mail too, unless you
+  # Your work goes here. If it takes longer than 45 s, another worker gets the mail too, unless you
   # renew the lease in time: call "leases/$lease/heartbeat" '{}'
   sleep 1
   echo "To: $(field to)  Welcome, $(field name)!" >> outbox.txt

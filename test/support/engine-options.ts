@@ -38,9 +38,9 @@ function merged<T>(defaults: T, overrides: DeepPartial<T>): T {
 /** Queue options for a test. They may exceed the limits of a manifest, to keep tests fast. */
 export type PartialDemandOptions = DeepPartial<DemandOptions>;
 
-/** Options of a queue. */
+/** Options of a queue. Its leases last only 15 s, so that more of them expire in a simulation. */
 export function queueOptions(overrides: PartialDemandOptions = {}): DemandOptions {
-  return merged(demandOptions(settingsOf<DemandSettings>(demandSettings)), overrides);
+  return merged(demandOptions(settingsOf<DemandSettings>(demandSettings, { lease: { durationMs: 15_000 } })), overrides);
 }
 
 /** Options of a pool. */

@@ -9,7 +9,7 @@ export interface DemandSettings {
   readonly maxProviders: number;
   /** Time limits of one attempt. */
   readonly lease: {
-    /** A lease ends after this time without a heartbeat. ms, 1,000 to 3,600,000. @default 15,000 */
+    /** A lease ends after this time without a heartbeat. ms, 1,000 to 3,600,000. @default 45,000 */
     readonly durationMs: number;
     /** Longest time that one attempt may take. ms, 1,000 to 86,400,000. @default 600,000, or `progressTimeout` if that is more */
     readonly maxRuntimeMs: number;
@@ -129,7 +129,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "lease",
       is: "group",
       fields: [
-        { name: "duration", is: "duration", min: 1000, max: 3600000, otherwise: 15000 },
+        { name: "duration", is: "duration", min: 1000, max: 3600000, otherwise: 45000 },
         {
           name: "maxRuntime",
           is: "duration",

@@ -47,7 +47,7 @@ describe("a resource as it is sent to a sidecar", () => {
       contract: { request: "images.v1.ThumbnailRequest", response: "images.v1.Thumbnail" },
       desiredProviders: 1,
       maxProviders: 10,
-      lease: { duration: "15s", maxRuntime: "10m" },
+      lease: { duration: "45s", maxRuntime: "10m" },
       retry: { maxAttempts: 35, backoff: { initial: "200ms", max: "10m", factor: 2 } },
       queue: { maxItems: 10_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Memory" },
       deadLetter: { maxAge: "24h" },

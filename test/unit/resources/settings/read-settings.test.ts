@@ -18,7 +18,7 @@ function read<T>(settings: Settings<T>, written: unknown, form: "manifest" | "op
 const demandDefaults = {
   desiredProviders: 1,
   maxProviders: 10,
-  lease: { durationMs: 15_000, maxRuntimeMs: 600_000 },
+  lease: { durationMs: 45_000, maxRuntimeMs: 600_000 },
   retry: { maxAttempts: 35, backoff: { initialMs: 200, maxMs: 600_000, factor: 2 } },
   queue: { maxItems: 10_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
   deadLetter: { maxAgeMs: 86_400_000 },
