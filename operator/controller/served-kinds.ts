@@ -47,7 +47,13 @@ export function servedDemands(
       const supply = read.ok ? { supply: cluster.supplyOf(routeOf(read.resource)) } : {};
       const { metadata } = read.resource;
       const cached = cluster.demands.get(keyOfStored({ metadata }));
-      const removed = cached === undefined ? [] : cluster.removedQueuesOf(cached);
+      const removed =
+        cached === undefined
+          ? []
+          : [
+              ...cluster.removedQueuesOf(cached),
+              ...cluster.unreportedQueuesOf(cached, observed.leaderSinceMs),
+            ];
       const replication = cached && terms.observedOf(cached);
       const error = workloadErrors.get(keyOfStored({ metadata }));
       const dedicated = cached && dedicatedPodsOf(cluster, cached, error);

@@ -24,7 +24,7 @@ type Counts = Omit<DemandStatus, "conditions" | "observedGeneration" | "term">;
 export interface ObservedDemand extends Observed<QueueReport> {
   /** Absent if its route has no Capability. */
   readonly supply?: Supply;
-  /** Queues of recently removed pods. @default none */
+  /** Queues of recently removed pods, and of pods that have never reported. @default none */
   readonly removed?: readonly QueueIncarnation[];
   /** Present with durability Replicated. */
   readonly replication?: ObservedTerm | undefined;

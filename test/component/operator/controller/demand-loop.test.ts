@@ -105,3 +105,26 @@ test("the conditions report why the dedicated pods cannot be created", async () 
     "Redundant=False DedicatedPodsMissing",
   ]);
 });
+
+test("a new leader says that the items of a pod which never reports may be lost", async () => {
+  rig.server.put(
+    shopPaths.demands,
+    shopDemand("mails", (it) => (it.spec.queue = { durability: "Memory" })),
+  );
+  for (const name of ["silent", "removed"]) rig.server.put(shopPaths.pods, shopPod(name));
+  const finished = { ...shopPod("finished"), status: { phase: "Succeeded" } };
+  rig.server.put(shopPaths.pods, finished);
+  await rig.time.elapse(2_000);
+  await rig.lead();
+  await rig.until(() => lastWrite("/demands/mails/status") !== undefined, "a status");
+  rig.server.remove(`${shopPaths.pods}/removed`);
+  const losses = () => lastWrite("/demands/mails/status").status.losses ?? [];
+  await rig.until(() => losses().length > 0, "the first record");
+  await rig.time.elapse(40_000);
+  await rig.until(() => losses().length > 1, "both records");
+  const causes = losses().map(({ pod, cause, items }: Json) => [pod, cause, items]);
+  expect(causes.sort()).toEqual([
+    ["removed", "PodEnded", undefined],
+    ["silent", "PodUnreachable", undefined],
+  ]);
+});

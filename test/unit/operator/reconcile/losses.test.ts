@@ -49,6 +49,15 @@ describe("lost items", () => {
     expect({ status, events }).toEqual({ status: quiet.status, events: [] });
   });
 
+  test("are reported without a number for a pod that never reported, until it does", () => {
+    const silent = queue({ start: "a/0", state: "PodUnreachable", unsavedItems: undefined });
+    const { status, events } = decide([silent], 40_000);
+    expect(events).toMatchObject([{ reason: "ItemsUnreachable", note: withFacts("unknown") }]);
+    expect(decide([queue({})], 41_000, status).status.losses).toBeUndefined();
+    const counted = decide([queue({ state: "PodUnreachable" })], 40_000).status;
+    expect(decide([silent], 41_000, counted)).toMatchObject({ status: counted, events: [] });
+  });
+
   test("take constant work per pod, so many pods do not delay other namespaces", () => {
     const readsPerPod = (pods: number): number => {
       let reads = 0;
