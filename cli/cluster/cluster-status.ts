@@ -88,7 +88,7 @@ export interface ClusterStatus extends ProblemLists {
 }
 
 export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
-  const names = observed.pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) }));
+  const names = podNames(observed);
   const finished = finishedResources(observed);
   const work = workStatus(
     observed.pods.flatMap(({ pod, report }) => {
@@ -98,6 +98,7 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
     }),
     `-n ${observed.namespace}`,
     (demand) => isLeftToOperator(demand, observed),
+    names,
   );
   const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
   const capabilities = observed.capabilities.map((read) => capabilityOf(read, work.capabilities));
@@ -121,6 +122,18 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
   };
 }
 
+/** The members of a term keep their names when their pods are gone. */
+function podNames({ pods, demands }: ObservedNamespace) {
+  const members = demands.flatMap(({ resource: { status } }) => [
+    status?.term?.primary,
+    status?.term?.backup,
+  ]);
+  return [
+    ...pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) })),
+    ...members.flatMap((it) => (it?.pod ? { name: it.pod, nodeId: it.uid } : [])),
+  ];
+}
+
 /**
  * Whether only the conditions should report on a Demand's primary and backup. They say it already,
  * with more knowledge of the pods, or the primary was not asked. No condition shows a stall.
@@ -129,7 +142,7 @@ function isLeftToOperator({ name, replication }: DemandStatus, observed: Observe
   const { primary, state } = replication ?? {};
   if (state === "stalled") return false;
   const isUnasked = ({ pod, report }: ObservedPod) =>
-    uidOf(pod) === primary && report === undefined && canRespond(pod);
+    pod.metadata.name === primary && report === undefined && canRespond(pod);
   const stored = observed.demands.find(({ resource }) => resource.metadata.name === name);
   const conditions = stored?.resource.status?.conditions ?? [];
   return (

@@ -81,14 +81,16 @@ export interface WorkStatus {
  * Sidecars that did not respond are left out.
  * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
  * @param isReportedElsewhere Leaves out the problems of a Demand's primary and backup.
+ * @param known All sidecars, also those that were not queried or no longer exist.
  */
 export function workStatus(
   observed: readonly ObservedSidecar[],
   target: string,
   isReportedElsewhere: (demand: DemandStatus) => boolean = () => false,
+  known: readonly Pick<ObservedSidecar, "name" | "nodeId">[] = observed,
 ): WorkStatus {
   const reports = observed.flatMap(({ report }) => (report.ok ? [report] : []));
-  const names = new Map(observed.map(({ nodeId, name }) => [nodeId, name]));
+  const names = new Map(known.map(({ nodeId, name }) => [nodeId, name]));
   const byName = new Map(groupByName(reports.flatMap((report) => report.demands)));
   const demands = [...byName].map(([name, all]) => ({
     ...sumDemand(name, all),

@@ -418,3 +418,13 @@ test("a missing primary or backup is reported once, and not if the primary was n
     /thumbs {2}99 ready .* no report of a primary/,
   );
 });
+
+test("a primary whose pod is gone is still called by its name", () => {
+  const replication = { role: "forwarder", term: 1, primary: "0f3a" };
+  const pods = [pod("web-0", { report: report({ demands: [{ ...busyDemand, replication }] }) })];
+  const primary = { pod: "web-9", uid: "0f3a", incarnation: 1 };
+  const term = { number: 1, queueId: 1, primarySince: 1, primary };
+  const status = clusterStatus(observed({ pods, demands: [demand({ conditions: well, term })] }));
+  expect(status.problems).toEqual([withFacts("web-9")]);
+  expect(JSON.stringify(status)).not.toContain("0f3a");
+});
