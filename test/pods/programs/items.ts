@@ -1,5 +1,6 @@
 /**
  * `add COUNT` adds items and prints the ticket of each that was accepted, a line each.
+ * `finish COUNT` adds items, waits for their outcomes, and prints them as `look` does.
  * `look` reads tickets from standard input and prints how many are how, as JSON: the state, or the
  * problem.
  */
@@ -26,27 +27,33 @@ async function forAll<T, R>(all: readonly T[], one: (it: T) => Promise<R>): Prom
 }
 
 /** The sidecar may end meanwhile: then there is no answer, and no ticket. */
-async function add(): Promise<void> {
+async function add(): Promise<string | undefined> {
   const path = "/v1/demands/asks/items";
   const answer = await call({ method: "POST", path, body: {} }).catch(() => undefined);
-  if (answer?.status === 202) process.stdout.write(`${String(answer.body.ticket)}\n`);
+  const ticket = answer?.status === 202 ? String(answer.body.ticket) : undefined;
+  if (ticket !== undefined && what === "add") process.stdout.write(`${ticket}\n`);
+  return ticket;
 }
 
 async function look(ticket: string): Promise<string> {
-  const { status, body } = await call({ path: `/v1/items/${ticket}` });
-  if (status !== 200) return `${String(status)} ${String(body.code)}`;
-  return String(body.state);
+  const wait = what === "finish" ? "?wait=10s" : "";
+  const { status, body } = await call({ path: `/v1/items/${ticket}${wait}` });
+  if (status >= 300) return `${String(status)} ${String(body.code)}`;
+  const isOpen = ["ready", "delayed", "leased"].includes(body.state);
+  return what === "finish" && isOpen ? await look(ticket) : String(body.state);
 }
 
-if (what === "add") {
-  await forAll(
-    Array.from({ length: Number(count) }, (_, it) => it),
-    add,
-  );
-} else {
+const tickets =
+  what === "look"
+    ? (await text(process.stdin)).split("\n")
+    : await forAll(
+        Array.from({ length: Number(count) }, (_, it) => it),
+        add,
+      );
+if (what !== "add") {
   const seen = new Map<string, number>();
-  const tickets = (await text(process.stdin)).split("\n").filter((it) => it !== "");
-  for (const how of await forAll(tickets, look)) seen.set(how, (seen.get(how) ?? 0) + 1);
+  const known = tickets.flatMap((it) => it || []);
+  for (const how of await forAll(known, look)) seen.set(how, (seen.get(how) ?? 0) + 1);
   process.stdout.write(`${JSON.stringify(Object.fromEntries(seen))}\n`);
 }
 // Connections are kept: the process ends once everything is written.

@@ -1,9 +1,10 @@
 /**
- * Three producers and two workers use one replicated queue with keys, limits and a schedule. Each
- * round has a rollout, a forced deletion and a lost node, each begun when `Redundant` is True.
- * `ROUNDS=10` is the whole campaign. One round is the default.
+ * The default queue, first through the planned stops of one or two producers, and then in a
+ * campaign: three producers and two workers use it with keys, limits and a schedule through 10
+ * rollouts, 5 forced deletions and 3 lost nodes, each begun when `Redundant` is True. The times of
+ * stops and failovers are printed.
  */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { DemandStatus, StoredTerm } from "../../../resources/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import {
@@ -18,15 +19,21 @@ import {
   overlappingLeases,
   scheduleViolations,
 } from "../../support/queue-history.ts";
-import { installChart, optedInNamespace } from "../installed.ts";
-import { kubectl, kubectlAside, openedRig, read, readAside } from "../pod-cluster.ts";
+import { installChart, optedInNamespace, rolledOut } from "../installed.ts";
+import {
+  kubectl,
+  kubectlAside,
+  openedRig,
+  read,
+  readAside,
+  systemNamespace,
+} from "../pod-cluster.ts";
 import { deleteByForce, killPod, signalSidecar } from "../pod-faults.ts";
 import type { PodObject } from "../pod-object.ts";
-import { Producers } from "../producers.ts";
+import { asksDeployment, Producers, worker } from "../producers.ts";
 import { apply, applyPrograms, podTemplate, programPod } from "../program-pods.ts";
 import { applyRoute, ends } from "../route.ts";
 
-const rounds = Number(process.env["ROUNDS"] ?? 1);
 const namespace = "replicated";
 const maxRunning = 6;
 const rate = { perSecond: 15, burst: 5 };
@@ -35,7 +42,7 @@ const workers = ["does-0", "does-1"];
 const producers = new Producers(namespace);
 const waiting = { timeoutMs: 180_000, intervalMs: 500 };
 
-/** The node without the API server and the operator. */
+/** The node without the API server. */
 let farNode = "";
 /** What the programs have printed. The same line may be read several times. */
 const lines = new Set<string>();
@@ -60,31 +67,34 @@ beforeAll(() => {
   const { controlNode } = openedRig();
   const nodes = kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"]).split(" ");
   farNode = nodes.find((it) => it !== controlNode) ?? "";
-  installChart([`operator.nodeSelector.kubernetes\\.io/hostname=${controlNode}`]);
+  installChart();
+});
+
+function startCampaign(): void {
   optedInNamespace(namespace);
   applyPrograms(namespace);
   const demand = {
-    queue: { durability: "Replicated" },
-    lease: { duration: "5s" },
+    // The example's `maxRuntime` would end leases that the default duration keeps.
+    lease: {},
     retention: { maxItems: 100_000, maxAge: "24h" },
     maxRunning: { demand: maxRunning },
     rateLimit: { demand: rate },
     schedules: [{ name: "minute", cron: "* * * * *", request: '{"name":"schedule"}' }],
   };
   applyRoute(namespace, demand, { concurrency: slotsPerWorker });
-  const worker = {
+  const program = {
     run: ["steady-worker.ts"],
     labels: ends.does,
     env: { SLOTS: `${slotsPerWorker}` },
   };
   const pods = workers.map((name, at) =>
-    programPod(name, { ...worker, node: at === 0 ? controlNode : farNode }),
+    programPod(name, { ...program, node: at === 0 ? openedRig().controlNode : farNode }),
   );
   apply(namespace, [producerDeployment(), ...pods]);
-});
+}
 
 afterAll(async () => {
-  kubectl(["delete", "namespace", namespace, "--wait=false"]);
+  kubectl(["delete", "namespace", namespace, "--wait=false", "--ignore-not-found"]);
   await Promise.all(followers.values());
 });
 
@@ -96,8 +106,8 @@ async function readLog(pod: string, ...flags: readonly string[]): Promise<string
   return printed;
 }
 
-async function readStatus(): Promise<Partial<DemandStatus>> {
-  const demand = await readAside<{ status?: DemandStatus }>(["-n", namespace, "demand", "asks"]);
+async function readStatus(of = namespace): Promise<Partial<DemandStatus>> {
+  const demand = await readAside<{ status?: DemandStatus }>(["-n", of, "demand", "asks"]);
   return demand.status ?? {};
 }
 
@@ -155,6 +165,9 @@ const deleteMember: Fault = ({ term }, round) => {
   return Promise.resolve({ how, victims: [name] });
 };
 
+/** In this round of lost nodes, the leading operator is lost too. */
+const leaderRound = 2;
+
 /** The node comes back either with its sidecars, which is the harder case, or without them. */
 const loseNode: Fault = async ({ term, nodes }, round) => {
   const victims = [...nodes.keys()].filter((pod) => nodes.get(pod) === farNode);
@@ -175,7 +188,8 @@ const loseNode: Fault = async ({ term, nodes }, round) => {
   }
   await kubectlAside(["wait", "node", farNode, "--for=condition=Ready", "--timeout=100s"]);
   const role = victims.includes(term.primary.pod) ? "primary" : "backup";
-  return { how: `node of the ${role} ${isKilled ? "lost" : "cut off"}`, victims };
+  const leader = round === leaderRound ? " and of the leading operator" : "";
+  return { how: `node of the ${role}${leader} ${isKilled ? "lost" : "cut off"}`, victims };
 };
 
 /** Only the far node can be lost. In every other round the primary is moved there first. */
@@ -185,6 +199,32 @@ async function placePrimary(before: Settled, round: number): Promise<Settled> {
   await kubectlAside(["-n", namespace, "delete", "pod", term.primary.pod]);
   return await redundant(term.number);
 }
+
+/** Replaces operator pods until each node has one, and the leader is on this node. */
+async function placeLeader(node: string): Promise<void> {
+  const own = ["-n", systemNamespace];
+  const probe = async (): Promise<boolean> => {
+    await kubectlAside([...own, "rollout", "status", "deployment/spillway-operator"], waiting);
+    const selected = [...own, "pods", "-l", "app.kubernetes.io/component=operator"];
+    const { items } = await readAside<{ items: readonly PodObject[] }>(selected);
+    const lease = [...own, "get", "lease", "spillway-operator"];
+    const holder = await kubectlAside([...lease, "-o", "jsonpath={.spec.holderIdentity}"]);
+    const leader = items.find(({ status }) => holder.startsWith(`${status.podIP}:`));
+    if (leader === undefined || items.length !== 2) return false;
+    const there = items.filter(({ spec }) => spec.nodeName === node);
+    if (there.length === 1 && there[0] === leader) return true;
+    await kubectlAside([...own, "delete", "pod", leader.metadata.name]);
+    return false;
+  };
+  await eventually(probe, { ...waiting, intervalMs: 2_000, what: `a leader on ${node}` });
+}
+
+/** The faults in their order, each with its round: how many of its kind came before. */
+const campaign = Array.from({ length: 10 }, (_, step) => [
+  { fault: rollOut, round: step },
+  ...(step % 2 === 0 ? [{ fault: deleteMember, round: step / 2 }] : []),
+  ...(step % 3 === 2 ? [{ fault: loseNode, round: (step - 2) / 3 }] : []),
+]).flat();
 
 interface Period extends Awaited<ReturnType<Fault>> {
   readonly fromMs: number;
@@ -230,25 +270,113 @@ function expectPromises(history: History): void {
   expect(excessGrants(history, lower), "grants above 3/4 of the rate").not.toEqual([]);
 }
 
-test("a replicated queue keeps its promises through rollouts, forced deletions and lost nodes", {
-  timeout: 300_000 + rounds * 600_000,
+describe("without a queue section", () => {
+  const small = "replicated-stops";
+  const pods = new Producers(small);
+  const run = (...args: string[]) => kubectlAside(["-n", small, ...args], waiting);
+  const items = 300;
+  let tickets: readonly string[] = [];
+
+  /** Prints the time until this many producers are left. */
+  async function stop(how: string, left: number, ...command: string[]): Promise<void> {
+    const fromMs = Date.now();
+    await run(...command);
+    const names = ["-l", `app=${ends.asks.app}`, "-o", "jsonpath={.items[*].metadata.uid}"];
+    const count = async () => (await run("get", "pods", ...names)).match(/\S+/g)?.length ?? 0;
+    await eventually(async () => (await count()) === left, { ...waiting, intervalMs: 200 });
+    process.stdout.write(`${how}: ${Date.now() - fromMs} ms\n`);
+  }
+
+  async function expectItems(state: string): Promise<void> {
+    const probe = () => {
+      expect(pods.look(pods.pod(), tickets)).toEqual({ [state]: items });
+      return true;
+    };
+    await eventually(probe, { ...waiting, what: `items that are ${state}` });
+  }
+
+  const warnings = () =>
+    run("get", "events", "-o", "name", "--field-selector=type=Warning,involvedObject.kind=Demand");
+
+  /** Waits until the operator has recorded the end of a queue other than this one. */
+  async function expectCleanEnd(warned: string, earlierQueueId?: number): Promise<void> {
+    const isClosed = async () => {
+      const { term, conditions = [] } = await readStatus(small);
+      const hasNoPods = conditions.some(({ reason }) => reason === "NoPods");
+      return hasNoPods && term?.closed === true && term.queueId !== earlierQueueId;
+    };
+    await eventually(isClosed, { ...waiting, what: "a closed term" });
+    expect((await readStatus(small)).losses).toBeUndefined();
+    expect(await warnings(), await run("get", "events")).toBe(warned);
+  }
+
+  beforeAll(async () => {
+    optedInNamespace(small);
+    applyPrograms(small);
+    applyRoute(small, { desiredProviders: 1 });
+    apply(small, [asksDeployment(2)]);
+    rolledOut(small, ["asks"]);
+    await eventually(async () => (await readStatus(small)).term?.backup !== undefined, waiting);
+    tickets = await pods.add(pods.pod(), items);
+  });
+
+  afterAll(() => void kubectl(["delete", "namespace", small, "--wait=false"]));
+
+  test("a scale-in from two pods to one loses nothing", async () => {
+    await stop("a scale-in from two pods to one", 1, "scale", "deployment/asks", "--replicas=1");
+    await expectItems("ready");
+  });
+
+  test("a Deployment with one replica survives a rollout, and the deletion of its pod", async () => {
+    await run("rollout", "restart", "deployment/asks");
+    await stop("a rollout of one replica", 1, "rollout", "status", "deployment/asks");
+    await expectItems("ready");
+    await stop("the deletion of the only pod", 1, "delete", "pod", pods.pod());
+    await expectItems("ready");
+  });
+
+  test("a producer that scales to zero with an empty queue causes no warning", async () => {
+    apply(small, [worker("does", 1)]);
+    await expectItems("done");
+    const warned = await warnings();
+    await stop("the end of the last pod", 0, "scale", "deployment/asks", "--replicas=0");
+    await expectCleanEnd(warned);
+  });
+
+  test("a Job that is the only producer adds 300 items and gets their results", async () => {
+    const [warned, { term }] = [await warnings(), await readStatus(small)];
+    const program = { run: ["items.ts", "finish", String(items)], labels: ends.asks };
+    const spec = { backoffLimit: 0, template: podTemplate({ ...program, restartPolicy: "Never" }) };
+    const fromMs = Date.now();
+    apply(small, [{ apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" }, spec }]);
+    await run("wait", "job/once", "--for=condition=Complete", "--timeout=170s");
+    process.stdout.write(`a Job with ${items} items: ${Date.now() - fromMs} ms\n`);
+    expect(JSON.parse(await run("logs", "job/once", "-c", "app-0"))).toEqual({ done: items });
+    await expectCleanEnd(warned, term?.queueId);
+  });
+});
+
+test("the default queue keeps its promises through rollouts, forced deletions and lost nodes", {
+  timeout: 1_500_000,
 }, async () => {
+  startCampaign();
   let settled = await redundant(0);
   const { queueId } = settled.term;
   const periods: Period[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    // The producers stay below the limits. This backlog makes the queue work at them.
-    await producers.add(settled.term.primary.pod, 100);
-    for (const fault of [rollOut, deleteMember, loseNode]) {
-      if (fault === loseNode) settled = await placePrimary(settled, round);
-      const fromMs = Date.now();
-      const { how, victims } = await fault(settled, round);
-      settled = await redundant(settled.term.number);
-      periods.push({ how, victims, fromMs, untilMs: Date.now() });
-      const after = `term ${settled.term.number} after ${Date.now() - fromMs} ms`;
-      process.stdout.write(`round ${round + 1}, ${how}: ${after}\n`);
-      expect(settled.term.queueId, "the queue was lost").toBe(queueId);
+  for (const { fault, round } of campaign) {
+    if (fault === loseNode) {
+      await placeLeader(round === leaderRound ? farNode : openedRig().controlNode);
+      settled = await placePrimary(await redundant(0), round);
     }
+    // The producers stay below the limits. This backlog makes the queue work at them.
+    if (round % 3 === 0) await producers.add(settled.term.primary.pod, 100);
+    const fromMs = Date.now();
+    const { how, victims } = await fault(settled, round);
+    settled = await redundant(settled.term.number);
+    periods.push({ how, victims, fromMs, untilMs: Date.now() });
+    process.stdout.write(`${how}: term ${settled.term.number} after ${Date.now() - fromMs} ms\n`);
+    expect(settled.term.queueId, "the queue was lost").toBe(queueId);
+    if (fault !== loseNode) continue;
     // A new stream replaces any that the lost node has broken.
     for (const pod of settled.nodes.keys()) {
       followers.set(pod, Promise.all([followers.get(pod), readLog(pod, "--follow")]));
@@ -266,6 +394,9 @@ test("a replicated queue keeps its promises through rollouts, forced deletions a
     { ...waiting, intervalMs: 3_000, what: "the work on all items" },
   );
   printAdds(history, periods);
+  const stayed = (await readLog(workers[0] ?? "")).map((it) => JSON.parse(it) as HistoryLine);
+  const interrupted = historyOf(stayed).leases.filter(({ isWorked }) => !isWorked).length;
+  process.stdout.write(`the worker whose node was never lost has lost ${interrupted} leases\n`);
   const tickets = [...new Set(adds.flatMap(({ ticket }) => ticket ?? []))];
   const { added, skipped } = history.schedule.at(-1) ?? {};
   const work = `${history.leases.length} leases, at most ${maxConcurrentLeases(history.leases)} at once`;
