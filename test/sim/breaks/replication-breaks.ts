@@ -275,6 +275,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "waiting-pod-backs-off",
     checker: "wait",
+    firstSeed: 156,
     file: `${folder}queue-pod.ts`,
     from: "if (this.#farewell !== undefined || this.#isRemoved) return false;",
     to: "return false;",

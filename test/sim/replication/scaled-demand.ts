@@ -8,6 +8,8 @@ import type { SimPod } from "./sim-pod.ts";
 const settleMs = 6_000;
 const pollMs = 250;
 
+const steps = ["scale", "scale", "scale", "replace", "job", "only a job", "short grace"] as const;
+
 export class ScaledDemand extends SimDemand {
   #pending = 0;
   /** When a pod last started or stopped, or the last pod had work. */
@@ -31,7 +33,11 @@ export class ScaledDemand extends SimDemand {
       return;
     }
     const [replica] = this.#replicas();
-    const step = random.pick(["scale", "scale", "scale", "replace", "job", "only a job"] as const);
+    const step = random.pick(steps);
+    if (step === "short grace" && this.staying().every((it) => !it.isOfJob)) {
+      for (const pod of this.#replicas()) this.#stop(pod, 300);
+      this.mayEnd = true;
+    }
     if (step === "scale") this.#scale(random.pick([0, 1, 1, 2, 2, 3]));
     if (step === "only a job") this.#scale(0);
     if (step.endsWith("job")) this.#runJob();
@@ -66,11 +72,11 @@ export class ScaledDemand extends SimDemand {
     });
   }
 
-  #stop(pod: SimPod): void {
+  #stop(pod: SimPod, graceMs?: number): void {
     const { random, world } = this.dependencies;
     const programMs = random.pick([0, 0, 200, 4_000]);
     this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs + programMs);
-    this.stop(pod, programMs);
+    this.stop(pod, programMs, graceMs);
     this.mayEnd ||= this.staying().length + this.#pending === 0;
   }
 

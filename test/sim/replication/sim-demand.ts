@@ -16,7 +16,6 @@ import type { Dependencies } from "./dependencies.ts";
 /** `rollouts`: nothing else happens. `one`: also one fault at a time. `many`: faults overlap. */
 export type Weather = "rollouts" | "one" | "many";
 
-const graceMs = 30_000;
 const reportMs = 1_000;
 /** The API server declares the pods of a lost node ended after this time. */
 const lostNodeMs = 70_000;
@@ -92,7 +91,7 @@ export class SimDemand {
     world.after(knownAfterMs, () => this.operator.list(pod, "ended"));
   }
 
-  protected stop(pod: SimPod, programMs = 0): void {
+  protected stop(pod: SimPod, programMs = 0, graceMs = 30_000): void {
     const { world } = this.dependencies;
     world.note(() => `${pod.id} is stopping`);
     this.counts.stops += 1;
