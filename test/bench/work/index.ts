@@ -36,7 +36,7 @@ import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { measureHandOver } from "./hand-over.ts";
 import { foreignSystems } from "./python.ts";
-import { measureReplicated } from "./replicated.ts";
+import { measureManyDemands, measureReplicated } from "./replicated.ts";
 import type { RunAnswer, RunRequest } from "./process.ts";
 import type { ForeignSystem, Setup, Spawn, WorkSystem } from "./system.ts";
 import { durableSystems, replicatedSystems, systems } from "./systems.ts";
@@ -78,9 +78,9 @@ interface Running {
 
 /** Runs the benchmark. */
 export const runBench: BenchRun = async (size, progress, chosen) => {
-  const parts = { general: runGeneral, replicated: runReplicated };
+  const parts = { general: runGeneral, replicated: runReplicated, many: measureManyDemands };
   const unknown = chosen.find((name) => !Object.hasOwn(parts, name));
-  if (unknown !== undefined) throw new Error(`"${unknown}" is not general or replicated`);
+  if (unknown !== undefined) throw new Error(`"${unknown}" is not general, replicated or many`);
   const outcomes: BenchOutcome[] = [];
   for (const [name, runPart] of Object.entries(parts)) {
     if (chosen.length === 0 || chosen.includes(name)) outcomes.push(await runPart(size, progress));

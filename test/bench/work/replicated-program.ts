@@ -1,6 +1,6 @@
 /**
- * A program with the SDK, for replicated.ts: `replicated-program.ts SOCKET`. It does what its
- * parent asks, and responds with a number.
+ * A program with the SDK, for replicated.ts: `replicated-program.ts SOCKET DEMAND…`. It does what
+ * its parent asks, and responds with a number. Its adds go to each Demand in turn.
  */
 import type { BytesValue } from "@bufbuild/protobuf/wkt";
 import { Capability, CML, Demand } from "../../../sidecar/sdk/index.ts";
@@ -26,14 +26,18 @@ const periodMs = 10;
 const batchSize = 500;
 const value = new Uint8Array(payloadBytes);
 
-CML.Config.useSidecar(process.argv[2] ?? "");
-let demand: Demand<BytesValue, BytesValue> | undefined;
+const [socketPath = "", ...names] = process.argv.slice(2);
+CML.Config.useSidecar(socketPath);
+const demands: Demand<BytesValue, BytesValue>[] = [];
+let adds = 0;
 let stopTrickle: () => Promise<number>;
 let release: () => Promise<number>;
 
 function add(fairnessKey: string, request = value): Promise<string> {
+  const index = adds++ % names.length;
+  let demand = demands[index];
   if (demand === undefined) {
-    demand = new Demand(contract);
+    demand = demands[index] = new Demand({ ...contract, name: names[index] ?? "" });
     demand.announce();
   }
   return demand.addWorkItem({ value: request }, { fairnessKey }).id;

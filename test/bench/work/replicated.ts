@@ -6,13 +6,15 @@
  * rollout sends SIGTERM to each sidecar in turn, and waits until the queue is redundant again. `up`
  * learns of a SIGKILL at once, so the primary is also frozen, which is what a lost node looks like.
  * For fairness, a forwarder adds the items while no worker runs.
+ * With 50 Demands the same adds go to each in turn. The idle CPU time is that of the busiest
+ * producer's sidecar, beside a second set of pods with one Demand, after the queues have spread.
  * Not asked: the operator and the API server, which add their delays to each change of the term.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { askChild, nextMessage } from "../children.ts";
-import { withCpuTime } from "../cpu-time.ts";
+import { cpuTimeUs, withCpuTime } from "../cpu-time.ts";
 import { type BenchOutcome, type BenchSize, ratio } from "../report.ts";
 import { Figures } from "../sessions/part.ts";
 import { sidecarPids } from "../sidecars.ts";
@@ -24,8 +26,15 @@ import {
 } from "./through-sidecars.ts";
 
 const plans = {
-  small: { rounds: 1, faultRounds: 1, items: 1_000 },
-  real: { rounds: 7, faultRounds: 3, items: 10_000 },
+  small: { rounds: 1, faultRounds: 1, items: 1_000, demands: 5, spreadMs: 0, idleMs: 3_000 },
+  real: {
+    rounds: 7,
+    faultRounds: 3,
+    items: 10_000,
+    demands: 50,
+    spreadMs: 130_000,
+    idleMs: 60_000,
+  },
 } as const;
 
 const system = "spillway, SDK, Replicated";
@@ -49,25 +58,84 @@ function ask(program: ChildProcess | undefined, command: Command): Promise<numbe
   return askChild(program, command, "a program");
 }
 
+/** Starts the sidecars and their programs, and ends them after `measure`. */
+async function withPods<T>(demands: number, measure: (pods: Pods) => Promise<T>): Promise<T> {
+  const sidecars = await startReplicatedSidecars(
+    (command, args) => spawn(command, args, { stdio: "ignore" }),
+    demands,
+  );
+  const script = new URL("./replicated-program.ts", import.meta.url);
+  const programs = sidecars.socketPaths.map((socketPath) =>
+    fork(script, [socketPath, ...sidecars.demands], { execArgv: ["--no-warnings"] }),
+  );
+  try {
+    await Promise.all(programs.map((it) => nextMessage(it, "a program")));
+    const [worker = fail(), ...producers] = programs;
+    return await measure({ sidecars, worker, producers });
+  } finally {
+    for (const program of programs) program.kill("SIGKILL");
+    await sidecars.close();
+  }
+}
+
+export async function measureManyDemands(
+  size: BenchSize,
+  progress: (line: string) => void,
+): Promise<BenchOutcome> {
+  const { faultRounds, demands, spreadMs, idleMs } = plans[size];
+  const figures = new Figures();
+  const many = `${system}, ${demands} Demands`;
+  const idle = "idle CPU time of a sidecar";
+  await withPods(demands, async (pods) => {
+    await withPods(1, async (single) => {
+      for (const { sidecars, worker, producers } of [pods, single]) {
+        await awaitRoles(sidecars);
+        await ask(worker, { type: "work" });
+        for (const it of producers) await ask(it, { type: "fill", count: demands, keys: 1 });
+      }
+      progress("idle");
+      await delay(spreadMs);
+      const { primaries } = await awaitRoles(pods.sidecars);
+      figures.add("most primaries at one of 3 pods", many, "", Math.max(...primaries));
+      const [ofMany, ofOne] = await Promise.all([idleCpu(pods, idleMs), idleCpu(single, idleMs)]);
+      figures.add(idle, many, "ms/s", ofMany);
+      figures.add(idle, system, "ms/s", ofOne);
+    });
+    for (let round = 1; round <= faultRounds; round += 1) {
+      progress(`faults with ${demands} Demands: round ${round} of ${faultRounds}`);
+      for (const fault of ["rollout", "SIGKILL"] as const) {
+        figures.add(faults[fault], many, "s", (await longestAddMs(pods, fault)) / 1_000);
+      }
+    }
+  });
+  const rows = figures.rows.map((row) => ({ ...row, case: `many Demands, ${row.case}` }));
+  const worst = (name: string) => figures.rows.find((it) => it.case === name)?.max ?? Number.NaN;
+  const idleRatio = figures.median(idle, many) / figures.median(idle, system);
+  const ratios = [
+    ratio(`${idle} with ${demands} Demands ÷ with one`, idleRatio, "<= 2"),
+    ratio(`${demands} Demands: ${faults.rollout}, s`, worst(faults.rollout), "<= 3"),
+    ratio(`${demands} Demands: ${faults.SIGKILL}, s`, worst(faults.SIGKILL), "<= 8"),
+  ];
+  return { rows, ratios };
+}
+
+/** @returns the CPU time of the busiest producer's sidecar, in ms for each second. */
+async function idleCpu({ sidecars }: Pods, forMs: number): Promise<number> {
+  const pids = sidecars.names.map((name) => sidecarPids(sidecars).get(name) ?? fail());
+  const beforeUs = pids.map((pid) => cpuTimeUs([pid]));
+  await delay(forMs);
+  return Math.max(...pids.map((pid, at) => cpuTimeUs([pid]) - (beforeUs[at] ?? 0))) / forMs;
+}
+
 export async function measureReplicated(
   size: BenchSize,
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
   const { rounds, faultRounds, items } = plans[size];
   const figures = new Figures();
-  const sidecars = await startReplicatedSidecars((command, args) =>
-    spawn(command, args, { stdio: "ignore" }),
-  );
-  const script = new URL("./replicated-program.ts", import.meta.url);
-  const programs = sidecars.socketPaths.map((socketPath) =>
-    fork(script, [socketPath], { execArgv: ["--no-warnings"] }),
-  );
   const count = items.toLocaleString("en");
   const behind = `wait of a small tenant's item behind ${count} of another`;
-  try {
-    await Promise.all(programs.map((it) => nextMessage(it, "a program")));
-    const [worker = fail(), ...producers] = programs;
-    const pods = { sidecars, worker, producers };
+  await withPods(1, async (pods) => {
     // Round 0 warms the sidecars up.
     for (let round = 0; round <= rounds; round += 1) {
       progress(`fairness keys: round ${round} of ${rounds}`);
@@ -80,17 +148,14 @@ export async function measureReplicated(
       }
     }
     figures.add(behind, system, "grants", await smallTenantsWait(pods, items));
-    await ask(worker, { type: "work" });
+    await ask(pods.worker, { type: "work" });
     for (let round = 1; round <= faultRounds; round += 1) {
       progress(`faults: round ${round} of ${faultRounds}`);
       for (const fault of ["rollout", "SIGKILL", "SIGSTOP"] as const) {
         figures.add(faults[fault], system, "s", (await longestAddMs(pods, fault)) / 1_000);
       }
     }
-  } finally {
-    for (const program of programs) program.kill("SIGKILL");
-    await sidecars.close();
-  }
+  });
   const { rows } = figures;
   const worst = (name: string): number => rows.find((it) => it.case === name)?.max ?? Number.NaN;
   const [many, one] = [`${count} fairness keys`, "one fairness key"];
@@ -144,7 +209,7 @@ async function longestAddMs({ sidecars, producers }: Pods, fault: keyof typeof f
     await eventually(() => (pidOf() ?? pid) !== pid, { what: "a new sidecar", intervalMs: 200 });
     await awaitRoles(sidecars);
     // The SDK reconnects with a backoff, which is not a wait for the queue.
-    await ask(producers[index], { type: "fill", count: 1, keys: 1 });
+    await ask(producers[index], { type: "fill", count: sidecars.demands.length, keys: 1 });
     await ask(producers[index], { type: "trickle" });
     await delay(calmMs);
   }

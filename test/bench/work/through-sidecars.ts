@@ -49,37 +49,46 @@ const sidecars = sidecarsFor(bytesContract);
 /** `socketPaths` has the worker's socket, and then those of the producers in `names`. */
 export interface ReplicatedSidecars extends Sidecars {
   readonly names: readonly string[];
+  readonly demands: readonly string[];
 }
 
-/** Starts a worker's sidecar, and those of three producers that share a replicated queue. */
-export async function startReplicatedSidecars(spawn: Spawn): Promise<ReplicatedSidecars> {
+/** Starts a worker's sidecar, and those of three producers that share `count` replicated queues. */
+export async function startReplicatedSidecars(
+  spawn: Spawn,
+  count = 1,
+): Promise<ReplicatedSidecars> {
   const names = ["web-a", "web-b", "web-c"];
   const [demand, capability] = manifestsOf(bytesContract);
   demand.spec.selector = { matchExpressions: [{ key: "app", operator: "In", values: names }] };
   demand.spec.queue = { durability: "Replicated", maxItems: 20_000 };
-  const plan = { programs: ["worker", ...names], manifests: [demand, capability] };
-  return { ...(await startSidecars(spawn, plan)), names };
+  const demands = Array.from({ length: count }, (_, at) => (at === 0 ? name : `${name}-${at}`));
+  const manifests = demands.map((it) => ({ ...demand, metadata: { name: it } }));
+  const plan = { programs: ["worker", ...names], manifests: [...manifests, capability] };
+  return { ...(await startSidecars(spawn, plan)), names, demands };
 }
 
 /**
- * Waits until the queue is redundant.
+ * Waits until every queue is redundant.
  * @param frozen a producer that cannot be asked.
- * @returns the positions in `names`.
+ * @returns the positions in `names` that have these roles most often, and the primaries of each.
  */
-export function awaitRoles({ socketPaths }: ReplicatedSidecars, frozen?: number) {
-  const viewAt = async (socketPath: string, index: number): Promise<Json> =>
-    index === frozen
-      ? { role: "forwarder" }
-      : JSON.parse((await socketCall(socketPath, { path: `/v1/demands/${name}` })).text)
-          .replication;
-  const roles = async () => {
-    const views = await Promise.all(socketPaths.slice(1).map(viewAt));
-    const primary = views.findIndex((it) => it.role === "primary" && it.isRedundant === true);
-    const forwarder = views.findIndex((it) => it.role === "forwarder");
-    if (primary === -1 || forwarder === -1) throw new Error(JSON.stringify(views));
-    return { primary, forwarder };
+export function awaitRoles({ socketPaths, demands }: ReplicatedSidecars, frozen?: number) {
+  const viewsAt = async (socketPath: string, index: number): Promise<Json[]> => {
+    if (index === frozen) return [];
+    const { text } = await socketCall(socketPath, { path: "/v1/demands?limit=100" });
+    return JSON.parse(text).demands.map((it: Json) => it.replication);
   };
-  return eventually(roles, { what: "a redundant queue", intervalMs: 200 });
+  const roles = async () => {
+    const views = await Promise.all(socketPaths.slice(1).map(viewsAt));
+    const count = (is: (view: Json) => boolean) => views.map((all) => all.filter(is).length);
+    const most = (counts: number[]): number => counts.indexOf(Math.max(...counts));
+    const primaries = count((it) => it.role === "primary" && it.isRedundant === true);
+    const isReady = primaries.reduce((sum, it) => sum + it) === demands.length;
+    if (!isReady) throw new Error(JSON.stringify(views));
+    const forwarder = most(count((it) => it.role === "forwarder"));
+    return { primary: most(primaries), forwarder, primaries };
+  };
+  return eventually(roles, { what: "redundant queues", intervalMs: 200 });
 }
 
 /** The sidecars of `sdkSystem`. The producer's is the first. */
