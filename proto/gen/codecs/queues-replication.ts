@@ -96,6 +96,7 @@ export function readVersion(from: WireReader, end: number): pb.Version {
 
 export function writeChanges(to: WireWriter, it: pb.Changes): number {
   const end = to.size;
+  if (it.isQuiescent !== false) to.bool(64, it.isQuiescent);
   if (it.lastOutcome !== 0) to.double(57, it.lastOutcome);
   if (it.lastSequence !== 0) to.double(49, it.lastSequence);
   if (it.proposedIn !== 0) to.double(41, it.proposedIn);
@@ -107,8 +108,8 @@ export function writeChanges(to: WireWriter, it: pb.Changes): number {
 }
 
 export function readChanges(from: WireReader, end: number): pb.Changes {
-  from.count(7);
-  const it: pb.Changes = { $typeName: "spillway.queues.v1.Changes", records: undefined, index: 0, version: undefined, base: undefined, proposedIn: 0, lastSequence: 0, lastOutcome: 0 };
+  from.count(8);
+  const it: pb.Changes = { $typeName: "spillway.queues.v1.Changes", records: undefined, index: 0, version: undefined, base: undefined, proposedIn: 0, lastSequence: 0, lastOutcome: 0, isQuiescent: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.records = queues_queues.readRecords(from, from.end()); break;
     case 17: it.index = from.double(); break;
@@ -117,6 +118,7 @@ export function readChanges(from: WireReader, end: number): pb.Changes {
     case 41: it.proposedIn = from.double(); break;
     case 49: it.lastSequence = from.double(); break;
     case 57: it.lastOutcome = from.double(); break;
+    case 64: it.isQuiescent = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

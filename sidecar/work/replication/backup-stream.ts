@@ -19,6 +19,12 @@ export type StreamPhase =
   /** The term names the pod. */
   | { readonly name: "named" };
 
+/** Makes a stream send something even if the backup has everything. */
+export interface Heartbeat {
+  /** It is the last one until something happens. */
+  readonly isQuiescent: boolean;
+}
+
 export class BackupStream {
   readonly peer: Member;
   readonly number: number;
@@ -33,6 +39,7 @@ export class BackupStream {
   #lastTick: number;
   #sentTick = -1;
   #silentSinceMs = Infinity;
+  #hasQuiesced = false;
 
   /** @param start.base the version of the pod's own replica, if the queue has not changed since. */
   constructor(
@@ -59,6 +66,11 @@ export class BackupStream {
     return this.#silentSinceMs;
   }
 
+  /** Whether the backup has confirmed that it expects no heartbeats. */
+  get isQuiescent(): boolean {
+    return this.#hasQuiesced && this.#inFlight.length === 0;
+  }
+
   get inFlight(): readonly Changes[] {
     return this.#inFlight;
   }
@@ -75,23 +87,20 @@ export class BackupStream {
     this.#sentTick = -1;
   }
 
-  /**
-   * @param at.isHeartbeat send something even if the backup has everything.
-   * @returns the next messages, as far as the limits on data in flight allow.
-   */
+  /** @returns the next messages, as far as the limits on data in flight allow. */
   flush(
     queue: DemandQueue,
     version: QueueVersion,
-    at: { readonly nowMs: number; readonly isHeartbeat: boolean },
+    { nowMs, heartbeat }: { readonly nowMs: number; readonly heartbeat: Heartbeat | undefined },
   ): Changes[] {
     const first = this.#inFlight.length;
-    this.#backup.flush(queue, (records) => this.#add(records, queue, version), at.nowMs);
-    const isDue = this.#sentTick < version.tick || (at.isHeartbeat && this.#inFlight.length === 0);
+    this.#backup.flush(queue, (records) => this.#add(records, queue, version), nowMs);
+    const isDue = this.#sentTick < version.tick || (heartbeat && this.#inFlight.length === 0);
     if (isDue && this.#backup.unsentItems === 0 && this.#inFlight.length < maxInFlightMessages) {
       const empty = { $typeName: "spillway.queues.v1.Records", copy: this.number } as const;
-      this.#add({ ...empty, records: [], isCaughtUp: true }, queue, version);
+      this.#add({ ...empty, records: [], isCaughtUp: true }, queue, version, heartbeat);
     }
-    if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = at.nowMs;
+    if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = nowMs;
     return this.#inFlight.slice(first);
   }
 
@@ -114,7 +123,8 @@ export class BackupStream {
   }
 
   /** @returns the index of the new message. */
-  #add(records: Records, queue: DemandQueue, version: QueueVersion): number {
+  #add(records: Records, queue: DemandQueue, version: QueueVersion, heartbeat?: Heartbeat): number {
+    this.#hasQuiesced = heartbeat?.isQuiescent === true;
     if (records.isCaughtUp) this.#sentTick = version.tick;
     this.#lastIndex += 1;
     this.#inFlight.push({
@@ -124,6 +134,7 @@ export class BackupStream {
       version: versionMessage(version),
       base: this.#lastIndex === 1 ? this.#base : undefined,
       proposedIn: this.phase.name === "proposed" ? this.phase.inTerm : 0,
+      isQuiescent: this.#hasQuiesced,
       ...queue.numbers,
     });
     return this.#lastIndex;

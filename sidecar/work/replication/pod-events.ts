@@ -37,8 +37,11 @@ export type QueuePodInput =
    * before. Give this input before any message of the new connection.
    */
   | { readonly type: "podConnected"; readonly nodeId: NodeId }
-  /** Messages to and from that pod are lost until `podConnected`. */
-  | { readonly type: "podDisconnected"; readonly nodeId: NodeId }
+  /**
+   * Messages to and from that pod are lost until `podConnected`. It must follow within about 3 s if
+   * the pod is silent. `only` says whose requests and their responses are affected, if not all.
+   */
+  | { readonly type: "podDisconnected"; readonly nodeId: NodeId; readonly only?: "ours" | "theirs" }
   | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
   | ReplicaWritten
   /** This pod is stopping. Its program may still add items. */

@@ -15,7 +15,7 @@ import {
   recordAt,
   UncommittedEffects,
 } from "../engine/index.ts";
-import { BackupStream } from "./backup-stream.ts";
+import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
 import type { ReplicaLog } from "./replica-log.ts";
@@ -47,6 +47,8 @@ export class Primary {
   #lastTickMs: number;
   /** Since when the backup has been stopping, with no pod in sight that could replace it. */
   #unreplacedSinceMs: number | undefined;
+  /** The last heartbeat was quiescent, and nothing has happened since that needs another. */
+  #isCalm = false;
 
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
@@ -98,6 +100,16 @@ export class Primary {
     return this.#streams.length === 0;
   }
 
+  /** Whether no heartbeats are due, and the backup knows it. */
+  get isQuiescent(): boolean {
+    return this.#isCalm && this.#streams.every((it) => it.isQuiescent);
+  }
+
+  /** Makes the heartbeats continue. */
+  wake(): void {
+    this.#isCalm = false;
+  }
+
   get uncommittedBytes(): number {
     return this.#uncommitted.bytes;
   }
@@ -111,6 +123,7 @@ export class Primary {
   }
 
   begin(nowMs: number): void {
+    if (this.isQuiescent) this.#lastTickMs = nowMs;
     if (nowMs - Math.min(this.#lastTickMs, this.waitsSinceMs) > stallMs) {
       this.queue.markStalled(nowMs);
     }
@@ -131,6 +144,7 @@ export class Primary {
     const changes = this.queue.takeChanges();
     if (effects.length === 0 && changes.size === 0) return;
     this.#tick += 1;
+    this.wake();
     for (const stream of this.#streams) stream.changed(changes, this.#tick);
     this.writeChanges(changes, this.version, nowMs);
     this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });
@@ -145,10 +159,15 @@ export class Primary {
     this.#log.write("change", records, state);
   }
 
-  /** @returns the messages for the backups, and the effects that they have confirmed. */
-  flush(nowMs: number, isHeartbeat: boolean): PrimaryEffect[] {
+  /**
+   * @param due the heartbeat, if one is due. It is quiescent only if this primary is idle too.
+   * @returns the messages for the backups, and the effects that they have confirmed.
+   */
+  flush(nowMs: number, due?: Heartbeat): PrimaryEffect[] {
+    const heartbeat = due && { isQuiescent: due.isQuiescent && this.#isIdle(nowMs) };
+    this.#isCalm = heartbeat?.isQuiescent ?? this.#isCalm;
     const messages = this.#streams.flatMap((stream) =>
-      stream.flush(this.queue, this.version, { nowMs, isHeartbeat }).map(changesTo(stream)),
+      stream.flush(this.queue, this.version, { nowMs, heartbeat }).map(changesTo(stream)),
     );
     const write = this.#log?.finishedWrite ?? 0;
     const released = this.#uncommitted.release({ tick: this.#committedTick, write });
@@ -227,6 +246,14 @@ export class Primary {
   /** What is still open when this pod loses the queue. Its held effects are never released. */
   get open(): { readonly channels: Iterable<number>; readonly calls: Iterable<number> } {
     return { channels: this.#channels, calls: this.#calls };
+  }
+
+  /** Whether nothing waits for the time to pass. Leases need the ticks to notice a stall. */
+  #isIdle(nowMs: number): boolean {
+    const isSettled = ({ phase, peer }: BackupStream): boolean =>
+      phase.name === "named" && this.#witnesses.isStaying(peer);
+    const willRetry = [...this.#cooldownsUntilMs.values()].some((untilMs) => untilMs > nowMs);
+    return this.#streams.every(isSettled) && !willRetry && this.queue.tally().running === 0;
   }
 
   get #committedTick(): number {

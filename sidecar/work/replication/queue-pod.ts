@@ -29,6 +29,11 @@
  * its items, does the same, and closes the queue. A pod that is no longer needed *leaves*: it never
  * acts for a queue again, and reports that. So the authority can tell a clean end from a loss.
  *
+ * **Heartbeats.** A pod may have 50 Demands, most of them idle. So a queue without leases becomes
+ * *quiescent*: its last heartbeat says so, and then the pings of the connection, which all Demands
+ * share, stand in for it. A change, a notice or a lost channel wakes it. Heartbeats only decide
+ * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges so.
+ *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
  * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits.
@@ -106,6 +111,7 @@ const draining: WorkRefusal = {
 
 type Phase =
   | { readonly name: "forwarder" }
+  /** `heardAtMs` is Infinity while the queue is quiescent. */
   | { readonly name: "backup"; heardAtMs: number }
   /** `hasPaused`: a hand-over has timed out in this term, so the next requests need no pause. */
   | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
@@ -219,6 +225,14 @@ export class QueuePod {
     return isNamed || pair.every((it) => it !== undefined && this.#witnesses.isStaying(it));
   }
 
+  /** Whether this pod is a member, and relies on the connection to notice its partner's silence. */
+  get isQuiescent(): boolean {
+    const phase = this.#phase;
+    if (!this.#mayQuiesce) return false;
+    if (phase.name === "backup") return phase.heardAtMs === Infinity;
+    return phase.name === "primary" && phase.primary.isQuiescent;
+  }
+
   /** The adds that wait for the primary, and the effects that wait for the backup. */
   get pendingBytes(): number {
     return this.#forwarder.pendingBytes + (this.#primary?.uncommittedBytes ?? 0);
@@ -261,7 +275,7 @@ export class QueuePod {
     if (phase.name === "handingOver" && nowMs >= phase.untilMs) this.#resume(nowMs);
     // This pod was frozen, so the silence may have been its own.
     if (phase.name === "backup" && nowMs > this.#heartbeatAtMs + probeAfterMs) {
-      phase.heardAtMs = nowMs;
+      phase.heardAtMs = Math.max(phase.heardAtMs, nowMs);
     }
   }
 
@@ -282,6 +296,7 @@ export class QueuePod {
       case "authority": {
         const hadEnded = this.#haveMembersEnded;
         this.#witnesses.setPods(input.pods, input.isPodStarting);
+        this.#primary?.wake();
         if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
         return;
@@ -348,7 +363,14 @@ export class QueuePod {
     const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
     if (this.#isIdle) return writeAtMs;
     const ownMs = phase.name === "handingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
-    return Math.min(this.#heartbeatAtMs, writeAtMs, ownMs ?? Infinity);
+    const heartbeatAtMs = this.isQuiescent ? Infinity : this.#heartbeatAtMs;
+    return Math.min(heartbeatAtMs, writeAtMs, ownMs ?? Infinity);
+  }
+
+  /** A disk fails by the clock, and a dedicated pod has only one Demand. */
+  get #mayQuiesce(): boolean {
+    const isWaiting = this.#lastRequest !== undefined || this.#forwarder.pendingAdds > 0;
+    return !isWaiting && !this.isStopping && this.#log === undefined;
   }
 
   get #isIdle(): boolean {
@@ -420,12 +442,18 @@ export class QueuePod {
     nowMs: number,
   ): void {
     const { nodeId } = input;
+    const phase = this.#phase;
     if (nodeId === this.#term?.primary.nodeId) {
       this.#forwarder.repeatAll(nowMs);
       this.#unansweredSinceMs = input.type === "podConnected" ? Infinity : nowMs;
     }
+    if (nodeId === this.#term?.backup?.nodeId) this.#primary?.wake();
     if (input.type === "podConnected") this.#perform(this.#primary?.resend(nodeId) ?? [], nowMs);
-    else if (this.#phase.name === "handingOver") this.#phase.deferred.push(input);
+    else if (input.only === "ours") return;
+    else if (phase.name === "backup" && nodeId === this.#term?.primary.nodeId) {
+      // The connection has borne the silence for longer, unless it was reset.
+      if (phase.heardAtMs === Infinity) phase.heardAtMs = nowMs - probeAfterMs;
+    } else if (phase.name === "handingOver") phase.deferred.push(input);
     else this.#primary?.adds.forget(nodeId, nowMs);
   }
 
@@ -469,7 +497,7 @@ export class QueuePod {
     if (position === undefined) this.#send(from.nodeId, kind, nowMs);
     else this.#confirmations.add([{ type: "sendToPod", to: from.nodeId, kind }], position);
     if (this.#phase.name === "backup") {
-      this.#phase.heardAtMs = nowMs;
+      this.#phase.heardAtMs = changes.isQuiescent ? Infinity : nowMs;
     } else if (changes.proposedIn === term.number) {
       this.#phase = { name: "backup", heardAtMs: nowMs };
       this.#effects.push({ type: "reportChanged" });
@@ -495,6 +523,7 @@ export class QueuePod {
     if (this.#farewell !== undefined) return;
     if ("primary" in phase && isSamePrimary) {
       phase.primary.setTerm(term);
+      phase.primary.wake();
       if (phase.name === "handingOver") this.#resume(nowMs);
       this.#phase = { name: "primary", primary: phase.primary, hasPaused: false };
       return;
@@ -557,7 +586,8 @@ export class QueuePod {
     const { self } = this.#components;
     if (phase.name === "primary") primary.finish(nowMs);
     const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
-    this.#perform(primary.flush(nowMs, isHeartbeat), nowMs);
+    const heartbeat = isHeartbeat ? { isQuiescent: this.#mayQuiesce } : undefined;
+    this.#perform(primary.flush(nowMs, heartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
     const successor = this.#wantsToHandOver(after, nowMs) ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;

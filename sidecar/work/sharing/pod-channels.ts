@@ -53,6 +53,7 @@ export class PodChannels {
     for (const nodeId of [primary, backup]) {
       if (nodeId !== undefined && nodeId !== this.#components.self.nodeId) this.#channelTo(nodeId);
     }
+    if (this.#opened.size > 0) this.#scheduleSweep();
   }
 
   /** Drops the message if there is no channel for it yet. */
@@ -70,7 +71,8 @@ export class PodChannels {
   /** Serves the channel of a pod of the Demand. It replaces an earlier one of that pod. */
   accept({ nodeId, incarnation }: Member, channel: AcceptedChannel): ChannelHandler {
     const onLost = (): void => {
-      if (this.#accepted.delete(nodeId)) this.#take({ type: "podDisconnected", nodeId });
+      if (!this.#accepted.delete(nodeId)) return;
+      this.#take({ type: "podDisconnected", nodeId, only: "theirs" });
     };
     this.#accepted.get(nodeId)?.close();
     onLost();
@@ -118,10 +120,7 @@ export class PodChannels {
         message: (bytes) => {
           if (!this.#receive(from, bytes)) channel.refuse(malformed);
         },
-        lost: () => {
-          // A primary would forget the other pod's adds, although their channel is still open.
-          if (nodeId === this.#primary) this.#take({ type: "podDisconnected", nodeId });
-        },
+        lost: () => this.#take({ type: "podDisconnected", nodeId, only: "ours" }),
       },
       this.#components,
     );
@@ -129,6 +128,10 @@ export class PodChannels {
     this.#updateWanted();
     this.#scheduleSweep();
     return channel;
+  }
+
+  #isOfPair(nodeId: NodeId): boolean {
+    return nodeId === this.#primary || nodeId === this.#backup;
   }
 
   #updateWanted(): void {
@@ -140,14 +143,14 @@ export class PodChannels {
     this.#cancelSweep ??= this.#components.timers.after(sweepPeriodMs, () => {
       this.#cancelSweep = undefined;
       for (const [nodeId, opened] of this.#opened) {
-        if (!opened.isUsed && nodeId !== this.#primary && nodeId !== this.#backup) {
+        if (!opened.isUsed && !this.#isOfPair(nodeId)) {
           opened.channel.close();
           this.#opened.delete(nodeId);
         }
         opened.isUsed = false;
       }
       this.#updateWanted();
-      if (this.#opened.size > 0) this.#scheduleSweep();
+      if ([...this.#opened.keys()].some((it) => !this.#isOfPair(it))) this.#scheduleSweep();
     });
   }
 }

@@ -129,6 +129,14 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "true",
   },
   {
+    name: "quiescent-backup-never-wakes",
+    checker: "wait",
+    firstSeed: 108,
+    file: `${folder}queue-pod.ts`,
+    from: "phase.heardAtMs = nowMs - probeAfterMs;",
+    to: "return;",
+  },
+  {
     name: "stopping-primary-does-not-stay",
     checker: "queue-lost",
     firstSeed: 148,

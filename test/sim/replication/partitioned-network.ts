@@ -39,6 +39,11 @@ export abstract class SimProcess {
     });
   }
 
+  /** Whether it sends no heartbeats, so that only the pings of a connection show a silence. */
+  get isQuiescent(): boolean {
+    return false;
+  }
+
   abstract connected(peer: SimProcess): void;
   abstract disconnected(peer: SimProcess): void;
 }
@@ -48,9 +53,13 @@ interface Pipe {
   readonly to: SimProcess;
   readonly steps: { readonly atMs: number; readonly step: () => void }[];
   isOpen: boolean;
+  /** Since when no ping has come through. */
+  silentSinceMs?: number | undefined;
 }
 
 const redialMs = 300;
+const pingPeriodMs = 500;
+const pingTimeoutMs = 3_000;
 
 export class CutNetwork {
   readonly #world: World;
@@ -65,6 +74,7 @@ export class CutNetwork {
     this.#world = world;
     this.#random = random;
     this.#maxDelayMs = maxDelayMs;
+    this.#ping();
   }
 
   add(process: SimProcess): void {
@@ -131,6 +141,20 @@ export class CutNetwork {
 
   /** How long a connection bears silence. */
   readonly timeoutMs = (): number => this.#random.integer(3_000, 12_000);
+
+  /** Other connections bear a silence for longer than real ones, which tests more cases. */
+  #ping(): void {
+    const { nowMs } = this.#world;
+    for (const pipe of [...this.#pipes.values()]) {
+      if (pipe === undefined) continue;
+      const { from, to } = pipe;
+      const isSilent = !from.isAlive || from.isFrozen || this.isCut(from.id, to.id);
+      pipe.silentSinceMs = isSilent ? (pipe.silentSinceMs ?? nowMs - pingPeriodMs) : undefined;
+      const isDead = nowMs - (pipe.silentSinceMs ?? nowMs) >= pingTimeoutMs;
+      if (isDead && to.isAlive && !to.isFrozen && to.isQuiescent) this.#break(pipe);
+    }
+    this.#world.after(pingPeriodMs, () => this.#ping());
+  }
 
   #carry(pipe: Pipe, breaksAtMs?: number): void {
     const [first] = pipe.steps;

@@ -69,7 +69,9 @@ function run<Of extends Demand>(
     isEncoded: seed % 32 === 1,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
-  world.after(2_000, () => addJobs(dependencies, demand));
+  // With long gaps between adds, faults meet a queue that is quiescent.
+  const maxGapMs = seed % 7 === 3 ? 10_000 : 2_000;
+  world.after(2_000, () => addJobs(dependencies, demand, maxGapMs));
   let violation: SimResult["violation"];
   try {
     world.run(busyUntilMs, () => false);
@@ -91,7 +93,7 @@ function run<Of extends Demand>(
 }
 
 /** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */
-function addJobs(dependencies: Dependencies, demand: Demand): void {
+function addJobs(dependencies: Dependencies, demand: Demand, maxGapMs: number): void {
   const { promises, random, world } = dependencies;
   if (world.nowMs >= busyUntilMs) return;
   const pods = demand
@@ -106,5 +108,5 @@ function addJobs(dependencies: Dependencies, demand: Demand): void {
     const keys = { idempotencyKey, orderingKey, producerId };
     random.pick(pods).add(isRepeat ? random.pick(keyed) : promises.newJob(keys), isRepeat);
   }
-  world.after(random.integer(1, 2_000), () => addJobs(dependencies, demand));
+  world.after(random.integer(1, maxGapMs), () => addJobs(dependencies, demand, maxGapMs));
 }

@@ -113,6 +113,10 @@ export class SimPod extends SimProcess {
     });
   }
 
+  override get isQuiescent(): boolean {
+    return this.engine.isQuiescent;
+  }
+
   handle(input: QueuePodInput): void {
     const kind = input.type === "podMessage" ? input.message.kind : undefined;
     if (kind?.case === "changes" && kind.value.proposedIn > this.proposed.term) {

@@ -49,3 +49,30 @@ test("adds and outcomes survive lost connections, and each add makes one item", 
   expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
   expect(pods.role("primary")).toBe(primary);
 });
+
+test("an idle queue has no heartbeats of its own", async () => {
+  const pods = await ReplicatedPods.start();
+  await pods.add(pods.role("forwarder"));
+  await pods.cluster.time.elapse(2_000);
+  const runs = () => pods.all.map(({ node }) => node.demands.hosts.get("echo")?.runs);
+  const before = runs();
+  await pods.cluster.time.elapse(20_000);
+  expect(runs()).toEqual(before);
+});
+
+test.each(["primary", "backup"] as const)("an idle queue replaces a silent %s", async (role) => {
+  const pods = await ReplicatedPods.start();
+  const silent = pods.role(role);
+  pods.cutOff(silent);
+  await pods.cluster.time.elapse(10_000);
+  expect(pods.role("forwarder")).toBe(silent);
+  expect(pods.role("backup")).toBeDefined();
+});
+
+test("an idle queue keeps its term when the connection of its pair is reset", async () => {
+  const pods = await ReplicatedPods.start();
+  const term = pods.cluster.authority.termOf("echo");
+  pods.cluster.network.cut(pods.role("primary").nodeId, pods.role("backup").nodeId);
+  await pods.cluster.time.elapse(20_000);
+  expect(pods.cluster.authority.termOf("echo")).toEqual(term);
+});
