@@ -2,7 +2,7 @@
 import type { z } from "zod";
 import { appsFile } from "./apps.ts";
 import { capabilityResource } from "./capability.ts";
-import { demandResource } from "./demand.ts";
+import { demandResource, standaloneDemandResource } from "./demand.ts";
 import { nodeFile } from "./node-file.ts";
 import { type FieldRefusal, refusalsOf } from "./refusal.ts";
 import { type SchemaDocument, schemaDocument, documentAt } from "./schema-document.ts";
@@ -26,8 +26,11 @@ function checkable<T>(schema: z.ZodType<T>, { isNullAbsent }: { isNullAbsent: bo
   return result;
 }
 
+const demand = checkable(demandResource, { isNullAbsent: true });
+
 export const schemas = {
-  Demand: checkable(demandResource, { isNullAbsent: true }),
+  Demand: demand,
+  standaloneDemand: { ...demand, schema: standaloneDemandResource },
   Capability: checkable(capabilityResource, { isNullAbsent: true }),
   SessionTier: checkable(sessionTierResource, { isNullAbsent: true }),
   apps: checkable(appsFile, { isNullAbsent: false }),

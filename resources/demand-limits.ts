@@ -1,18 +1,23 @@
-/** The fields of a Demand that need one queue for all its pods: limits and schedules. */
+/**
+ * Limits and schedules. They hold for one queue, so they would multiply with the pods of a Demand
+ * that has a queue in each. A cluster and `spillway up` refuse that.
+ */
 import { z } from "zod";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "./rule.ts";
 import { formattedField, type StringFormat } from "./string-format.ts";
+
+const needs = "In a cluster and under `spillway up`, this needs `durability: Replicated`.";
 
 const count = (description: string) => z.int().min(1).max(1_000_000).meta({ description });
 
 export const maxRunningField = z
   .strictObject({
-    demand: count("Most items of the whole Demand that run at once.").optional(),
+    demand: count("Most items of the whole queue that run at once.").optional(),
     perKey: count(
       "Most items of one fairness key that run at once. Items without one share a key.",
     ).optional(),
   })
-  .meta({ description: "How many items may run at once. It needs `durability: Replicated`." });
+  .meta({ description: `How many items may run at once. ${needs}` });
 
 /** One item in 1,000 s. */
 const minRate = 0.001;
@@ -40,12 +45,11 @@ const rate = (description: string) =>
 
 export const rateLimitField = z
   .strictObject({
-    demand: rate("The rate of the whole Demand.").optional(),
+    demand: rate("The rate of the whole queue.").optional(),
     perKey: rate("The rate of each fairness key. Items without one share a key.").optional(),
   })
   .meta({
-    description:
-      "How fast items are given to providers. Every attempt counts. It needs `durability: Replicated`.",
+    description: `How fast items are given to providers. Every attempt counts. ${needs}`,
   });
 
 export const scheduleNameFormat: StringFormat = {
@@ -79,8 +83,7 @@ export const schedulesField = z
   .meta({
     description:
       "Each adds an item at the times of a cron expression. A time is skipped while the item " +
-      "before it is unfinished. Of missed times only the last one is added. They need " +
-      "`durability: Replicated`.",
+      `before it is unfinished. Of missed times only the last one is added. ${needs}`,
     "x-kubernetes-validations": [uniqueNames],
   });
 
@@ -88,7 +91,7 @@ const fields = ["maxRunning", "rateLimit", "schedules"] as const;
 
 const notReplicated = {
   problem: "needs one queue for the whole Demand",
-  remedy: "Remove it, or create the Demand with queue.durability: Replicated.",
+  remedy: "Remove it, or create the Demand without queue.durability.",
 };
 
 type Spec = { readonly queue: { readonly durability: string } } & {

@@ -1,4 +1,4 @@
-/** The Demand: a queue beside its producer, and what it requires of providers. */
+/** The Demand: a queue beside its producers, and what it requires of providers. */
 import { z } from "zod";
 import { contractField } from "./contract.ts";
 import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
@@ -13,7 +13,7 @@ import { durationField } from "./duration.ts";
 import { notAbove } from "./order.ts";
 import { quantityField } from "./quantity.ts";
 import { resource } from "./resource.ts";
-import { celRule } from "./rule.ts";
+import { immutable } from "./rule.ts";
 import { selectorField } from "./selector.ts";
 import { exampleKeyword } from "./string-format.ts";
 
@@ -84,47 +84,43 @@ const retry = z
   })
   .meta({ description: "What happens after a failed attempt." });
 
-const staysReplicated = celRule(
-  "(self.durability == 'Replicated') == (oldSelf.durability == 'Replicated')",
-  {
-    problem: "cannot be changed to or from Replicated",
-    remedy: "Create a Demand with another name, and delete this one when its work is done.",
-  },
-  "durability",
-);
-
-const queue = z
-  .strictObject({
-    maxItems: z.int().min(1).max(1_000_000).default(10_000).meta({
-      description: "Most items that the queue may have at once: ready, delayed and leased.",
-    }),
-    maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({
-      description:
-        "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
-    }),
-    maxBytes: quantityField("Most bytes that these items may take.", {
-      min: "1Ki",
-      max: "16Gi",
-    }).default("256Mi"),
-    overflow: z.enum(["Refuse", "Wait"]).default("Refuse").meta({
-      description:
-        "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
-    }),
-    deadline: durationField(
-      "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
-      { min: "1s", max: "168h" },
-    ).optional(),
-    durability: z.enum(["Memory", "Replicated", "Disk"]).default("Memory").meta({
-      description:
-        "What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`.",
-    }),
-    dedicated: dedicatedField.optional(),
-  })
-  .refine(dedicatedRules.isMet, dedicatedRules.refusal)
-  .meta({
-    description: "Limits of the queue, and what it survives.",
-    "x-kubernetes-validations": [...dedicatedRules.cel, staysReplicated],
-  });
+const queue = (defaultDurability: "Replicated" | "Disk") =>
+  z
+    .strictObject({
+      maxItems: z.int().min(1).max(1_000_000).default(10_000).meta({
+        description: "Most items that the queue may have at once: ready, delayed and leased.",
+      }),
+      maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({
+        description:
+          "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
+      }),
+      maxBytes: quantityField("Most bytes that these items may take.", {
+        min: "1Ki",
+        max: "16Gi",
+      }).default("256Mi"),
+      overflow: z.enum(["Refuse", "Wait"]).default("Refuse").meta({
+        description:
+          "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
+      }),
+      deadline: durationField(
+        "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
+        { min: "1s", max: "168h" },
+      ).optional(),
+      durability: z
+        .enum(["Memory", "Replicated", "Disk"])
+        .default(defaultDurability)
+        .meta({
+          description:
+            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
+          "x-kubernetes-validations": [immutable],
+        }),
+      dedicated: dedicatedField.optional(),
+    })
+    .refine(dedicatedRules.isMet, dedicatedRules.refusal)
+    .meta({
+      description: "Limits of the queue, and what it survives.",
+      "x-kubernetes-validations": dedicatedRules.cel,
+    });
 
 const deadLetter = z
   .strictObject({
@@ -174,47 +170,56 @@ const retention = z
   .meta({ description: "How many outcomes are kept, and for how long." });
 
 const providers = notAbove(
-  { low: "desiredProviders", high: "maxProviders", otherwise: 10 },
+  { low: "desiredProviders", high: "maxProviders", otherwise: 1_000 },
   "number",
 );
 
-export const demandSpec = z
-  .strictObject({
-    contract: contractField,
-    selector: selectorField("Pods that ask for this work. The sidecar of each has its own queue."),
-    desiredProviders: z
-      .int()
-      .min(1)
-      .max(1_000)
-      .default(1)
-      .meta({ description: "Number of providers that each queue should have." }),
-    maxProviders: z.int().min(1).max(1_000).optional().meta({
-      description:
-        "Most providers that each queue accepts. With `durability: Replicated` the default is 1000.",
+/** The default of `maxProviders` if each pod has its own queue, and so its own connections. */
+export const maxProvidersOfOwnQueue = 10;
+
+const fields = z.strictObject({
+  contract: contractField,
+  selector: selectorField("Pods that ask for this work. Their sidecars have the queue."),
+  desiredProviders: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(1)
+    .meta({ description: "Number of providers that a queue should have." }),
+  maxProviders: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .optional()
+    .meta({
+      description: `Most providers that a queue accepts. With Memory and Disk the default is ${maxProvidersOfOwnQueue}.`,
     }),
-    lease: lease.prefault({}),
-    retry: retry.prefault({}),
-    queue: queue.prefault({}),
-    deadLetter: deadLetter.prefault({}),
-    retention: retention.prefault({}),
-    maxRunning: maxRunningField.optional(),
-    rateLimit: rateLimitField.optional(),
-    schedules: schedulesField.optional(),
-    paused: z
-      .boolean()
-      .default(false)
-      .meta({ description: "If true, providers get no items. Items can still be added." }),
-  })
+  lease: lease.prefault({}),
+  retry: retry.prefault({}),
+  queue: queue("Replicated").prefault({}),
+  deadLetter: deadLetter.prefault({}),
+  retention: retention.prefault({}),
+  maxRunning: maxRunningField.optional(),
+  rateLimit: rateLimitField.optional(),
+  schedules: schedulesField.optional(),
+  paused: z
+    .boolean()
+    .default(false)
+    .meta({ description: "If true, providers get no items. Items can still be added." }),
+});
+
+function withMaxProviders(spec: z.output<typeof fields>) {
+  if (spec.queue.durability === "Replicated") return providers.fill(spec);
+  const { maxProviders = Math.max(maxProvidersOfOwnQueue, spec.desiredProviders) } = spec;
+  return { ...spec, maxProviders };
+}
+
+export const demandSpec = fields
   .superRefine(providers.refine)
   .superRefine(needsReplicated.refine)
-  // One queue serves the providers that would otherwise spread over those of all pods.
-  .transform((it) =>
-    providers.fill(
-      it.queue.durability === "Replicated" ? { ...it, maxProviders: it.maxProviders ?? 1_000 } : it,
-    ),
-  )
+  .transform(withMaxProviders)
   .meta({
-    description: "What work is asked for, which pods ask for it, and the limits of their queues.",
+    description: "What work is asked for, which pods ask for it, and the limits of their queue.",
     [exampleKeyword]: "it, with a `contract` and a `selector`",
     ...providers.meta,
     "x-kubernetes-validations": [
@@ -227,6 +232,17 @@ export const demandResource = resource({
   kind: "Demand",
   spec: demandSpec,
   status: demandStatus,
+});
+
+/**
+ * A Demand under `spillway run`, where nobody could choose a primary. Each node has its own queue,
+ * and limits and schedules hold for that.
+ */
+export const standaloneDemandResource = demandResource.extend({
+  spec: fields
+    .extend({ queue: queue("Disk").prefault({}) })
+    .superRefine(providers.refine)
+    .transform(withMaxProviders),
 });
 
 /** A parsed Demand, with all defaults filled in. */

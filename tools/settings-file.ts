@@ -4,6 +4,7 @@
  */
 import { schemas } from "../resources/index.ts";
 import type { SchemaDocument } from "../resources/schema-document.ts";
+import { maxProvidersOfOwnQueue } from "../resources/demand.ts";
 import { durationFormat } from "../resources/duration.ts";
 import { orderKeyword } from "../resources/order.ts";
 import { quantityFormat } from "../resources/quantity.ts";
@@ -27,6 +28,15 @@ const leftOut = {
   ],
 } as const;
 
+/**
+ * The defaults of a program without a sidecar, where they differ from a manifest's. No sidecar uses
+ * them, because it gets specs whose defaults are filled in.
+ */
+const programDefaults: Readonly<Record<string, string | number>> = {
+  "queue.durability": "Memory",
+  maxProviders: maxProvidersOfOwnQueue,
+};
+
 type Properties = Readonly<Record<string, SchemaDocument>>;
 
 interface Place {
@@ -48,7 +58,8 @@ function fieldsOf(record: SchemaDocument, { path, isLeftOut }: Place): Field[] {
     const isRequired = record.required?.includes(name) === true;
     const dependent = part[redisDefaultKeyword] as { readonly otherwise: number } | undefined;
     const otherwise =
-      order?.high === name ? order.otherwise : (dependent?.otherwise ?? part.default);
+      programDefaults[at] ??
+      (order?.high === name ? order.otherwise : (dependent?.otherwise ?? part.default));
     const field = fieldOf(
       { name, part: { ...part, default: otherwise }, isRequired },
       at,

@@ -72,7 +72,7 @@ export async function loadNode(
   environment: HostEnvironment["environment"],
 ): Promise<StandaloneNode> {
   const { node, document } = readNodeFile(file);
-  const manifests = await loadManifests(node.manifests, environment);
+  const manifests = await loadManifests(node.manifests, environment, "standaloneDemand");
   const isSidecar = node.roles.includes("sidecar");
   const isSelected = (selector: Selector): boolean =>
     isSidecar && selects(selector, node.labels ?? {});
@@ -103,7 +103,7 @@ export async function loadNode(
 
 const needsAuthority = {
   problem: "is Replicated, which needs the operator or spillway up to choose the primary",
-  remedy: "Write Memory or Disk.",
+  remedy: "Remove it, and this node stores its own queue on disk.",
 };
 
 function tierResource(tier: SessionTier, { roles, zone }: NodeFile, front: boolean) {

@@ -12,7 +12,7 @@ import { listFolder, readDocuments, readProtos } from "./folder-files.ts";
 import { type FolderName, nameFolder } from "./folder-name.ts";
 import { LocalError, type Problem } from "./local-error.ts";
 import { fieldProblem } from "./located-document.ts";
-import { type Located, readManifests } from "./manifests.ts";
+import { type DemandSchema, type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
 import { redisProblems } from "./redis-tiers.ts";
 
@@ -47,11 +47,15 @@ export interface LoadedFolder extends LoadedManifests {
 export async function loadManifests(
   from: string | FolderName,
   environment: CompilerEnvironment,
+  demandSchema?: DemandSchema,
 ): Promise<LoadedManifests> {
   const folder = typeof from === "string" ? nameFolder(from) : from;
   const files = listFolder(folder);
   const read = files.manifests.map((name) => readDocuments(folder, name));
-  const manifests = readManifests(read.flatMap(({ documents }) => documents));
+  const manifests = readManifests(
+    read.flatMap(({ documents }) => documents),
+    demandSchema,
+  );
   throwIfAny([...read.flatMap(({ problems }) => problems), ...manifests.problems]);
   const messages = [...manifests.demands, ...manifests.capabilities].flatMap(({ resource }) => {
     if ("json" in resource.spec.contract) return [];
@@ -136,19 +140,18 @@ export function checkAgainstApps(
 }
 
 /**
- * Refuses a change of `durability` to or from `Replicated`, as the API server does.
+ * Refuses a change of `durability`, as the API server does.
  * @throws {LocalError} `MANIFEST_INVALID`.
  */
 export function checkDurabilities({ demands }: LoadedManifests, before: LoadedManifests): void {
-  const isReplicated = ({ spec }: Demand) => spec.queue.durability === "Replicated";
   const changed = demands.filter(({ resource }) =>
     before.demands.some(
       ({ resource: old }) =>
         old.metadata.name === resource.metadata.name &&
-        isReplicated(old) !== isReplicated(resource),
+        old.spec.queue.durability !== resource.spec.queue.durability,
     ),
   );
-  const problem = "cannot be changed to or from Replicated";
+  const problem = "cannot be changed";
   const remedy = "Give the Demand another name, or restart spillway up when its work is done.";
   const path = ["spec", "queue", "durability"];
   throwIfAny(changed.map(({ document }) => fieldProblem(document, path, { problem, remedy })));

@@ -7,12 +7,9 @@ spec:
   # What the items are. Workers with the same contract find this queue.
   contract:
     json: welcome-mail
-  # Every program of apps.yaml with this label is a producer.
+  # Every program of apps.yaml with this label is a producer. They share one queue.
   selector:
     matchLabels: { app: producer }
-  # All producers share one queue. One has it, and another has a replica.
-  queue:
-    durability: Replicated
   # The mail server takes no more than this, however many workers there are.
   rateLimit:
     demand: { perSecond: 2 }

@@ -205,7 +205,7 @@ function certificateProblem(
     return `this is the certificate of ${certified}, not of ${name}. Correct the name or the files`;
   }
   if (!isOfService(nodeId) || !resources.some(isStoredOnDisk)) return undefined;
-  return "this is a service certificate, but a relief node or a queue on disk needs a lasting name. Make one without --service";
+  return "this is a service certificate, but a relief node or a queue on disk needs a lasting name. Make one without --service, or give the Demand queue.durability: Memory";
 }
 
 function isStoredOnDisk(message: Resource): boolean {

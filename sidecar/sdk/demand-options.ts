@@ -9,15 +9,15 @@ import { SdkError } from "./sdk-error.ts";
 
 /** Settings that a program may leave out. */
 export type Optional<T> = {
-  readonly [K in keyof T]?: T[K] extends object ? Optional<T[K]> : T[K];
+  readonly [K in keyof T]?: NonNullable<T[K]> extends object ? Optional<NonNullable<T[K]>> : T[K];
 };
 
 /**
  * Options of a Demand. With a sidecar, the manifest sets everything except the contract and
- * `name`, so that you can change it without a new program.
+ * `name`, so that you can change it without a new program. Without a sidecar each program has its
+ * own queue, and limits and schedules hold for that.
  */
-export type DemandOptions<Req, Res> = ContractOptions<Req, Res> &
-  Optional<Omit<DemandSettings, "maxRunning" | "rateLimit" | "schedules">>;
+export type DemandOptions<Req, Res> = ContractOptions<Req, Res> & Optional<DemandSettings>;
 
 /** Extracts and completes the settings. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveDemandSettings<Req, Res>({
@@ -27,15 +27,10 @@ export function resolveDemandSettings<Req, Res>({
   name: _name,
   ...given
 }: DemandOptions<Req, Res>): DemandSettings {
-  const manifestOnly =
-    given.queue?.durability === "replicated"
-      ? 'queue.durability "replicated"'
-      : ["maxRunning", "rateLimit", "schedules"].find((name) => name in given);
-  if (manifestOnly === undefined) return resolveSettings(demandSettings, given);
+  if (given.queue?.durability !== "replicated") return resolveSettings(demandSettings, given);
   throw new SdkError(
     "INVALID_OPTION",
-    `${manifestOnly} is not an option of a program. Write it in the Demand's manifest, with ` +
-      "queue.durability: Replicated, and run it with the operator or spillway up.",
+    'queue.durability "replicated" needs a sidecar, and is the default of a manifest. Remove it.',
   );
 }
 

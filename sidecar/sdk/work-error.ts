@@ -43,8 +43,8 @@ export class RetryableError extends Error {
   readonly delayMs: number | undefined;
   /**
    * No item with this item's fairness key starts for this long, in ms, and the attempt is not
-   * counted. Use it for a 429 of another API. Items without a fairness key share one. Without
-   * `durability: Replicated`, only the item's own queue holds the key. @default none
+   * counted. Use it for a 429 of another API. Items without a fairness key share one. If each pod
+   * has its own queue, only the item's queue holds the key. @default none
    */
   readonly holdKeyMs: number | undefined;
 

@@ -140,23 +140,24 @@ describe("manifests", () => {
     await cluster.admin.api.merge(`${demandsPath}/${name}`, source);
   });
 
-  test("cannot be changed to or from Replicated", async () => {
+  test("cannot change their durability", async () => {
     const { api } = cluster.admin;
     const queue = (durability: string) => ({ spec: { queue: { durability } } });
-    const replicated = demand("stays-replicated");
-    replicated.spec.queue = { durability: "Replicated" };
-    for (const manifest of [replicated, demand("stays-own")])
+    const own = demand("stays-own");
+    own.spec.queue = { durability: "Memory" };
+    for (const manifest of [own, demand("stays-replicated")])
       await api.create(demandsPath, manifest);
     for (const [name, change] of [
       ["stays-own", queue("Replicated")],
+      ["stays-own", queue("Disk")],
+      ["stays-own", { spec: { queue: null } }],
       ["stays-replicated", queue("Disk")],
-      ["stays-replicated", { spec: { queue: null } }],
     ] as const) {
       await expect(api.merge(`${demandsPath}/${name}`, change)).rejects.toThrow(
-        /spec\.queue\.durability: .*cannot be changed to or from Replicated/,
+        /spec\.queue\.durability: .*cannot be changed/,
       );
     }
-    await api.merge(`${demandsPath}/stays-own`, queue("Disk"));
+    await api.merge(`${demandsPath}/stays-replicated`, queue("Replicated"));
   });
 
   test("cannot change their contract's kind, or the name of a JSON contract", async () => {

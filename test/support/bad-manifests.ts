@@ -23,10 +23,10 @@ export function badManifest(kind: DefinedKind, { change }: BadManifest): Json {
   return manifestOf[kind]((it) => void change(it));
 }
 
-const replicated = { durability: "Replicated" };
+const ownQueue = { durability: "Memory" };
 const nightly = { name: "nightly", cron: "30 2 * * *" };
 const needsReplicated =
-  "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated.";
+  "needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.";
 
 const demands: readonly BadManifest[] = [
   {
@@ -57,7 +57,7 @@ const demands: readonly BadManifest[] = [
   },
   {
     name: "dedicated pods for a queue that is not replicated",
-    change: (it) => (it.spec.queue = { dedicated: {} }),
+    change: (it) => (it.spec.queue = { ...ownQueue, dedicated: {} }),
     up: "spec.queue.dedicated needs durability Replicated. Write durability: Replicated, or remove dedicated.",
     server:
       "spec.queue.dedicated: Invalid value: needs durability Replicated. Write durability: Replicated, or remove dedicated.",
@@ -334,8 +334,7 @@ const demands: readonly BadManifest[] = [
   },
   {
     name: "a rate limit of 0",
-    change: (it) =>
-      Object.assign(it.spec, { queue: replicated, rateLimit: { demand: { perSecond: 0 } } }),
+    change: (it) => Object.assign(it.spec, { rateLimit: { demand: { perSecond: 0 } } }),
     up: "spec.rateLimit.demand.perSecond is out of range (it is 0). Write a number from 0.001 to 1000000.",
     server:
       "spec.rateLimit.demand.perSecond: Invalid value: 0: is out of range. Write a number from 0.001 to 1000000.",
@@ -345,21 +344,20 @@ const demands: readonly BadManifest[] = [
     rateLimit: { perKey: { perSecond: 5 } },
     schedules: [nightly],
   }).map(([field, value]) => ({
-    name: `\`${field}\` without \`Replicated\``,
-    change: (it: Json) => (it.spec[field] = value),
+    name: `\`${field}\` with \`Memory\``,
+    change: (it: Json) => Object.assign(it.spec, { queue: ownQueue, [field]: value }),
     up: `spec.${field} ${needsReplicated}`,
     server: `spec.${field}: Invalid value: ${needsReplicated}`,
   })),
   {
     name: "two schedules with one name",
-    change: (it) => Object.assign(it.spec, { queue: replicated, schedules: [nightly, nightly] }),
+    change: (it) => Object.assign(it.spec, { schedules: [nightly, nightly] }),
     up: "spec.schedules has a name twice. Give each its own name.",
     server: "spec.schedules: Invalid value: has a name twice. Give each its own name.",
   },
   {
     name: "a scheduled request that is not in quotes",
-    change: (it) =>
-      Object.assign(it.spec, { queue: replicated, schedules: [{ ...nightly, request: {} }] }),
+    change: (it) => Object.assign(it.spec, { schedules: [{ ...nightly, request: {} }] }),
     up: "spec.schedules[0].request is not a string. Put it in quotes.",
     server:
       'spec.schedules[0].request: Invalid value: "object": spec.schedules[0].request in body must be of type string: "object"',

@@ -1,11 +1,11 @@
 /** Made from resources/ by `npm run crds`. Do not edit. */
 import type { Settings } from "../field.ts";
 
-/** What work is asked for, which pods ask for it, and the limits of their queues. */
+/** What work is asked for, which pods ask for it, and the limits of their queue. */
 export interface DemandSettings {
-  /** Number of providers that each queue should have. 1 to 1,000. @default 1 */
+  /** Number of providers that a queue should have. 1 to 1,000. @default 1 */
   readonly desiredProviders: number;
-  /** Most providers that each queue accepts. With `durability: Replicated` the default is 1000. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
+  /** Most providers that a queue accepts. With Memory and Disk the default is 10. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
   readonly maxProviders: number;
   /** Time limits of one attempt. */
   readonly lease: {
@@ -42,7 +42,7 @@ export interface DemandSettings {
     readonly overflow: "refuse" | "wait";
     /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
-    /** What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`. @default "memory" */
+    /** What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later. @default "memory" */
     readonly durability: "memory" | "replicated" | "disk";
     /** Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later. */
     readonly dedicated?: {
@@ -73,16 +73,16 @@ export interface DemandSettings {
       readonly maxAgeMs: number;
     };
   };
-  /** How many items may run at once. It needs `durability: Replicated`. */
+  /** How many items may run at once. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
   readonly maxRunning?: {
-    /** Most items of the whole Demand that run at once. 1 to 1,000,000. */
+    /** Most items of the whole queue that run at once. 1 to 1,000,000. */
     readonly demand?: number;
     /** Most items of one fairness key that run at once. Items without one share a key. 1 to 1,000,000. */
     readonly perKey?: number;
   };
-  /** How fast items are given to providers. Every attempt counts. It needs `durability: Replicated`. */
+  /** How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
   readonly rateLimit?: {
-    /** The rate of the whole Demand. */
+    /** The rate of the whole queue. */
     readonly demand?: {
       /** Items given to providers per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
@@ -97,7 +97,7 @@ export interface DemandSettings {
       readonly burst: number;
     };
   };
-  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. They need `durability: Replicated`. */
+  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
   readonly schedules: readonly {
     /** Its name in status and metrics. */
     readonly name: string;

@@ -16,7 +16,7 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 `;
 
 const demand = demandManifest(({ spec }) => {
-  spec.queue = { durability: "Replicated", maxItemsPerKey: 2 };
+  spec.queue = { maxItemsPerKey: 2 };
   spec.maxRunning = { perKey: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
@@ -77,8 +77,9 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     'spillway_schedule_times{demand="thumbnails",schedule="leap",result="skipped"} 0',
   ]);
 
-  writeFileSync(join(folder, "demand.yaml"), stringify(demandManifest()));
-  const refusal = "spec.queue.durability cannot be changed to or from Replicated";
+  const onDisk = demandManifest(({ spec }) => (spec.queue = { durability: "Disk" }));
+  writeFileSync(join(folder, "demand.yaml"), stringify(onDisk));
+  const refusal = "spec.queue.durability cannot be changed";
   await eventually(() => running.output().includes(refusal), { what: "the refusal" });
 
   // The next primary knows the running item, and nothing is reported as lost.

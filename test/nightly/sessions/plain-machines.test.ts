@@ -66,11 +66,7 @@ describe("a node that cannot start prints the reason and exits with 2", () => {
   test("with a service certificate and a queue on disk", async () => {
     const nodes = await StandaloneNodes.create();
     const labels = { app: "producer" };
-    const spec = {
-      contract: { json: "count-words" },
-      selector: { matchLabels: labels },
-      queue: { durability: "Disk" },
-    };
+    const spec = { contract: { json: "count-words" }, selector: { matchLabels: labels } };
     const demand = { apiVersion, kind: "Demand", metadata: { name: "words" }, spec };
     writeFileSync(nodes.path("demand.yaml"), JSON.stringify(demand));
     nodes.writeNode("r1", { name: "web", roles: ["sidecar"], labels, credentials: webFiles });

@@ -26,7 +26,6 @@ test("a resource with fields added by the API server is accepted", () => {
 
 test("an omitted upper limit is raised to the field that must not exceed it", () => {
   const demand = demandManifest((it) => {
-    it.spec.desiredProviders = 11;
     it.spec.lease = { progressTimeout: "1h" };
     it.spec.retry = { backoff: { initial: "20m" } };
   });
@@ -34,7 +33,6 @@ test("an omitted upper limit is raised to the field that must not exceed it", ()
     ok: true,
     value: {
       spec: {
-        maxProviders: 11,
         lease: { maxRuntime: "1h" },
         retry: { backoff: { max: "20m" } },
       },

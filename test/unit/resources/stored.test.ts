@@ -27,7 +27,7 @@ const ready = {
 
 test("a stored Demand is read with its metadata and every default", () => {
   const read = storedKinds.Demand.read(stored(demandManifest()));
-  expect(read.ok && read.resource.spec.maxProviders).toBe(10);
+  expect(read.ok && read.resource.spec.maxProviders).toBe(1_000);
   expect(read.resource.metadata).toMatchObject({
     name: "thumbnails",
     namespace: "shop",

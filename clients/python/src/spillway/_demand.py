@@ -21,8 +21,8 @@ from spillway.app.v1 import work_pb2 as pb
 class AddOptions(TypedDict, total=False):
     """The keyword arguments of `add` and `add_many`. None is the same as leaving one out.
 
-    Each key works within one queue: that of the whole Demand with `durability: Replicated`,
-    otherwise that of this pod.
+    Each key works within one queue: by default that of the whole Demand, and with `Memory` or
+    `Disk` that of this pod.
     """
 
     idempotency_key: str | None

@@ -49,19 +49,19 @@ spec:
                   pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   description: "Name of the resource: a to z, 0 to 9 and hyphens. It is part of URLs."
             spec:
-              description: What work is asked for, which pods ask for it, and the limits of their queues.
+              description: What work is asked for, which pods ask for it, and the limits of their queue.
               x-kubernetes-validations:
                 - rule: "!has(self.maxProviders) || self.desiredProviders <= self.maxProviders"
                   message: is above maxProviders. Lower desiredProviders or raise maxProviders.
                   fieldPath: .desiredProviders
                 - rule: "!has(self.maxRunning) || self.queue.durability == 'Replicated'"
-                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .maxRunning
                 - rule: "!has(self.rateLimit) || self.queue.durability == 'Replicated'"
-                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .rateLimit
                 - rule: "!has(self.schedules) || size(self.schedules) == 0 || self.queue.durability == 'Replicated'"
-                  message: "needs one queue for the whole Demand. Remove it, or create the Demand with queue.durability: Replicated."
+                  message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .schedules
               type: object
               required:
@@ -150,7 +150,7 @@ spec:
                               message: is malformed. Write bytes in base64.
                 selector:
                   type: object
-                  description: Pods that ask for this work. The sidecar of each has its own queue.
+                  description: Pods that ask for this work. Their sidecars have the queue.
                   x-kubernetes-map-type: atomic
                   x-kubernetes-validations:
                     - rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
@@ -212,14 +212,14 @@ spec:
                                 - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
                                   message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
                 desiredProviders:
-                  description: Number of providers that each queue should have.
+                  description: Number of providers that a queue should have.
                   type: integer
                   minimum: 1
                   maximum: 1000
                   default: 1
                   format: int32
                 maxProviders:
-                  description: "Most providers that each queue accepts. With `durability: Replicated` the default is 1000."
+                  description: Most providers that a queue accepts. With Memory and Disk the default is 10.
                   type: integer
                   minimum: 1
                   maximum: 1000
@@ -324,14 +324,11 @@ spec:
                     - rule: has(self.dedicated) == has(oldSelf.dedicated)
                       message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
                       fieldPath: .dedicated
-                    - rule: (self.durability == 'Replicated') == (oldSelf.durability == 'Replicated')
-                      message: cannot be changed to or from Replicated. Create a Demand with another name, and delete this one when its work is done.
-                      fieldPath: .durability
                   default:
                     maxItems: 10000
                     maxBytes: 256Mi
                     overflow: Refuse
-                    durability: Memory
+                    durability: Replicated
                   properties:
                     maxItems:
                       description: "Most items that the queue may have at once: ready, delayed and leased."
@@ -373,13 +370,16 @@ spec:
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('168h'))"
                           message: is out of range. Write a duration from 1s to 168h.
                     durability:
-                      description: "What the queue survives. Memory: a planned stop, if another pod takes over. Replicated: one queue for the whole Demand, which also survives a crash or the loss of a pod. Disk: a planned stop, a crash of the sidecar, and a restart of `spillway up`."
+                      description: "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later."
+                      x-kubernetes-validations:
+                        - rule: self == oldSelf
+                          message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
                       type: string
                       enum:
                         - Memory
                         - Replicated
                         - Disk
-                      default: Memory
+                      default: Replicated
                     dedicated:
                       type: object
                       description: "Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later."
@@ -627,13 +627,13 @@ spec:
                           default: 24h
                 maxRunning:
                   type: object
-                  description: "How many items may run at once. It needs `durability: Replicated`."
+                  description: "How many items may run at once. In a cluster and under `spillway up`, this needs `durability: Replicated`."
                   properties:
                     demand:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      description: Most items of the whole Demand that run at once.
+                      description: Most items of the whole queue that run at once.
                       format: int32
                     perKey:
                       type: integer
@@ -643,13 +643,13 @@ spec:
                       format: int32
                 rateLimit:
                   type: object
-                  description: "How fast items are given to providers. Every attempt counts. It needs `durability: Replicated`."
+                  description: "How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs `durability: Replicated`."
                   properties:
                     demand:
                       type: object
                       required:
                         - perSecond
-                      description: The rate of the whole Demand.
+                      description: The rate of the whole queue.
                       properties:
                         perSecond:
                           type: number
@@ -690,7 +690,7 @@ spec:
                 schedules:
                   maxItems: 32
                   type: array
-                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. They need `durability: Replicated`."
+                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`."
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
                       message: has a name twice. Give each its own name.

@@ -132,7 +132,11 @@ test("the configuration of a producer's sidecar matches the snapshot", () => {
     "
   `);
   expect(specsOf(config)).toMatchObject([
-    { contract: { response: "images.v1.Thumbnail" }, maxProviders: 10, lease: { duration: "45s" } },
+    {
+      contract: { response: "images.v1.Thumbnail" },
+      maxProviders: 1_000,
+      lease: { duration: "45s" },
+    },
   ]);
   expect(parseNodeConfig(yaml)).toMatchObject({ ok: true });
 });

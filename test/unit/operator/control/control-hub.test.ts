@@ -195,7 +195,7 @@ describe("peers", () => {
     rig.elapse(200);
     const delta = only(rig.takeAll(stream), "peersDelta");
     expect(delta.peers.map((it) => it.nodeId)).toEqual(hosts.map((it) => it.uid).toSorted());
-    expect(delta.peers[0]?.demands[0]).toMatchObject({ name: "thumbnails", maxProviders: 10 });
+    expect(delta.peers[0]?.demands[0]).toMatchObject({ name: "thumbnails", maxProviders: 1_000 });
   });
 
   test("never cross namespaces or routes", () => {

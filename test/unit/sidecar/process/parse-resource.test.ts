@@ -15,7 +15,7 @@ const descriptorSet = "ab".repeat(32);
 
 describe("a resource that is sent to a sidecar", () => {
   test.each([
-    ["Demand", demandManifest, { maxProviders: 10, lease: { maxRuntimeMs: 600_000 } }],
+    ["Demand", demandManifest, { maxProviders: 1_000, lease: { maxRuntimeMs: 600_000 } }],
     ["Capability", capabilityManifest, { concurrency: 1, maxDemands: 8 }],
     ["SessionTier", tierManifest, { table: { entryCount: 10_000 }, ttl: { idleMs: 1_800_000 } }],
   ] as const)(

@@ -134,6 +134,13 @@ describe("resources of a sidecar", () => {
     expect(messages[0]).toMatch(/^queue\.durability is Replicated/);
   });
 
+  it("keep their previous version if their durability changes", () => {
+    const resources = new Resources("");
+    take(resources, [{ uid: "a", spec: { queue: { durability: "Disk" }, maxProviders: 3 } }]);
+    const changed = { uid: "a", spec: { queue: { durability: "Memory" }, maxProviders: 4 } };
+    expect(take(resources, [changed])).toMatchObject({ applied: [Applied.REFUSED], bounds: [3] });
+  });
+
   it("are refused if their gateway URL points to a port of the sidecar", () => {
     const resources = new Resources("/dev/shm/spillway", new Map([[17_080, "operations"]]));
     const asking = (uid: string, host: string) => {

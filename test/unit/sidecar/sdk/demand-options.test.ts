@@ -11,6 +11,16 @@ describe("resolveDemandSettings", () => {
     expect(settings.maxProviders).toBe(20);
   });
 
+  test("accepts limits and schedules, for a queue in memory", () => {
+    const rateLimit = { demand: { perSecond: 2 } };
+    const schedules = [{ name: "nightly", cron: "@daily" }];
+    expect(resolveDemandSettings({ ...contract, rateLimit, schedules })).toMatchObject({
+      queue: { durability: "memory" },
+      rateLimit: { demand: { perSecond: 2, burst: 1 } },
+      schedules: [{ timeZone: "UTC" }],
+    });
+  });
+
   test.each([
     [{ desiredProviders: 0 }, /^desiredProviders is 0; .* 1 to 1000\.$/],
     [{ desiredProviders: 3, maxProviders: 2 }, /^maxProviders is 2; .* desiredProviders, 3\.$/],
