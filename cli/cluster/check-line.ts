@@ -1,7 +1,10 @@
 /** The result of one check of `spillway check`. */
 export interface CheckLine {
-  /** `skipped` is neither good nor bad: a permission is missing, or the check does not apply. */
-  readonly status: "ok" | "bad" | "skipped";
+  /**
+   * Only `bad` fails the command. A `warning` names a risk that the user may have chosen. With
+   * `skipped`, a permission is missing, or the check does not apply.
+   */
+  readonly status: "ok" | "bad" | "warning" | "skipped";
   /** What was checked. */
   readonly subject: string;
   /** What was found and, if it is bad, what to do. */

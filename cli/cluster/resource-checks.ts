@@ -1,15 +1,9 @@
 /** The checks of Demands, Capabilities and SessionTiers. No I/O. */
-import { annotations, namespaceFull } from "../../operator/manifests/index.ts";
-import { type Condition, selects } from "../../resources/index.ts";
+import { namespaceFull } from "../../operator/manifests/index.ts";
+import type { Condition } from "../../resources/index.ts";
 import { bad, type CheckLine, good } from "./check-line.ts";
 import { conditionProblems } from "./cluster-status.ts";
-import {
-  type DatedEvent,
-  type Deployment,
-  isRunning,
-  type OwnResource,
-  type Pod,
-} from "./resources.ts";
+import type { DatedEvent, OwnResource } from "./resources.ts";
 
 export interface FoundResource {
   readonly kind: "Demand" | "Capability" | "SessionTier";
@@ -94,75 +88,4 @@ export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
   if (messages.length === 0) return [];
   const more = messages.length > maxListed ? [`And ${messages.length - maxListed} more.`] : [];
   return [bad("relief pods", [...messages.slice(0, maxListed), ...more].join(" "))];
-}
-
-/**
- * A queue needs a pod that keeps running, or another pod that takes it over.
- * @returns One line if all running pods of a Demand belong to Jobs, otherwise none.
- */
-export function checkQueues(demands: readonly OwnResource[], pods: readonly Pod[]): CheckLine[] {
-  const running = pods.filter(isRunning);
-  const names = demands.flatMap(({ metadata, spec }) => {
-    const { name, namespace } = metadata;
-    const { selector, queue } = spec ?? {};
-    if (selector === undefined || queue?.dedicated !== undefined) return [];
-    const own = running.filter(
-      (pod) => pod.metadata.namespace === namespace && selects(selector, pod.metadata.labels ?? {}),
-    );
-    return own.length > 0 && own.every(isOfJob) ? [`${namespace ?? ""}/${name}`] : [];
-  });
-  if (names.length === 0) return [];
-  const remedy =
-    "Use queue.dedicated, or run two pods that do not end with the same labels. See docs/queues.md.";
-  const which = names.slice(0, maxListed).join(", ");
-  return [
-    bad("queues", `are lost when their Jobs end: all pods of ${which} belong to Jobs. ${remedy}`),
-  ];
-}
-
-function isOfJob({ metadata }: Pod): boolean {
-  return (metadata.ownerReferences ?? []).some(({ kind }) => kind === "Job");
-}
-
-/**
- * `strategy: Recreate` ends all pods of a Deployment before it starts new ones, so none of them can
- * take over a queue. That is harmless if the queue is on a claim, or if the Demand has other pods.
- * @returns a line if a rollout would lose the items of a Demand; else none.
- */
-export function checkRollouts(
-  demands: readonly OwnResource[],
-  deployments: readonly Deployment[],
-  pods: readonly Pod[],
-): CheckLine[] {
-  const recreated = deployments.filter(({ spec }) => spec?.strategy?.type === "Recreate");
-  const found = recreated.flatMap((deployment) =>
-    demands
-      .filter((demand) => losesItems(deployment, demand, pods))
-      .map(({ metadata: { namespace = "", name } }) => {
-        return `${namespace}/${deployment.metadata.name} (Demand ${name})`;
-      }),
-  );
-  if (found.length === 0) return [];
-  const text =
-    "lose unfinished items, because strategy: Recreate ends all pods of these Deployments at " +
-    `once: ${found.slice(0, maxListed).join(", ")}. Use RollingUpdate, or put the queue on a ` +
-    "claim. See docs/queues.md.";
-  return [bad("rollouts", text)];
-}
-
-function losesItems(deployment: Deployment, demand: OwnResource, pods: readonly Pod[]): boolean {
-  const { namespace, name } = deployment.metadata;
-  const template = deployment.spec?.template?.metadata;
-  const { selector, queue } = demand.spec ?? {};
-  if (selector === undefined || demand.metadata.namespace !== namespace) return false;
-  if (queue?.dedicated !== undefined || !selects(selector, template?.labels ?? {})) return false;
-  const hasClaim = template?.annotations?.[annotations.stateVolume] !== undefined;
-  if (queue?.durability === "Disk" && hasClaim) return false;
-  const isSuccessor = (pod: Pod): boolean => {
-    const { labels = {}, ownerReferences = [] } = pod.metadata;
-    const replicaSet = `${name}-${labels["pod-template-hash"] ?? ""}`;
-    const isOwn = ownerReferences.some((owner) => owner.name === replicaSet);
-    return !isOwn && !isOfJob(pod) && isRunning(pod) && selects(selector, labels);
-  };
-  return !pods.some((pod) => pod.metadata.namespace === namespace && isSuccessor(pod));
 }

@@ -62,9 +62,15 @@ export interface ContainerStatus {
   readonly lastState?: { readonly terminated?: { readonly exitCode?: number } };
 }
 
-export interface Deployment extends ApiObject {
+/** A Deployment or a StatefulSet. */
+export interface Workload extends ApiObject {
   readonly spec?: {
-    readonly strategy?: { readonly type?: string };
+    readonly replicas?: number;
+    readonly ordinals?: { readonly start?: number };
+    readonly strategy?: {
+      readonly type?: string;
+      readonly rollingUpdate?: { readonly maxSurge?: number | string };
+    };
     readonly template?: { readonly metadata?: Pick<Pod["metadata"], "labels" | "annotations"> };
   };
 }
@@ -79,6 +85,10 @@ export interface OwnResource extends ApiObject {
   readonly spec?: {
     readonly selector?: Selector;
     readonly queue?: { readonly durability?: string; readonly dedicated?: object };
+    readonly scale?: {
+      readonly targetRef?: { readonly kind: string; readonly name: string };
+      readonly minReplicas?: number;
+    };
   };
   readonly status?: { readonly conditions?: readonly Condition[] };
 }
@@ -110,6 +120,7 @@ const admission = {
   namespaced: false,
 } as const;
 const core = { group: "", version: "v1" } as const;
+const apps = { group: "apps", version: "v1", namespaced: true } as const;
 const own = { group: apiGroup, version: "v1alpha1", namespaced: true } as const;
 
 export const types = {
@@ -128,13 +139,8 @@ export const types = {
     kind: "ConfigMap",
     namespaced: true,
   }),
-  deployments: resourceType<Deployment>({
-    group: "apps",
-    version: "v1",
-    plural: "deployments",
-    kind: "Deployment",
-    namespaced: true,
-  }),
+  deployments: resourceType<Workload>({ ...apps, plural: "deployments", kind: "Deployment" }),
+  statefulSets: resourceType<Workload>({ ...apps, plural: "statefulsets", kind: "StatefulSet" }),
   definitions: resourceType<InstalledDefinition>({
     group: "apiextensions.k8s.io",
     version: "v1",

@@ -32,13 +32,7 @@ import {
 } from "./injection-checks.ts";
 import { checkNamespaces, checkPodMetadata } from "./metadata-checks.ts";
 import { assertNamespaceExists } from "./namespace-exists.ts";
-import {
-  checkQueues,
-  checkResources,
-  checkRollouts,
-  checkNamespaceQuota,
-  checkSharedNodes,
-} from "./resource-checks.ts";
+import { checkResources, checkNamespaceQuota, checkSharedNodes } from "./resource-checks.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
@@ -46,6 +40,7 @@ import {
   policiesUnsupported,
   subjectOf,
 } from "./policy-checks.ts";
+import { checkQueues } from "./queue-checks.ts";
 import { podEndpoint } from "./pod-endpoint.ts";
 import { type ConfigMap, type InstalledWebhook, isRunning, types } from "./resources.ts";
 import { needlesslySharedNodes } from "./shared-nodes.ts";
@@ -242,11 +237,14 @@ async function podChecks(
       checkSidecarVersions({ ...versions, pods: running, operator, command: version }),
       checkPodMetadata(pods),
       ...checkSharedNodes(await needlesslySharedNodes(access, pods)),
-      ...checkQueues(demands ?? [], pods),
-      ...(await skipIfForbidden("rollouts", async () => {
+      ...(await skipIfForbidden("queues", async () => {
         if (demands === undefined || demands.length === 0) return [];
-        const deployments = await access.list(types.deployments, { namespace });
-        return checkRollouts(demands, deployments ?? [], pods);
+        const [capabilities = [], deployments = [], statefulSets = []] = await Promise.all([
+          access.list(types.capabilities, { namespace }),
+          access.list(types.deployments, { namespace }),
+          access.list(types.statefulSets, { namespace }),
+        ]);
+        return checkQueues({ demands, capabilities, deployments, statefulSets, pods });
       })),
       checkNamespaces(namespaces, parseInjectionConfig(config).watchNamespaces),
     ];

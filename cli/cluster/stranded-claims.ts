@@ -1,7 +1,6 @@
 /**
- * Claims that removed replicas of a StatefulSet have left behind. A pod that stops as planned hands
- * its queue over and leaves an empty claim, but nobody can look into a claim without its pod. So
- * each of them may hold a stranded queue.
+ * Claims that removed replicas of a StatefulSet have left behind. Nobody can look into a claim
+ * without its pod, so each of them may hold a stranded queue.
  */
 import { type ApiObject, resourceType } from "../../operator/kubernetes/index.ts";
 import { annotations } from "../../operator/manifests/index.ts";
@@ -9,28 +8,7 @@ import { type ReadStored, selects, type StoredDemand } from "../../resources/ind
 import { type Problem, problem } from "../inspect/index.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
-
-/** The fields of a StatefulSet that determine which claims are in use. */
-interface StatefulSet extends ApiObject {
-  readonly spec?: {
-    readonly replicas?: number;
-    readonly ordinals?: { readonly start?: number };
-    readonly template?: {
-      readonly metadata?: {
-        readonly labels?: Readonly<Record<string, string>>;
-        readonly annotations?: Readonly<Record<string, string>>;
-      };
-    };
-  };
-}
-
-const statefulSets = resourceType<StatefulSet>({
-  group: "apps",
-  version: "v1",
-  plural: "statefulsets",
-  kind: "StatefulSet",
-  namespaced: true,
-});
+import { types, type Workload } from "./resources.ts";
 
 const volumeClaims = resourceType({
   group: "",
@@ -60,7 +38,7 @@ export async function strandedClaims(
   );
   if (onDisk.length === 0) return [];
   const [sets = [], claims = []] = await Promise.all([
-    access.list(statefulSets, { namespace }).catch(unlessForbidden),
+    access.list(types.statefulSets, { namespace }).catch(unlessForbidden),
     access.list(volumeClaims, { namespace }).catch(unlessForbidden),
   ]);
   const podNames = new Set(pods.map(({ metadata }) => metadata.name));
@@ -75,14 +53,14 @@ export async function strandedClaims(
       const text =
         `A queue of the Demand ${names} may be stranded on the claim ${claim}, whose pod ${pod} ` +
         `was removed. Raise the replicas of the StatefulSet ${set.metadata.name} to continue ` +
-        "it. If the pod has handed its queue over, the claim is empty: delete it";
+        "it, or delete the claim if its work is done";
       return [problem("QUEUE_STRANDED", text)];
     });
   });
 }
 
 /** Returns the name of a queue claim's pod if the StatefulSet no longer has that replica. */
-function removedReplicaOf(claim: string, { metadata, spec = {} }: StatefulSet): string | undefined {
+function removedReplicaOf(claim: string, { metadata, spec = {} }: Workload): string | undefined {
   const volume = spec.template?.metadata?.annotations?.[annotations.stateVolume];
   // Source: Kubernetes names such a claim TEMPLATE-SET-ORDINAL.
   const [, prefix, ordinal = ""] = /^(.*)-(\d+)$/.exec(claim) ?? [];

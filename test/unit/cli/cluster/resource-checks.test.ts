@@ -1,8 +1,6 @@
 import { expect, test } from "vitest";
 import {
-  checkQueues,
   checkResources,
-  checkRollouts,
   checkNamespaceQuota,
   type FoundResource,
 } from "../../../../cli/cluster/resource-checks.ts";
@@ -73,61 +71,6 @@ test("the conditions of unhealthy resources are shown in one line for each names
 test("at most five unhealthy resources of a namespace are listed", () => {
   const many = Array.from({ length: 12 }, (_, index) => demand(`d${index}`, "Ready=False NoPods"));
   expect(checkResources(many)[0]?.text).toMatch(/ And 7 more\.$/);
-});
-
-test("a Demand whose pods all belong to Jobs is reported, because its queue ends with them", () => {
-  const { object } = demand("thumbs");
-  const found = [{ ...object, spec: { selector: { matchLabels: { app: "web" } } } }];
-  const pod = (name: string, owner: string) => ({
-    metadata: {
-      name,
-      namespace: "shop",
-      labels: { app: "web" },
-      ownerReferences: [{ apiVersion: "v1", kind: owner, name: "x", uid: "1" }],
-    },
-    status: { phase: "Running" },
-  });
-  expect(checkQueues(found, [pod("a", "Job"), pod("b", "Job")])).toMatchObject([
-    { status: "bad", subject: "queues" },
-  ]);
-  expect(checkQueues(found, [pod("a", "Job"), pod("b", "ReplicaSet")])).toEqual([]);
-  expect(checkQueues(found, [])).toEqual([]);
-  const dedicated = found.map((it) => ({ ...it, spec: { ...it.spec, queue: { dedicated: {} } } }));
-  expect(checkQueues(dedicated, [pod("a", "Job")])).toEqual([]);
-});
-
-test("strategy: Recreate gets a warning, unless another pod or a claim preserves the queue", () => {
-  const labels = { app: "web" };
-  const pod = (replicaSet: string) => ({
-    metadata: {
-      name: `${replicaSet}-x`,
-      namespace: "shop",
-      labels: { ...labels, "pod-template-hash": "5d" },
-      ownerReferences: [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: replicaSet, uid: "1" }],
-    },
-    status: { phase: "Running" },
-  });
-  const check = ({
-    type = "Recreate",
-    durability = "Memory",
-    pods = [pod("web-5d")],
-    app = "web",
-  }) => {
-    const spec = { selector: { matchLabels: { app } }, queue: { durability } };
-    const template = {
-      metadata: { labels, annotations: { "spillway.dev/state-volume": "queue" } },
-    };
-    const metadata = { namespace: "shop", name: "web" };
-    const deployment = { metadata, spec: { strategy: { type }, template } };
-    return checkRollouts([{ ...demand("thumbs").object, spec }], [deployment], pods);
-  };
-  expect(check({})).toMatchObject([
-    { status: "bad", text: withFacts("strategy: Recreate ends all pods", "shop/web", "thumbs") },
-  ]);
-  expect(check({ type: "RollingUpdate" })).toEqual([]);
-  expect(check({ durability: "Disk" })).toEqual([]);
-  expect(check({ app: "other" })).toEqual([]);
-  expect(check({ pods: [pod("web-5d"), pod("web-canary-5d")] })).toEqual([]);
 });
 
 test("a namespace counts as full only while its event is repeated", () => {
