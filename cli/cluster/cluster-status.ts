@@ -244,14 +244,12 @@ function phaseOf(pod: Pod): string {
 /** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
-  const texts = report.demands.flatMap(({ name, isEnding, counts, successor, replication }) => {
-    const size = Object.values(counts).reduce((sum, count) => sum + count, 0);
-    if (!isEnding || size === 0) return [];
-    const items = size.toLocaleString("en");
+  const texts = report.demands.flatMap(({ name, isEnding, counts, replication }) => {
+    const unfinished = counts.ready + counts.delayed + counts.leased;
+    if (!isEnding || unfinished === 0) return [];
     if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
-    return successor === undefined
-      ? `no other pod can take its ${items} items. Start one that the Demand ${name} selects`
-      : `${successor.items.toLocaleString("en")} of ${items} items of ${name} were copied to ${successor.nodeId}`;
+    const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished items of ${name}`;
+    return replication === undefined ? text : `${text}. Start another that the Demand selects`;
   });
   return texts.length === 0 ? "" : `stopping: ${texts.join("; ")}`;
 }

@@ -154,8 +154,6 @@ export interface QueueRow extends DemandNumbers {
   readonly pod: string;
   readonly workers: number | null;
   readonly isStopping: boolean;
-  /** The pod that it hands its items over to, and how many that one has. */
-  readonly successor?: { readonly pod: string; readonly items: number };
 }
 
 export interface ReplicationRow {

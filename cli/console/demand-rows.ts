@@ -65,21 +65,15 @@ export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): De
   };
 }
 
-export function queueRows(
-  demand: SourceDemand,
-  queues: readonly PodQueue[],
-  sidecars: readonly ObservedSidecar[],
-): QueueRow[] {
+export function queueRows(demand: SourceDemand, queues: readonly PodQueue[]): QueueRow[] {
   if (demand.replication !== undefined) return [];
-  const nameOf = podNamer(sidecars);
   const unknown = { ...numbersOf(undefined), workers: null, isStopping: false };
   return [
-    ...queues.map(({ pod, providers, isEnding, successor, ...queue }) => ({
+    ...queues.map(({ pod, providers, isEnding, ...queue }) => ({
       pod,
       ...numbersOf(queue),
       workers: providers.length,
       isStopping: isEnding,
-      successor: successor && { pod: nameOf(successor.nodeId), items: successor.items },
     })),
     ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
   ].sort((left, right) => left.pod.localeCompare(right.pod, "en", { numeric: true }));

@@ -49,7 +49,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
         (it) => it !== replication.primary && it !== replication.backup,
       ).length,
     },
-    queues: queueRows(demand, queues, status.sidecars),
+    queues: queueRows(demand, queues),
     workers: workerRows(status.sidecars, activity).filter((row) => row.demand === name),
     pauseHint: pauseHint(source.target, demand),
   };

@@ -50,7 +50,7 @@ export async function readItems(
       fetchItems(endpoint, { ...query, limit: Math.min(maxPageItems, limit + from.listed.size) });
     const cursor = from.cursors.get(endpoint.nodeId);
     let result = await (cursor ? fetchItems(endpoint, { ...query, cursor, limit }) : fromTop());
-    // A sidecar that has restarted or adopted items refuses the cursor.
+    // A sidecar that has restarted or taken over refuses the cursor.
     if (cursor && !result.ok && result.code === "INVALID_ARGUMENT") result = await fromTop();
     if (result.ok || result.code !== "INVALID_ARGUMENT") return result;
     throw new InspectError("INPUT_REFUSED", "the filter is refused", result.reason);
@@ -118,7 +118,7 @@ export async function readPayloads(source: ConsoleSource, ticket: string): Promi
   return { request: request && payloadText(request), result: result && payloadText(result) };
 }
 
-/** Every pod of the items' Demands gets all tickets, because an item may have moved. */
+/** Every pod of the items' Demands gets all tickets, because a ticket does not name the primary. */
 export async function changeTickets(
   source: ConsoleSource,
   { action, tickets }: Changes["change-items"],

@@ -5,10 +5,10 @@
  * examining 10,000 items, may have further items up to the time where it stopped. Nothing older
  * than that is listed yet, and the other pods return it again for the next page.
  *
- * Cursors alone are not enough. During a hand-over two pods have an item, with slightly different
- * times. A pod that has restarted or adopted items refuses its cursor, and is asked from the top.
- * So a position also has all tickets that were listed. A pod that has reached its end is still
- * asked, because it may adopt the items of another.
+ * Cursors alone are not enough. A pod that has restarted refuses its cursor, and a new primary has
+ * none, so they are asked from the top, and their times may differ slightly. So a position also has
+ * all tickets that were listed. A pod that has reached its end is still asked, because it may
+ * become the primary.
  */
 import type { ReportedItem, ReportedItemPage } from "../inspect/index.ts";
 
@@ -31,7 +31,7 @@ export interface MergedItems {
   readonly next?: ListPosition;
 }
 
-/** How much later an item may seem to have been created after it has moved. */
+/** How much later an item may seem to have been created at the next primary. */
 const maxShiftMs = 1_000;
 
 /** @param pages The responses to the cursors of `from`. A silent pod has none. */

@@ -1,7 +1,7 @@
 /**
  * Reads and changes the queues of one sidecar: their activity and their items. A sidecar responds
- * only for its own queues, including those that it has taken over. Workers are named by node id. A
- * name that ends in `AtMs` is a time on the sidecar's wall clock, in milliseconds since 1970.
+ * only for its own queues. Workers are named by node id. A name that ends in `AtMs` is a time on the
+ * sidecar's wall clock, in milliseconds since 1970.
  *
  * The functions reject only if `SidecarEndpoint.request` does.
  */
@@ -145,7 +145,7 @@ export interface QueueItemsQuery {
   readonly worker?: string | undefined;
   /** A key or a code. */
   readonly search?: string | undefined;
-  /** From an earlier response. After a restart or an adoption: INVALID_ARGUMENT. */
+  /** From an earlier response. After a restart or a failover: INVALID_ARGUMENT. */
   readonly cursor?: string | undefined;
   /** 1 to 1,000. @default 100 */
   readonly limit?: number | undefined;

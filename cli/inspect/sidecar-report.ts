@@ -67,7 +67,6 @@ const demand = z.object({
   lastDead: z.object({ ticket: z.string(), code: z.string(), ageSeconds: z.number() }).optional(),
   deadDropped: z.string().optional(),
   droppedInSeconds: z.number().optional(),
-  successor: z.object({ nodeId: z.string(), items: count }).optional(),
   replication: replication.optional(),
   limited: z.object({ items: count, by: z.array(z.string()) }).optional(),
   schedules: z.array(schedule).optional(),

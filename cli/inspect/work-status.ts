@@ -240,7 +240,7 @@ function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[]
     `Items of the Demand ${name} have idempotency, ordering or unique keys, but it has ` +
     `${queues.length} queues, and a key holds only within one of them. The same key at another ` +
     "producer adds a second item, which does not wait for the first. Send each key to the same " +
-    "producer every time, or use a Demand with durability: Replicated";
+    "producer every time, or create the Demand without queue.durability";
   return [problem("KEYS_NOT_SHARED", text)];
 }
 

@@ -4,12 +4,12 @@ import { Link, paths } from "./address.tsx";
 import { Chart, type ChartSpec } from "./charts.tsx";
 import { change, useRead } from "./client.ts";
 import { demandNumbers, OldestWait } from "./demand-numbers.tsx";
-import { countOf, formatDuration, formatNumber, formatRate } from "./format.ts";
+import { formatDuration, formatNumber, formatRate } from "./format.ts";
 import { Empty, Facts, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
 import { Limited, ReplicatedQueue, Schedules } from "./replicated-queue.tsx";
 import { type Column, Table } from "./table.tsx";
-import { Meter, None, Time, Value } from "./values.tsx";
+import { Meter, Time, Value } from "./values.tsx";
 import { WorkerTable } from "./workers-page.tsx";
 
 const charts: readonly ChartSpec[] = [
@@ -67,13 +67,6 @@ const queueColumns: readonly Column<QueueRow>[] = [
     cell: (row) => <OldestWait seconds={row.oldestWaitSeconds} />,
   },
   { title: "Workers", kind: "number", cell: (row) => <Value of={row.workers} /> },
-  {
-    title: "Hands over to",
-    cell: ({ successor, waiting }) => {
-      if (successor !== undefined) return `${successor.pod}, ${countOf(successor.items, "item")}`;
-      return waiting === null ? <Value of={null} /> : <None />;
-    },
-  },
 ];
 
 export function DemandPage({ name }: { readonly name: string }) {

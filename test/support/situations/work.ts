@@ -131,7 +131,7 @@ const attempts: readonly Situation[] = [
     name: "keyed",
     what: "Items have idempotency, ordering or unique keys, and each pod of the Demand has its own queue. A key holds only within one pod's queue, so work may be done twice or out of order.",
     says: { status: ["KEYS_NOT_SHARED", "a key holds only within one of them"] },
-    next: "Use a Demand with `durability: Replicated`, or send each key to the same pod every time. If you already do, ignore the warning.",
+    next: "Create the Demand without `queue.durability`, or send each key to the same pod every time. If you already do, ignore the warning.",
     reproducedBy: "folder",
   },
   {

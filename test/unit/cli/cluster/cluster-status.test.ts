@@ -130,14 +130,14 @@ test("status sums the sidecars' reports, and adds the resource's conditions", ()
 
 test("status shows where a terminating pod's items are, and which would be lost", () => {
   const counts = { ...none, ready: 7_999, done: 1 };
-  const told = (successor?: object) => {
-    const demands = [{ ...busyDemand, counts, isEnding: true, successor }];
+  const told = (replication?: object) => {
+    const demands = [{ ...busyDemand, counts, isEnding: true, replication }];
     const pods = [pod("web-1", { report: report({ demands }) }), pod("web-3")];
     return formatStatus(clusterSections(clusterStatus(observed({ pods }))));
   };
-  const copy = { nodeId: "uid-web-3", items: 5_100 };
-  expect(told(copy)).toMatch(facts("stopping", "5,100", "8,000", "thumbs", "web-3"));
-  expect(told()).toMatch(facts("Start", "Demand thumbs"));
+  expect(told({ role: "primary", backup: "uid-web-3" })).toMatch(/stopping: web-3 .* thumbs/);
+  expect(told({ role: "primary" })).toMatch(facts("stopping", "7,999", "thumbs", "Start"));
+  expect(told()).toMatch(facts("stopping", "7,999", "thumbs"));
 });
 
 test("keys are a problem only if a Demand has several queues", () => {

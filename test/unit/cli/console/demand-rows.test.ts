@@ -36,7 +36,7 @@ function activity(...workers: [id: string, attempts: number, failed: number][]):
 }
 
 test("an unresponsive pod has a row with unknown numbers, and makes the sums partial", () => {
-  expect(queueRows(demand, queues, sidecars)).toMatchObject([
+  expect(queueRows(demand, queues)).toMatchObject([
     { pod: "a", waiting: 3, workers: 1 },
     { pod: "b", waiting: null, delayed: null, running: null, dead: null, workers: null },
   ]);

@@ -114,10 +114,10 @@ test("a pod that restarts and forgets its cursor repeats nothing", () => {
   );
 });
 
-test("a queue that is handed over between two pages is neither skipped nor doubled", () => {
-  const handOver = fc.record({ afterPage: fc.nat(5), shiftMs: fc.nat(3), isGone: fc.boolean() });
+test("a queue that gets another primary between two pages is neither skipped nor doubled", () => {
+  const failover = fc.record({ afterPage: fc.nat(5), shiftMs: fc.nat(3), isGone: fc.boolean() });
   fc.assert(
-    fc.property(placedItems, sizes, handOver, (all, size, { afterPage, shiftMs, isGone }) => {
+    fc.property(placedItems, sizes, failover, (all, size, { afterPage, shiftMs, isGone }) => {
       const items = all.map((it) => ({ ...it, pods: it.pods.slice(0, 1) }));
       const pods = podsOf(items);
       const pages = readAll(pods, size, (pageCount, { cursors }) => {
