@@ -44,7 +44,7 @@ port, which \`up\` prints.
 
 ## What a replica is
 
-Each replica stands for a pod of a cluster. It has its own sidecar, with its own queues and its own table of sessions. A
+Each replica stands for a pod of a cluster. It has its own sidecar, with its own table of sessions. A
 session that one replica writes is unknown to the others, unless the SessionTier has [\`relief\`](sessions.md#shared-by-several-pods).
 The \`labels\` are those of the pod: selectors of [Demands, Capabilities and SessionTiers](resources.md) match them.
 

@@ -12,7 +12,7 @@ import { table } from "./page-table.ts";
 const questions: Readonly<Record<string, string>> = {
   operator: "What the operator costs, with no resource and with many, and how soon it responds.",
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
-  pods: "An installation on real pods: injection, sidecar and operator, items between pods, the first thumbnail.",
+  pods: "An installation on real pods: injection, sidecar and operator, items between pods with `Memory`, the first thumbnail.",
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
   sessions:
     "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
@@ -21,7 +21,7 @@ const questions: Readonly<Record<string, string>> = {
   table:
     "A session read or written, beside caches in one process, an embedded database and servers.",
   transport: "A message on a peer connection, with mutual TLS, beside plain TCP and gRPC.",
-  work: "An item from end to end, beside two queue servers, and the cost of durability.",
+  work: "An item from end to end, beside two queue servers. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
   console: "What an open console costs a busy sidecar.",
 };
 

@@ -177,7 +177,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "alone",
-    what: "The Demand has `durability: Replicated`, but its queue has no backup.",
+    what: "The queue of the Demand has no backup.",
     says: {
       condition: "Redundant=False PrimaryAlone",
       status: ["CONDITION", "would lose data if a pod were lost"],
