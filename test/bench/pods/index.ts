@@ -104,7 +104,7 @@ function makeNamespaces(): void {
     optedInNamespace(namespace);
     applyPrograms(namespace);
   }
-  applyRoute(names.injected);
+  applyRoute(names.injected, { queue: { durability: "Memory" } });
   kubectl(["label", "namespace", names.plain, "spillway.dev/inject-"]);
 }
 

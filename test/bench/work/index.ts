@@ -13,11 +13,10 @@
  * time is that of all processes of a system: programs, and sidecars or the server. All of this runs
  * once wherever the scheduler puts it, and once on one core.
  * Then: how much slower are items that outlive their process, at the highest rate that each system
- * reaches, beside JetStream with files? In the real size also: how long does a sidecar take to hand
- * its queue over and end, and what do 100,000 waiting items cost?
- * The part `replicated` compares `durability: Replicated` on three pods with JetStream on three
+ * reaches, beside JetStream with files? In the real size also: what do 100,000 waiting items cost?
+ * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
  * servers and with BullMQ on one Redis, which has no replica. Then it runs replicated.ts. The part
- * `general` is everything else.
+ * `general` is everything else. Its rows measure `Memory`, unless they name `Disk`.
  * Not asked: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
@@ -34,7 +33,6 @@ import {
 } from "../report.ts";
 import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
-import { measureHandOver } from "./hand-over.ts";
 import { foreignSystems } from "./python.ts";
 import { measureManyDemands, measureReplicated } from "./replicated.ts";
 import type { RunAnswer, RunRequest } from "./process.ts";
@@ -46,7 +44,6 @@ const depthScript = fileURLToPath(new URL("./depth-process.ts", import.meta.url)
 const flights = [1, 64, 256];
 /** With more in flight, waits for a file take no time from others. */
 const durableFlights = [...flights, 1_024];
-const handOvers = 3;
 
 /** `small` only shows that the benchmark runs. */
 const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; warmUpMs: number }>> =
@@ -138,16 +135,8 @@ async function runGeneral(
   rows.push(...lasting);
   ratios.push(...durableRatios(lasting));
   if (size === "small") return { rows, ratios };
-  const tookMs: number[] = [];
-  for (let run = 1; run <= handOvers; run += 1) {
-    progress(`hand-over ${String(run)} of ${String(handOvers)}`);
-    tookMs.push(await measureHandOver());
-  }
-  const row = { case: "10,000 items of 1 KiB to another pod", system: "spillway", unit: "ms" };
-  const handOver = summarise(row, tookMs);
-  const goal = ratio("hand-over of 10,000 items, s", handOver.median / 1_000, "<= 2");
   progress("100,000 waiting items");
-  return { rows: [...rows, handOver], ratios: [...ratios, goal, ...depthRatios()] };
+  return { rows, ratios: [...ratios, ...depthRatios()] };
 }
 
 /** Requests and results of 1 MiB. The ratio of the rates is that of the bytes a second. */

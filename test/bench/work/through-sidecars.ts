@@ -27,12 +27,16 @@ function manifestsOf(manifestContract: Json): [demand: Json, capability: Json] {
   return [demandManifest(rename), capability];
 }
 
-/** Starts two sidecars. `setup.detail` is a JSON list of their sockets, the producer's first. */
+/**
+ * Starts two sidecars, with `durability: Memory`. `setup.detail` is a JSON list of their sockets,
+ * the producer's first.
+ */
 export function sidecarsFor(manifestContract: Json) {
   return {
     missing: () => undefined,
     async prepare(spawn: Spawn) {
       const manifests = manifestsOf(manifestContract);
+      manifests[0].spec.queue = { durability: "Memory" };
       const running = await startSidecars(spawn, { programs: ["web", "worker"], manifests });
       return { ...running, setup: { detail: JSON.stringify(running.socketPaths) } };
     },
@@ -60,7 +64,7 @@ export async function startReplicatedSidecars(
   const names = ["web-a", "web-b", "web-c"];
   const [demand, capability] = manifestsOf(bytesContract);
   demand.spec.selector = { matchExpressions: [{ key: "app", operator: "In", values: names }] };
-  demand.spec.queue = { durability: "Replicated", maxItems: 20_000 };
+  demand.spec.queue = { maxItems: 20_000 };
   const demands = Array.from({ length: count }, (_, at) => (at === 0 ? name : `${name}-${at}`));
   const manifests = demands.map((it) => ({ ...demand, metadata: { name: it } }));
   const plan = { programs: ["worker", ...names], manifests: [...manifests, capability] };
