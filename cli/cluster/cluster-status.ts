@@ -431,6 +431,8 @@ export function conditionProblems(
     return [problem("NO_STATUS", `${unseen}. spillway check says why`)];
   }
   const reported = new Set<string>(finished.has(name) ? ["NoPods"] : []);
+  // A Demand without pods has no primary either, which is no second problem.
+  if (conditions.some(({ reason }) => reason === "NoPods")) reported.add("NoEligiblePod");
   return conditions.flatMap((condition) => {
     const { reason, message } = condition;
     const wrong = describeCondition(condition);

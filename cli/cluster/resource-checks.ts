@@ -20,6 +20,9 @@ const maxNamespaces = 20;
 /** Reasons that are transient or that the user chose. */
 const benignReasons: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Paused"]);
 
+/** A Demand with one pod works, so its missing backup is only a warning. */
+const toleratedReasons: typeof benignReasons = new Set([...benignReasons, "PrimaryAlone"]);
+
 /**
  * Repeats the problems in the resources' conditions, one line for each namespace. A resource
  * without a status is left out: the line about the operator or about namespaces explains why it has
@@ -27,7 +30,11 @@ const benignReasons: ReadonlySet<Condition["reason"]> = new Set(["Scaling", "Pau
  */
 export function checkResources(found: readonly FoundResource[]): CheckLine[] {
   const wrong = [...Map.groupBy(found, ({ object }) => object.metadata.namespace ?? "")]
-    .map(([namespace, resources]) => ({ namespace, problems: resources.flatMap(problemsOf) }))
+    .map(([namespace, resources]) => ({
+      namespace,
+      problems: resources.flatMap((it) => problemsOf(it, benignReasons)),
+      isBad: resources.some((it) => problemsOf(it, toleratedReasons).length > 0),
+    }))
     .filter(({ problems }) => problems.length > 0)
     .sort((left, right) => (left.namespace < right.namespace ? -1 : 1));
   if (wrong.length === 0) {
@@ -42,18 +49,22 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
   }
   const rest = wrong.slice(maxNamespaces).map(({ namespace }) => namespace);
   return [
-    ...wrong.slice(0, maxNamespaces).map(({ namespace, problems }) => {
+    ...wrong.slice(0, maxNamespaces).map(({ namespace, problems, isBad }): CheckLine => {
       const listed = problems.slice(0, maxListed).map((text) => text.slice(0, maxLength));
       const more = problems.length > maxListed ? [`And ${problems.length - maxListed} more.`] : [];
-      return bad(`resources of ${namespace}`, [...listed, ...more].join(" "));
+      const text = [...listed, ...more].join(" ");
+      return { status: isBad ? "bad" : "warning", subject: `resources of ${namespace}`, text };
     }),
     ...(rest.length === 0 ? [] : [bad("resources", `also wrong in ${rest.join(", ")}`)]),
   ];
 }
 
-function problemsOf({ kind, object: { metadata, status } }: FoundResource): string[] {
+function problemsOf(
+  { kind, object: { metadata, status } }: FoundResource,
+  ignored: typeof benignReasons,
+): string[] {
   const all = status?.conditions ?? [];
-  const conditions = all.filter(({ reason }) => !benignReasons.has(reason));
+  const conditions = all.filter(({ reason }) => !ignored.has(reason));
   if (conditions.length === 0 || metadata.deletionTimestamp !== undefined) return [];
   return conditionProblems(kind, { name: metadata.name, live: false, conditions }).map(
     ({ text }) => text,

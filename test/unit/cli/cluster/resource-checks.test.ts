@@ -37,6 +37,14 @@ test("too few Kubernetes nodes are reported, but do not fail the check", () => {
   ]);
 });
 
+test("a queue without a backup is a warning, and does not hide what is bad", () => {
+  const alone = demand("alone", "Ready=True Serving", "Redundant=False PrimaryAlone");
+  expect(checkResources([alone])).toMatchObject([{ status: "warning" }]);
+  expect(checkResources([alone, demand("far", "Ready=False NoPods")])).toMatchObject([
+    { status: "bad" },
+  ]);
+});
+
 test("the conditions of unhealthy resources are shown in one line for each namespace", () => {
   const other = { metadata: { name: "far", namespace: "bar" } };
   const { kind, object } = demand("far", "Ready=False NoPods");
