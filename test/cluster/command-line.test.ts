@@ -175,17 +175,17 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
   const status = await eventually(
     async () => {
       const ended = await spillway(ann, "status", "-n", namespace);
-      return ended.stdout.includes("1 of 1 providers") ? ended : undefined;
+      return /1 of 1 providers.*PrimaryAlone/s.test(ended.stdout) ? ended : undefined;
     },
     { intervalMs: 500, what: "a demand with a provider" },
   );
   expect(status).toMatchObject({ code: 1, stderr: "" });
-  expect(status.stdout).toBe(
+  expect(status.stdout.replace(/^ {2}The Demand texts .*PrimaryAlone.*\n/m, "")).toBe(
     [
       "pods",
       "  shop-0  Running  ready  sidecar answers",
       "demands",
-      "  texts  0 ready  0 leased  0 delayed  0 done  0 dead  1 of 1 providers",
+      "  texts  0 ready  0 leased  0 delayed  0 done  0 dead  1 of 1 providers  primary shop-0, no backup",
       "capabilities",
       "  texts  0 of 1 slots in use  works for texts",
       "problems",
@@ -366,7 +366,7 @@ test("check passes on a working installation", async () => {
     ),
     "ok annotations all labels and annotations of spillway.dev/ are known",
     "ok namespaces 0 with the label for sidecars",
-    "ok resources 2 found, none has a bad condition; to see their items: spillway status -n NAMESPACE",
+    expect.stringMatching(/^warning resources of shop The Demand texts .*PrimaryAlone/),
     "",
   ]);
   expect(checked.stderr).toBe("");

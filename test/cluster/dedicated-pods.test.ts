@@ -78,7 +78,7 @@ test.each([
     const manifest = demandManifest((it) => {
       it.metadata.name = name;
       it.spec.contract = { json: "mail" };
-      it.spec.queue = { durability: "Replicated", dedicated: first };
+      it.spec.queue = { dedicated: first };
     });
     await cluster.admin.api.create(demands, manifest);
     const change = cluster.admin.api.merge(`${demands}/${name}`, {

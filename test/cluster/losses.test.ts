@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ClusterNamespace } from "../../cli/cluster/index.ts";
 import { ownObjects } from "../../operator/manifests/index.ts";
-import type { DemandView } from "../../sidecar/work/work-service.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../support/injection-settings.ts";
 import { demandManifest, tierManifest } from "../support/manifests.ts";
@@ -110,26 +109,16 @@ async function problemsOf(namespace: string, code: string): Promise<string[]> {
 }
 
 test(
-  "items lost in a crash are reported with their count; handed-over items are not",
+  "the items of a queue in memory are reported with their count after a crash",
   options,
   async () => {
-    const [leaves, stays] = await startProducers("crash", ["web-0", "web-1"]);
-    if (leaves === undefined || stays === undefined) expect.fail("no pods");
-    await addReported(leaves);
-    // As a deletion by force: the hand-over comes after the operator has closed the stream.
-    const headers = { prefer: "respond-async" };
-    await fetch(`${leaves.opsUrl}/v1/drain`, { method: "POST", headers });
-    await eventually(async () => {
-      const { text } = await socketCall(leaves.appSocket, { path: "/v1/demands/jobs" });
-      return (JSON.parse(text) as DemandView).successor?.items === 1;
-    }, patient);
-    await deletePod(cluster.admin.api, leaves.pod);
-    await leaves.process.stop(60_000);
-    await add(stays, 29);
+    const [web] = await startProducers("crash", ["web-1"]);
+    if (web === undefined) expect.fail("no pod");
+    await add(web, 30);
     const isReported = async () => (await statusOf("crash", "demands")).items?.ready === 30;
     await eventually(isReported, patient);
-    await stays.process.kill();
-    await stays.start();
+    await web.process.kill();
+    await web.start();
     const told = [withFacts("jobs", "about 30", "web-1")];
     expect(await warningsOf("crash", "ItemsLost")).toEqual(told);
     expect(await problemsOf("crash", "ITEMS_LOST")).toEqual(told);
@@ -142,7 +131,7 @@ test(
   options,
   async () => {
     const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {
-      // With unfinished items it waits 25 s for another pod.
+      // With unfinished items it waits 25 s for them.
       await process.stop(60_000);
       const ended = { status: { phase: "Succeeded" } };
       await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);

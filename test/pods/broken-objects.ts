@@ -69,10 +69,14 @@ function resource(kind: string, name: string, spec: Part): Part {
 
 const podsOf = (app: string): Part => ({ matchLabels: { app } });
 
+/** With one pod, a replicated queue would add its missing backup to every situation. */
+const ownQueue = { durability: "Memory" } as const;
+
 function demand(name: string, spec: Part = {}): Part {
   return resource("Demand", name, {
     contract: contractOf(name),
     selector: podsOf("asks"),
+    queue: ownQueue,
     ...spec,
   });
 }
@@ -140,8 +144,8 @@ export const firstObjects: readonly object[] = [
   ...both("too-slow", { lease: { duration: "1s" }, retry: triedSoon }),
   ...both("failing", { retry: triedLong }),
   ...both("given-up"),
-  ...both("overflowing", { queue: { maxItems: 1 }, ...held }),
-  ...both("filling", { queue: { maxItems: 10 }, ...held }),
+  ...both("overflowing", { queue: { ...ownQueue, maxItems: 1 }, ...held }),
+  ...both("filling", { queue: { ...ownQueue, maxItems: 10 }, ...held }),
   ...both("halted", { paused: true }),
   ...both("alone", { queue: { durability: "Replicated" } }),
   { ...demand("left-alone"), metadata: { name: "left-alone", ...pausing } },

@@ -21,6 +21,8 @@ let dead: string[];
 
 beforeAll(async () => {
   up = await startConsoleFolder({
+    // Each pod has its own queue, so the console must merge them.
+    demand: { queue: { durability: "Memory" } },
     tier: {
       relief: {},
       redis: { port: redisPort, tags: ["$.user"] },
@@ -181,16 +183,22 @@ test("sessions are listed and revoked by tag or query, without exposing ids or v
   expect((await client.read("sessions", byQuery)).total).toBe(0);
 });
 
-test("pagination neither skips nor repeats items when a queue moves to another pod", async () => {
-  const before = ticketsOf(await listAll({ demand, state: "ready" }));
-  const newer = await add("web-0", 150, { delay: "1h" });
-  await add("web-1", 1, { delay: "1h" });
+test("pagination neither skips nor repeats items when a queue gets another primary", async () => {
+  await up.remove();
+  up = await startConsoleFolder();
+  client = up.client;
+  const tickets = await add("web-0", 150);
+  const replication = async () => (await client.read("demand", { name: demand })).replication;
+  const { primary = "", backup } = await eventually(async () => {
+    const found = await replication();
+    return found?.state === "redundant" ? found : undefined;
+  });
   const first = await client.read("items", { demand });
-  process.kill(up.sidecar("web-0").pid ?? 0, "SIGTERM");
-  await eventually(
-    async () => (await up.call("web-1", `/v1/demands/${demand}`)).counts.delayed > 150,
-  );
-  const listed = ticketsOf([...first.items, ...(await listAll({ demand }, first.next))]);
-  expect(listed).toEqual([...new Set(listed)]);
-  expect(listed).toEqual(expect.arrayContaining([...before, ...newer]));
+  process.kill(up.sidecar(primary).pid ?? NaN, "SIGKILL");
+  await eventually(async () => {
+    const found = await replication();
+    return found?.primary === backup && found?.state !== "noPrimary";
+  });
+  const listed = [...first.items, ...(await listAll({ demand }, first.next))];
+  expect(ticketsOf(listed)).toEqual(tickets.toSorted());
 });

@@ -9,6 +9,7 @@ import {
   AcknowledgedResourceSchema,
   Applied,
   type Report,
+  ReportSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { createMetrics } from "../../runtime/index.ts";
 import type { TermNotice } from "../../runtime/pure/term-authority.ts";
@@ -194,6 +195,22 @@ export function shopDemand(name: string, change: (it: Json) => void = () => {}) 
     it.spec.contract = structuredClone(contract);
     change(it);
   }) as { readonly metadata: { readonly name: string } };
+}
+
+/** Puts the Demand `thumbnails`, and the pod `web-0` as the primary of its queue. */
+export function putQueue({ server, sidecars }: ControllerRig, spec: object = {}) {
+  const web = server.put(shopPaths.pods, shopPod("web-0")).metadata.uid ?? "";
+  const primary = { pod: "web-0", uid: web, incarnation: 1 };
+  const demand = shopDemand("thumbnails", (it) => {
+    Object.assign(it.spec, spec);
+    it.status = { term: { number: 1, queueId: 1, primarySince: 1, primary } };
+  });
+  const { uid = "" } = server.put(shopPaths.demands, demand).metadata;
+  const report = (queue: object = {}): void => {
+    const demands = [{ ...queue, resource: { uid, generation: 1n }, primaryTerm: 1n }];
+    sidecars.reports(web, uid, create(ReportSchema, { demands }), { incarnation: 1n });
+  };
+  return { web, report };
 }
 
 /** A Capability with an inline contract. `change` edits the manifest. */

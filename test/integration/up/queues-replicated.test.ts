@@ -72,7 +72,6 @@ beforeAll(async () => {
   const command = ["node", "program.mjs"];
   const folder = writeFolder(mkdtempSync(join(tmpdir(), "replicated-")), {
     demand: demandManifest((it) => {
-      it.spec.queue = { durability: "Replicated" };
       it.spec.lease = { duration: "2m" };
     }),
     apps: [

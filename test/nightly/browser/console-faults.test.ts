@@ -9,7 +9,7 @@ import { socketCall } from "../../support/socket-client.ts";
 const demand = "thumbnails";
 
 test("a frozen pod is named, its numbers are unknown, and actions report it as a problem", async () => {
-  const up = await startConsoleFolder();
+  const up = await startConsoleFolder({ demand: { queue: { durability: "Memory" } } });
   onTestFinished(() => up.remove());
   const add = async (pod: string): Promise<string> =>
     (await up.call(pod, `/v1/demands/${demand}/items`, {})).ticket;

@@ -78,19 +78,20 @@ async function brokenFolder(): Promise<FolderContent> {
   const keyed = unused("keyed", (it) => {
     it.spec.contract.response = "images.v1.Unused";
     it.spec.selector.matchLabels.app = "unshared";
+    it.spec.queue = { durability: "Memory" };
   });
   const forgetful = unused("forgetful", (it) => {
     it.spec.contract.response = "images.v1.Unused";
     it.spec.selector.matchLabels.app = "forgetful";
+    it.spec.queue = { durability: "Memory" };
   });
   const lonely = unused("lonely", (it) => {
     it.spec.contract.response = "images.v1.Unused";
-    it.spec.queue = { durability: "Replicated" };
   });
   const headless = unused("headless", (it) => {
     lonely(it);
     it.metadata.name = "headless";
-    it.spec.queue.dedicated = {};
+    it.spec.queue = { dedicated: {} };
   });
   const vanished = demandManifest(named("vanished"));
   const huge = tierManifest((it) => {

@@ -29,7 +29,7 @@ test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const port = await reservePort();
-  const queue = { durability: "Replicated", dedicated: { storage: "1Gi" } };
+  const queue = { dedicated: { storage: "1Gi" } };
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = queue)),
     apps: [{ name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port }],

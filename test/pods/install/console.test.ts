@@ -48,7 +48,8 @@ beforeAll(async () => {
   await eventually(() => spillway(["check"]), patient);
   optedInNamespace(namespace);
   applyPrograms(namespace);
-  applyRoute(namespace);
+  // Each pod has its own queue, so the console must ask them all.
+  applyRoute(namespace, { queue: { durability: "Memory" } });
   apply(namespace, [asksDeployment(2, 1), ...Object.entries(rulesOf).flatMap(accountOf)]);
   rolledOut(namespace, ["asks"]);
   const producers = new Producers(namespace);

@@ -142,8 +142,8 @@ test("a killed sidecar restarts with a newer incarnation and the same socket and
   const after = kept();
   expect(after.incarnation).toBeGreaterThan(before.incarnation);
   expect(after.token).toBe(before.token);
-  // The queue was in memory: its ticket is answered with that, never with another item.
-  // In its first seconds the sidecar may still hear of other pods, and says QUEUE_AWAY.
+  // The primary had no backup, so its item is lost, and the ticket never names another one.
+  // The response is QUEUE_AWAY until the operator has begun the next queue.
   const answer = await eventually(() => {
     const told = answerAbout(ticket);
     expect(told).not.toMatchObject({ code: "QUEUE_AWAY" });

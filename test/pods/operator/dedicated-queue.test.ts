@@ -64,7 +64,7 @@ describe.each([
     optedInNamespace(namespace);
     applyPrograms(namespace);
     const pods = { resources: { requests: { cpu: "10m", memory: "96Mi" } } };
-    const queue = { durability: "Replicated", dedicated: { storage, pods } };
+    const queue = { dedicated: { storage, pods } };
     applyRoute(namespace, { queue, desiredProviders: 1 });
     await redundant();
   });

@@ -116,7 +116,8 @@ describe("discovery with multicast off", () => {
     await eventually(() => spillway(["check"]), waiting);
     optedInNamespace(namespace);
     applyPrograms(namespace);
-    applyRoute(namespace);
+    // Workers must then find every producer, and not only a primary.
+    applyRoute(namespace, { queue: { durability: "Memory" } });
     await runPods(names);
   });
 

@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(() => rig.stop());
 
 const dedicated = (name: string, options: object = {}) =>
-  shopDemand(name, (it) => (it.spec.queue = { durability: "Replicated", dedicated: options }));
+  shopDemand(name, (it) => (it.spec.queue = { dedicated: options }));
 
 const dedicatedPod = (name: string, demand: string) =>
   shopPod(name, { "spillway.dev/queue": demand });

@@ -5,6 +5,7 @@ import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_
 import {
   type ControllerRig,
   controllerRig,
+  putQueue,
   shopCapability,
   shopDemand,
   shopPaths,
@@ -133,14 +134,11 @@ describe("a Demand whose contract cannot be fetched", () => {
 
 describe("a Demand whose only provider takes no items", () => {
   test("is not ready, and names the pod and the reason", async () => {
-    const demand = rig.server.put(demands, shopDemand("thumbnails")).metadata.uid ?? "";
+    const { web, report } = putQueue(rig);
     const capability = shopCapability("thumbnailer");
     const { uid = "" } = rig.server.put(shopPaths.capabilities, capability).metadata;
-    const web = rig.server.put(pods, shopPod("web-0")).metadata.uid ?? "";
     const worker = rig.server.put(pods, shopPod("worker-0", { app: "worker" })).metadata.uid ?? "";
-    const resource = { uid: demand, generation: 1n };
-    const queue = { demands: [{ resource, connectedProviders: [worker] }] };
-    rig.sidecars.reports(web, demand, create(ReportSchema, queue));
+    report({ connectedProviders: [worker] });
     const pool = { resource: { uid }, joinedNodes: [web], notDelivering: "not listening" };
     rig.sidecars.reports(worker, uid, create(ReportSchema, { capabilities: [pool] }));
     await rig.lead();
@@ -208,10 +206,7 @@ describe("a Capability that scales", () => {
   };
 
   test("to zero for lack of work leaves itself and the Demand of its route ready", async () => {
-    const { uid = "" } = rig.server.put(demands, shopDemand("thumbnails")).metadata;
-    const web = rig.server.put(pods, shopPod("web-0")).metadata.uid ?? "";
-    const queue = { demands: [{ resource: { uid, generation: 1n } }] };
-    rig.sidecars.reports(web, uid, create(ReportSchema, queue));
+    putQueue(rig).report();
     const none = { replicas: 0, selector: "app=worker" };
     rig.server.put(target, {
       metadata: { name: "scale" },
@@ -227,13 +222,7 @@ describe("a Capability that scales", () => {
   });
 
   test("starts as many pods as the Demand's maxProviders admits", async () => {
-    const demand = shopDemand("thumbnails", (it) => {
-      it.spec.maxProviders = 3;
-    });
-    const { uid = "" } = rig.server.put(demands, demand).metadata;
-    const web = rig.server.put(pods, shopPod("web-0")).metadata.uid ?? "";
-    const queue = { demands: [{ resource: { uid, generation: 1n }, counts: { ready: 500n } }] };
-    rig.sidecars.reports(web, uid, create(ReportSchema, queue));
+    putQueue(rig, { maxProviders: 3 }).report({ counts: { ready: 500n } });
     const none = { metadata: { name: "scale" }, spec: { replicas: 0 }, status: { replicas: 0 } };
     rig.server.put(target, none);
     rig.server.put(shopPaths.capabilities, scaler());

@@ -151,7 +151,7 @@ test("a later pod gets the last resolved spec, even if the object has a newer on
   assignments.assign(pod);
   assignments.demands.update(edited, { ...descriptorSet, hash: "other" });
   assignments.assign(pod);
-  expect(told.map(({ demands }) => demands[0]?.maxProviders)).toEqual([10, 7]);
+  expect(told.map(({ demands }) => demands[0]?.maxProviders)).toEqual([1_000, 7]);
 });
 
 test("all pods share one object for each assigned resource", () => {

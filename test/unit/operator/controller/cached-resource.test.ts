@@ -52,7 +52,8 @@ test("a cached resource has a summary that needs no decoding", () => {
     contractMap,
     scaleTarget: undefined,
     desiredProviders: 1,
-    maxProviders: 10,
+    maxProviders: 1_000,
+    isReplicated: true,
     maxItems: 10_000,
   });
   expect(cachedCapability(scaled).cachedSpec?.summary).toMatchObject({
