@@ -57,7 +57,7 @@ export interface TermLoopComponents {
   readonly recorder: Pick<EventRecorder, "record">;
   readonly leaderSinceMs: () => number;
   /** Called when the result of `observedOf` has changed. */
-  readonly onChange: (demand: CachedDemand) => void;
+  readonly onChange: (demand: CachedDemand, isNewTerm: boolean) => void;
 }
 
 /** After a long absence of the operator, a sidecar waits up to 35 s before it tries again. */
@@ -319,8 +319,9 @@ export class TermLoop {
     const { stored, loss } = queue;
     const observed = { term: stored.term, ended, eligiblePods, sharesNode, awaitsSelector, loss };
     if (deepEqual(observed, queue.observed)) return;
+    const isNewTerm = !deepEqual(observed.term, queue.observed?.term);
     queue.observed = observed;
-    onChange(demand);
+    onChange(demand, isNewTerm);
   }
 }
 
