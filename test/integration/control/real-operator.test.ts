@@ -48,8 +48,11 @@ function resource(uid: string) {
   return { uid, generation: 1, namespace: "shop", name: "echo", descriptorSet };
 }
 
+/** The control plane runs here without the loop that grants terms, so the queue is in memory. */
 function echoDemand(): DesiredDemand {
-  const checked = check(schemas.Demand, demandManifest(useEcho));
+  const manifest = demandManifest(useEcho);
+  manifest.spec.queue = { durability: "Memory" };
+  const checked = check(schemas.Demand, manifest);
   if (!checked.ok) throw new Error(JSON.stringify(checked.refusals));
   return desiredDemand({ ...resource("demand-uid"), spec: checked.value.spec });
 }

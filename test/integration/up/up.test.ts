@@ -80,7 +80,7 @@ describe("spillway up", () => {
     });
     expect(status.demands[0]).toMatchObject({
       name: "thumbnails",
-      // Two queues, one beside each replica of web.
+      // Each fake sidecar reports a queue of its own.
       counts: { ready: 2, leased: 4, delayed: 0, done: 6, dead: 0 },
       desiredProviders: 1,
       providers: [{ id: "worker-0", rttMs: 0.5, leased: 4, credit: 2 }],
@@ -191,7 +191,6 @@ describe("spillway up", () => {
     writeFileSync(join(up.folder, "demand.yaml"), stringify(demand));
     await eventually(() => up.stdout.includes("This changes web-0, web-1"));
     const { stdout } = spillway(["status", up.folder, "--json"], up.runtimeFolder);
-    // Four for the queue beside each replica of web.
     expect(JSON.parse(stdout).demands[0].desiredProviders).toBe(4);
     expect([up.pidOf("web-0"), up.sidecarPidOf("web-0")]).toEqual(pids);
   });

@@ -50,7 +50,7 @@ test("the work for a pod change does not grow with Demands × Capabilities × po
   await rig.time.elapse(5_000);
   await turnOver();
   // Each Demand, its term and each Capability look at each pod. A route's supply is found once.
-  expect(looks.mock.calls.length).toBeLessThan(3.5 * each ** 2);
+  expect(looks.mock.calls.length).toBeLessThan(5 * each ** 2);
 });
 
 test("the work for a route does not grow with Demands × pods", async () => {

@@ -1,0 +1,24 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { stringify } from "yaml";
+import { loadNode } from "../../../../cli/run/node-file.ts";
+import { repository } from "../../../support/running-folder.ts";
+import { temporaryFolder } from "../../../support/temporary-folder.ts";
+
+test("a node accepts what `spillway init` writes, with its limit and schedule, on disk", async () => {
+  const file = join(temporaryFolder(), "producer.yaml");
+  const node = {
+    name: "producer",
+    roles: ["sidecar"],
+    labels: { app: "producer" },
+    credentials: { certificateFile: "producer.pem", privateKeyFile: "producer.key" },
+    folder: "state",
+    manifests: join(repository, "examples/welcome-mails"),
+  };
+  writeFileSync(file, stringify(node));
+  const { resources } = await loadNode(file, {});
+  expect(resources.map(({ spec }) => JSON.parse(spec))).toMatchObject([
+    { queue: { durability: "Disk" }, rateLimit: { demand: { perSecond: 2 } }, schedules: [{}] },
+  ]);
+});
