@@ -18,6 +18,8 @@ export const operatorId = "operator";
 const retryMs = 500;
 /** The longest wait of a sidecar between two attempts to reach the operator. */
 const maxBackoffMs = 30_000;
+/** For this long a new leader waits for the reports of all pods. */
+const patienceMs = 40_000;
 
 interface Listed {
   readonly pod: SimPod;
@@ -111,7 +113,7 @@ export class SimOperator {
   /** The Demand's status is deleted while the operator restarts. */
   loseStatus(): void {
     this.hasLostStatus = true;
-    this.#authority = new TermAuthority();
+    this.#authority = new TermAuthority(this.#awayUntilMs + patienceMs);
     this.#setPods();
     for (const it of this.#pods.values())
       Object.assign(it, { report: undefined, isReportDue: true });
