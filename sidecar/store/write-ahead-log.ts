@@ -24,7 +24,7 @@
  * deleted. Writes continue between the frames of a compaction.
  *
  * **Capacity.** The log may use its volume except for 64 MiB. An add reserves its size first, and
- * is refused if live entries would exceed 75 % of the capacity. The rest is for garbage and for
+ * is refused if live entries would exceed a share of the capacity. The rest is for garbage and for
  * changes of existing items. A frame that only deletes is never refused.
  *
  * **Invariants.**
@@ -44,8 +44,8 @@
  *   segment at an impossible length. It saves the segment as `NAME.unreadable`, logs an error, and
  *   truncates it after its last valid frame.
  * - An append fails: the partial frame is truncated, or else the segment is sealed, and `write`
- *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, stops
- *   holding back its replies, and retries that write (sidecar/work/queue-on-disk.ts). Earlier
+ *   rejects. A failed background sync makes the next write fail. The queue then refuses adds, and
+ *   retries that write (sidecar/work/replication/replica-log.ts). Earlier
  *   writes that the failed sync covered are not repeated. A power cut can then lose them, even
  *   if they are copies whose original segment compaction has deleted.
  * - Compaction fails: it is logged, and tried again after the next write.
@@ -68,11 +68,6 @@ import {
 
 /** Space that the log leaves free. The volume has other files, and a full one would end the pod. */
 const headroomBytes = 64 * 1_048_576;
-/**
- * Adds are refused when live entries take this share of the capacity. The rest is for garbage and
- * for changes of existing items.
- */
-const maxLiveShare = 0.75;
 /** A segment is also limited to an eighth of the capacity. */
 const maxSegmentBytes = 16 * 1_048_576;
 /** A frame is closed at this size. Writes and compaction can alternate between frames. */
@@ -166,25 +161,16 @@ export class WriteAheadLog {
     return this.#isDamaged;
   }
 
-  /** How much more can be written before live entries take this share of the capacity. */
-  roomBytes(share: number): number {
-    return share * this.#capacityBytes - this.#liveBytes;
-  }
-
-  /** Reserves space for an item until `release`. @returns false if there is not enough. */
-  tryReserve(sizeBytes: number): boolean {
-    if (this.#reservedBytes + sizeBytes > this.roomBytes(maxLiveShare)) return false;
+  /** Reserves space until `release`. @returns false if items would exceed this share of the disk. */
+  tryReserve(sizeBytes: number, share: number): boolean {
+    const usedBytes = this.#liveBytes + this.#reservedBytes;
+    if (usedBytes + sizeBytes > share * this.#capacityBytes) return false;
     this.#reservedBytes += sizeBytes;
     return true;
   }
 
-  /**
-   * Releases a reservation after the pending writes, so that an added item counts as live by then.
-   */
-  async release(sizeBytes: number): Promise<void> {
-    await this.#writeLock.run(async () => {
-      this.#reservedBytes -= sizeBytes;
-    });
+  release(sizeBytes: number): void {
+    this.#reservedBytes -= sizeBytes;
   }
 
   /** The items of a queue, in any order. */

@@ -28,10 +28,9 @@ export interface Incompatible {
 
 /** The write-ahead log of a node's queues. It treats items as opaque bytes. */
 export interface QueueStore {
-  /** Reserves space for an item until `release`. @returns false if there is not enough. */
-  tryReserve(sizeBytes: number): boolean;
-  /** Releases a reservation, whether or not the item was added. Never rejects. */
-  release(sizeBytes: number): Promise<void>;
+  /** Reserves space until `release`. @returns false if items would exceed this share of the disk. */
+  tryReserve(sizeBytes: number, share: number): boolean;
+  release(sizeBytes: number): void;
   /** The items of a queue, in any order. `writtenAtMs` is Unix time. */
   list(
     queue: string,
@@ -44,8 +43,6 @@ export interface QueueStore {
   write(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
   /** Like `write`, but all or nothing is written, and once it resolves it survives a power cut. */
   commit(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
-  /** How much more can be written before the items take this share of the capacity. */
-  roomBytes(share: number): number;
   /** Whether writes that had been completed could not be read again. */
   readonly isDamaged: boolean;
 }

@@ -260,14 +260,14 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       const snapshot = host.snapshot();
       count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
       previousTotals.set(name, snapshot.totals);
-      const replication = host.pod?.view();
+      const replication = host.replication();
       if (replication !== undefined) setReplication(handles, name, replication);
       if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
       }
       setSchedules(handles, snapshot);
-      const gauges = gaugesOf(snapshot, host.queueLimits);
+      const gauges = gaugesOf(snapshot, host.options.queue);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
     }
     handles.running.reset();

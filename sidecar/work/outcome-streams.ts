@@ -21,7 +21,7 @@ interface Subscriber {
   readonly submitter: string | undefined;
   readonly listener: (event: OutcomeEvent) => void;
   readonly onEnd: (() => void) | undefined;
-  readonly onMoved: (() => void) | undefined;
+  readonly onMissing: (() => void) | undefined;
 }
 
 /** How many entries a replay reads from the queue at once. */
@@ -58,8 +58,8 @@ export class OutcomeStreams {
     options: Parameters<ProducerService["subscribeOutcomes"]>[1],
     listener: (event: OutcomeEvent) => void,
   ): Unsubscribe {
-    const { submitter, onEnd, onMoved } = options;
-    const subscriber: Subscriber = { submitter, listener, onEnd, onMoved };
+    const { submitter, onEnd, onMissing } = options;
+    const subscriber: Subscriber = { submitter, listener, onEnd, onMissing };
     if (options.afterId !== undefined) {
       this.#replay(subscriber, this.#numberOf(options.afterId));
     }
@@ -74,9 +74,9 @@ export class OutcomeStreams {
     for (const { onEnd } of [...this.#subscribers]) onEnd?.();
   }
 
-  /** Notifies subscribers that another pod has taken over some or all items. */
-  notifyMoved(): void {
-    for (const { onMoved } of [...this.#subscribers]) onMoved?.();
+  /** Notifies subscribers that the queue lacks items whose outcomes they may await. */
+  notifyMissing(): void {
+    for (const { onMissing } of [...this.#subscribers]) onMissing?.();
   }
 
   #replay(subscriber: Subscriber, after: number): void {
@@ -172,7 +172,7 @@ export class OutcomeWaiters<View> {
     for (const wake of [...waiters]) wake(view);
   }
 
-  /** Wakes all waiters, because the node is closing or has handed a queue over. */
+  /** Wakes all waiters, so that they look their items up again. */
   wakeAll(): void {
     for (const waiters of [...this.#byTicket.values()]) {
       for (const wake of [...waiters]) wake(undefined);

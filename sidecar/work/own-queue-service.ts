@@ -53,7 +53,7 @@ export interface ItemChanges {
   readonly refused: readonly (Pick<Refusal, "code" | "detail"> & { readonly ticket: string })[];
 }
 
-/** A queue that was handed over has no items. */
+/** A pod that is not the primary has no items. */
 export interface OwnQueueService {
   /** @param demand if absent, all Demands. */
   activity(demand: string | undefined, withSteps: boolean): QueueActivity[];

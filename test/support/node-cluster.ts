@@ -10,7 +10,7 @@ import type { Incompatible } from "../../sidecar/node/index.ts";
 import type { QueueStore } from "../../sidecar/work/host-components.ts";
 import { Neighbourhood } from "../../sidecar/peers/neighbourhood.ts";
 import { Node } from "../../sidecar/work/node.ts";
-import type { QueueRoster, WorkResources } from "../../sidecar/work/work-resource.ts";
+import type { WorkResources } from "../../sidecar/work/work-resource.ts";
 import { type Logger, silentLogger } from "../../runtime/index.ts";
 import { ConnectionManager } from "../../sidecar/peers/transport/index.ts";
 import { MemoryAuthority } from "./memory-authority.ts";
@@ -60,8 +60,6 @@ export interface ClusterNodeSpec {
     readonly durability?: "replicated" | "disk";
     /** Further settings. */
     readonly more?: object;
-    /** As `spillway up` gives it. */
-    readonly roster?: QueueRoster;
   })[];
   readonly capabilities?: readonly (ClusterContract & {
     readonly concurrency?: number;
@@ -124,7 +122,7 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
         ...it.more,
       };
       const settings = settingsOf(demandSettings, written);
-      return { name, contract: contractOf(it), settings, roster: it.roster };
+      return { name, contract: contractOf(it), settings };
     }),
     capabilities: capabilities.map((it) => {
       const { name, concurrency, maxDemands } = it;

@@ -9,14 +9,8 @@ export const itemCodec = new Codec(writeItem, readItem);
 export function writeToQueue(to: WireWriter, it: pb.ToQueue): number {
   const end = to.size;
   if (it.kind.case === "describe") to.uint32(90, writeDescribe(to, it.kind.value));
-  if (it.kind.case === "findReceipts") to.uint32(82, writeFindReceipts(to, it.kind.value));
   if (it.kind.case === "deadItems") to.uint32(74, writeDeadItemsCall(to, it.kind.value));
   if (it.kind.case === "list") to.uint32(66, writeListCall(to, it.kind.value));
-  if (it.kind.case === "claim") to.uint32(58, writeClaim(to, it.kind.value));
-  if (it.kind.case === "forget") to.uint32(50, writeForget(to, it.kind.value));
-  if (it.kind.case === "give") to.uint32(42, writeGive(to, it.kind.value));
-  if (it.kind.case === "records") to.uint32(34, writeRecords(to, it.kind.value));
-  if (it.kind.case === "offer") to.uint32(26, writeOffer(to, it.kind.value));
   if (it.kind.case === "item") to.uint32(18, writeItemCall(to, it.kind.value));
   if (it.call !== 0n) to.uint64(8, it.call);
   return to.size - end;
@@ -28,14 +22,8 @@ export function readToQueue(from: WireReader, end: number): pb.ToQueue {
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.call = from.uint64(); break;
     case 18: it.kind = { case: "item", value: readItemCall(from, from.end()) }; break;
-    case 26: it.kind = { case: "offer", value: readOffer(from, from.end()) }; break;
-    case 34: it.kind = { case: "records", value: readRecords(from, from.end()) }; break;
-    case 42: it.kind = { case: "give", value: readGive(from, from.end()) }; break;
-    case 50: it.kind = { case: "forget", value: readForget(from, from.end()) }; break;
-    case 58: it.kind = { case: "claim", value: readClaim(from, from.end()) }; break;
     case 66: it.kind = { case: "list", value: readListCall(from, from.end()) }; break;
     case 74: it.kind = { case: "deadItems", value: readDeadItemsCall(from, from.end()) }; break;
-    case 82: it.kind = { case: "findReceipts", value: readFindReceipts(from, from.end()) }; break;
     case 90: it.kind = { case: "describe", value: readDescribe(from, from.end()) }; break;
     default: from.skip(tag);
   }
@@ -50,20 +38,6 @@ export function writeDescribe(to: WireWriter, _: pb.Describe): number {
 export function readDescribe(from: WireReader, end: number): pb.Describe {
   from.count(0);
   const it: pb.Describe = { $typeName: "spillway.queues.v1.Describe" };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeOffer(to: WireWriter, _: pb.Offer): number {
-  const end = to.size;
-  return to.size - end;
-}
-
-export function readOffer(from: WireReader, end: number): pb.Offer {
-  from.count(0);
-  const it: pb.Offer = { $typeName: "spillway.queues.v1.Offer" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     default: from.skip(tag);
   }
@@ -108,24 +82,6 @@ export function readRecord(from: WireReader, end: number): pb.Record {
   return it;
 }
 
-export function writeGive(to: WireWriter, it: pb.Give): number {
-  const end = to.size;
-  for (let at = it.leases.length; at-- > 0; ) to.uint32(18, writeRunningLease(to, it.leases[at]!));
-  if (it.copy !== 0) to.uint32(8, it.copy);
-  return to.size - end;
-}
-
-export function readGive(from: WireReader, end: number): pb.Give {
-  from.count(2);
-  const it: pb.Give = { $typeName: "spillway.queues.v1.Give", copy: 0, leases: [] };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.copy = from.uint32(); break;
-    case 18: it.leases.push(readRunningLease(from, from.end())); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
 export function writeRunningLease(to: WireWriter, it: pb.RunningLease): number {
   const end = to.size;
   if (it.end !== "") to.string(322, it.end);
@@ -133,72 +89,18 @@ export function writeRunningLease(to: WireWriter, it: pb.RunningLease): number {
   if (it.capability !== "") to.string(42, it.capability);
   if (it.incarnation !== 0n) to.uint64(32, it.incarnation);
   if (it.nodeId !== "") to.string(26, it.nodeId);
-  if (it.delivery !== 0) to.uint32(16, it.delivery);
-  if (it.sequence !== 0n) to.uint64(8, it.sequence);
   return to.size - end;
 }
 
 export function readRunningLease(from: WireReader, end: number): pb.RunningLease {
-  from.count(7);
-  const it: pb.RunningLease = { $typeName: "spillway.queues.v1.RunningLease", sequence: 0n, delivery: 0, nodeId: "", incarnation: 0n, capability: "", runningMs: undefined, end: "" };
+  from.count(5);
+  const it: pb.RunningLease = { $typeName: "spillway.queues.v1.RunningLease", nodeId: "", incarnation: 0n, capability: "", runningMs: undefined, end: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.sequence = from.uint64(); break;
-    case 16: it.delivery = from.uint32(); break;
     case 26: it.nodeId = from.string(); break;
     case 32: it.incarnation = from.uint64(); break;
     case 42: it.capability = from.string(); break;
     case 49: it.runningMs = from.double(); break;
     case 322: it.end = from.string(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeForget(to: WireWriter, it: pb.Forget): number {
-  const end = to.size;
-  if (it.copy !== 0) to.uint32(8, it.copy);
-  return to.size - end;
-}
-
-export function readForget(from: WireReader, end: number): pb.Forget {
-  from.count(1);
-  const it: pb.Forget = { $typeName: "spillway.queues.v1.Forget", copy: 0 };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.copy = from.uint32(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeClaim(to: WireWriter, it: pb.Claim): number {
-  const end = to.size;
-  for (let at = it.tickets.length; at-- > 0; ) to.string(34, it.tickets[at]!);
-  return to.size - end;
-}
-
-export function readClaim(from: WireReader, end: number): pb.Claim {
-  from.count(1);
-  const it: pb.Claim = { $typeName: "spillway.queues.v1.Claim", tickets: [] };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 34: it.tickets.push(from.string()); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeFindReceipts(to: WireWriter, it: pb.FindReceipts): number {
-  const end = to.size;
-  if (it.confirmedThrough !== 0) to.double(17, it.confirmedThrough);
-  if (it.producerId !== "") to.string(10, it.producerId);
-  return to.size - end;
-}
-
-export function readFindReceipts(from: WireReader, end: number): pb.FindReceipts {
-  from.count(2);
-  const it: pb.FindReceipts = { $typeName: "spillway.queues.v1.FindReceipts", producerId: "", confirmedThrough: 0 };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.producerId = from.string(); break;
-    case 17: it.confirmedThrough = from.double(); break;
     default: from.skip(tag);
   }
   return it;

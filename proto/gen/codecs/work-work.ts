@@ -43,7 +43,6 @@ export function readToDemand(from: WireReader, end: number): pb.ToDemand {
 export function writeToProvider(to: WireWriter, it: pb.ToProvider): number {
   const end = to.size;
   if (it.kind.case === "renewed") to.uint32(322, writeRenewed(to, it.kind.value));
-  if (it.kind.case === "moved") to.uint32(90, writeMoved(to, it.kind.value));
   if (it.kind.case === "providers") to.uint32(82, writeProviders(to, it.kind.value));
   if (it.kind.case === "creditTaken") to.uint32(74, writeCreditTaken(to, it.kind.value));
   if (it.kind.case === "backlog") to.uint32(66, writeBacklog(to, it.kind.value));
@@ -71,7 +70,6 @@ export function readToProvider(from: WireReader, end: number): pb.ToProvider {
     case 66: it.kind = { case: "backlog", value: readBacklog(from, from.end()) }; break;
     case 74: it.kind = { case: "creditTaken", value: readCreditTaken(from, from.end()) }; break;
     case 82: it.kind = { case: "providers", value: readProviders(from, from.end()) }; break;
-    case 90: it.kind = { case: "moved", value: readMoved(from, from.end()) }; break;
     case 322: it.kind = { case: "renewed", value: readRenewed(from, from.end()) }; break;
     default: from.skip(tag);
   }
@@ -525,44 +523,6 @@ export function readCreditTaken(from: WireReader, end: number): pb.CreditTaken {
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.revision = from.uint32(); break;
     case 16: it.delivered = from.uint64(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeMoved(to: WireWriter, it: pb.Moved): number {
-  const end = to.size;
-  for (let at = it.leases.length; at-- > 0; ) to.uint32(26, writeMovedLease(to, it.leases[at]!));
-  if (it.incarnation !== 0n) to.uint64(16, it.incarnation);
-  if (it.nodeId !== "") to.string(10, it.nodeId);
-  return to.size - end;
-}
-
-export function readMoved(from: WireReader, end: number): pb.Moved {
-  from.count(3);
-  const it: pb.Moved = { $typeName: "spillway.work.v1.Moved", nodeId: "", incarnation: 0n, leases: [] };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.nodeId = from.string(); break;
-    case 16: it.incarnation = from.uint64(); break;
-    case 26: it.leases.push(readMovedLease(from, from.end())); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeMovedLease(to: WireWriter, it: pb.MovedLease): number {
-  const end = to.size;
-  if (it.to !== undefined) to.uint32(18, writeLease(to, it.to));
-  if (it.from !== undefined) to.uint32(10, writeLease(to, it.from));
-  return to.size - end;
-}
-
-export function readMovedLease(from: WireReader, end: number): pb.MovedLease {
-  from.count(2);
-  const it: pb.MovedLease = { $typeName: "spillway.work.v1.MovedLease", from: undefined, to: undefined };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.from = readLease(from, from.end()); break;
-    case 18: it.to = readLease(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;

@@ -60,19 +60,6 @@ export class DemandCalls {
     }
   }
 
-  /** The reply to an add that has a receipt. */
-  findAdd(id: AddId): DemandReply | undefined {
-    const ticket = this.#state.store.receipts.find(id)?.ticket;
-    return ticket === undefined ? undefined : this.#knownReply(ticket);
-  }
-
-  /** Stores the receipt of an add that has created no item here. */
-  storeReceipt(id: AddId, ticket: string, nowMs: number): void {
-    const { store, tickets } = this.#state;
-    const sequence = tickets.next();
-    store.receipts.add(id, ticket, { sequence, key: tickets.write(sequence) }, nowMs);
-  }
-
   /** Called when the caller of a waiting add has gone. */
   abandon(call: number): void {
     this.#waiting.abandon(call);
@@ -186,6 +173,12 @@ export class DemandCalls {
     this.#reply(call, { kind: "deadItems", action, sequences, left });
   }
 
+  /** Stores the receipt of an add that has created no item. */
+  #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
+    const { store, tickets } = this.#state;
+    store.receipts.add(id, ticket, { sequence: tickets.next(), isDetached: true }, nowMs);
+  }
+
   /** The reply to an add that already has this ticket. */
   #knownReply(ticket: string, item = this.#state.store.byTicket(ticket)): DemandReply {
     const { sequence = 0, state = "ready" } = item ?? {};
@@ -218,7 +211,7 @@ export class DemandCalls {
       const keyed = { key, digest: this.#digestOf(add), ticket: item.ticket, addedAtMs: nowMs };
       this.#state.store.retainedKeys.add(keyed);
     }
-    if (origin !== undefined) this.storeReceipt(origin, item.ticket, nowMs);
+    if (origin !== undefined) this.#storeReceipt(origin, item.ticket, nowMs);
     this.#replyAdded(add, item, false);
   }
 
@@ -252,7 +245,7 @@ export class DemandCalls {
     const item = new Item(init, add.request);
     this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);
     if (options.origin !== undefined) {
-      const slot = { sequence, key: undefined };
+      const slot = { sequence, isDetached: false };
       this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
     }
     this.#state.counters.added += 1;
@@ -264,10 +257,11 @@ export class DemandCalls {
 
   /** @returns true if the original add was already accepted, or is waiting for capacity. */
   #replyToRepeat(call: number, origin: AddOrigin): boolean {
-    const reply = this.findAdd(origin);
-    this.#state.store.receipts.confirm(origin.producerId, origin.confirmedThrough);
-    if (reply === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
-    this.#reply(call, reply);
+    const { receipts } = this.#state.store;
+    const ticket = receipts.find(origin)?.ticket;
+    receipts.confirm(origin.producerId, origin.confirmedThrough);
+    if (ticket === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
+    this.#reply(call, this.#knownReply(ticket));
     return true;
   }
 
@@ -287,8 +281,8 @@ export class DemandCalls {
         : { digest: item.digest, ticket: ticketOf(item, tickets) };
     if (first === undefined) return false;
     if (first.digest === this.#digestOf(add)) {
-      // The key may expire with the outcome and be local to this pod, so a repeat needs a receipt.
-      if (origin !== undefined) this.storeReceipt(origin, first.ticket, nowMs);
+      // The key may expire with the outcome, so a repeat needs a receipt.
+      if (origin !== undefined) this.#storeReceipt(origin, first.ticket, nowMs);
       for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, item));
       return true;
     }

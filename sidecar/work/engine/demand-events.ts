@@ -22,7 +22,7 @@ export interface AddOrigin {
   readonly number: number;
   /** The producer will repeat no add up to this number. */
   readonly confirmedThrough: number;
-  /** The add may have been accepted before, even by a queue that has since moved to another pod. */
+  /** The add may have been accepted before. */
   readonly isRepeat: boolean;
 }
 
@@ -159,7 +159,7 @@ export type DemandReply =
   | {
       readonly kind: "added";
       readonly ticket: string;
-      /** 0 for a repeat whose item was evicted or is at another pod. The state is then `ready`. */
+      /** 0 for a repeat whose item was evicted. The state is then `ready`. */
       readonly sequence: number;
       readonly state: ItemState;
       /** False for a repeat, and if the idempotency key or unique key matched an item. */

@@ -66,19 +66,14 @@ function finite(ms: number): number | undefined {
 }
 
 /**
- * An adopted item's delivery number jumps by this much. So a delivery that the previous pod granted
- * but never replicated cannot be mistaken for one of this pod.
- */
-export const adoptionDeliveryGap = 1_000;
-
-/**
- * Adopted values are clamped far below the limits at which pods reject a record. Otherwise a value
+ * Restored values are clamped far below the limits at which pods reject a record. Otherwise a value
  * just under a limit could grow past it here, and every pod that this one replicates to would close
  * its connection.
  */
-const maxAdopted = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
-const clampCount = (value: number): number => Math.min(value, maxAdopted.count);
-const clampMs = (value: number): number => Math.max(-maxAdopted.ms, Math.min(value, maxAdopted.ms));
+const maxRestored = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
+const clampCount = (value: number): number => Math.min(value, maxRestored.count);
+const clampMs = (value: number): number =>
+  Math.max(-maxRestored.ms, Math.min(value, maxRestored.ms));
 
 /**
  * When the item became ready.
@@ -88,7 +83,7 @@ export function readySinceOf({ readyMsAgo }: ItemRecord, recordedAtMs: number): 
   return recordedAtMs - clampMs(readyMsAgo);
 }
 
-/** Rebuilds an item under a new sequence, without a lease. The caller sets state and outcome. */
+/** Rebuilds an item without a lease. The caller sets state and outcome. */
 export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
   const item = new Item(
     {
@@ -112,11 +107,11 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
     record.request,
   );
   item.run = clampCount(record.run);
-  item.position = Math.min(record.position, maxAdopted.position);
+  item.position = Math.min(record.position, maxRestored.position);
   item.acquired = clampCount(record.acquired);
   item.failed = clampCount(record.failed);
   item.interrupted = clampCount(record.interrupted);
-  item.delivery = clampCount(record.delivery) + adoptionDeliveryGap;
+  item.delivery = clampCount(record.delivery);
   const ended = attemptsFromRecord(record, nowMs).filter(({ end }) => end !== "running");
   if (ended.length > 0) item.attempts = truncateAttempts(ended);
   return item;

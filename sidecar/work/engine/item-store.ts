@@ -342,17 +342,6 @@ export class ItemStore {
     this.#remove(item);
   }
 
-  /** Removes an item in any state without giving it an outcome, because another pod has it. */
-  drop(known: KnownItem): void {
-    if (known.outcome !== undefined) {
-      (known.state === "dead" ? this.#dead : this.#outcomes).remove(known);
-    } else if (known instanceof Item) {
-      if (known.state === "leased") this.#endLease(known);
-      this.#close(known);
-    }
-    this.#remove(known);
-  }
-
   /** dead → ready. Starts run n + 1 at the back of the queue, with a new deadline. */
   redrive(item: Item, nowMs: number): void {
     expectState(item, item.state === "dead");
@@ -458,8 +447,8 @@ export class ItemStore {
   }
 
   /**
-   * Puts the item behind all others. An adopted item retains its position if that is high enough.
-   * After a restart it always is, so the records on the disk stay valid without being rewritten.
+   * Puts the item behind all others. A restored item retains its position, so its record stays
+   * valid.
    */
   #append(item: Item): void {
     this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
@@ -480,10 +469,6 @@ export class ItemStore {
     const startedAtMs = item.lease?.startedAtMs;
     if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
     if (item.lease !== undefined) this.workers.count(item.lease, nowMs);
-    this.#endLease(item);
-  }
-
-  #endLease(item: Item): void {
     takeFromProvider(item);
     this.limiter.countRunning(laneOf(item).key, -1);
   }

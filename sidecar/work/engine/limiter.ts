@@ -26,7 +26,7 @@ import { FairnessKey, type Usage } from "./fairness.ts";
 import type { Item } from "./item.ts";
 import { maxDurationMs } from "./limits.ts";
 import type { ReadyQueue } from "./ready-queue.ts";
-import type { AdoptedRecord, Recorded, StateRecords } from "./state-records.ts";
+import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 
 type Key = FairnessKey<Item>;
 type Scope = "demand" | "perKey";
@@ -198,13 +198,13 @@ export class Limiter {
     this.#review(key);
   }
 
-  adoptHold(adopted: AdoptedRecord): void {
-    const { fairnessKey, readyInMs } = adopted.record;
+  restoreHold(restored: RestoredRecord): void {
+    const { fairnessKey, readyInMs } = restored.record;
     const key = this.#key(fairnessKey || undefined);
-    const untilMs = adopted.recordedAtMs + Math.min(readyInMs, maxDurationMs);
+    const untilMs = restored.recordedAtMs + Math.min(readyInMs, maxDurationMs);
     key.heldUntilMs = Math.max(key.heldUntilMs, untilMs);
     this.#records.remove(key.holdSequence);
-    key.holdSequence = this.#records.adopt(holdRecord(key), adopted);
+    key.holdSequence = this.#records.put(holdRecord(key), restored.sequence);
     // Even a hold that is over waits for the next tick, whose changes delete it from the disk.
     this.#ready.setBlocked(key, true);
     this.#setTimer(key, this.#waking, this.#nowMs);

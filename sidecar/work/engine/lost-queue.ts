@@ -10,7 +10,7 @@ export function observeIncarnation(
   nowMs: number,
 ): void {
   if (target.grantedBy !== 0 && target.grantedBy !== incarnation) {
-    const detail = "the sidecar of the Demand restarted, and its queue was only in memory";
+    const detail = "the sidecar of the Demand restarted, or its queue was lost";
     for (const lease of [...target.leases.values()]) {
       if (lease.phase === "settling") {
         abandonSettlement(state, lease, detail);

@@ -7,23 +7,21 @@
  *
  * A receipt is in one of two states:
  * - **Attached**: it is two fields of its item's record. So it is committed atomically with the
- *   item, needs no write of its own, and moves wherever the item moves.
+ *   item, and needs no write of its own.
  * - **Detached**: it is a small record of its own. When retention drops an item, the receipt
  *   replaces the item's record under the same sequence, so that no crash can lose both. A receipt
- *   is detached from the start if its add created no item here: an idempotency key matched, or
- *   another pod has the item.
+ *   is detached from the start if its add created no item, because an idempotency key or a unique
+ *   key matched.
  *
  * A receipt is removed when the producer confirms its number, after 10 minutes, or at a limit.
- * Removing an attached one rewrites no record. A queue that adopts such a record revives the
- * receipt, which is harmless. Every adopted receipt gets 10 minutes again, so receipts expire in
+ * Removing an attached one rewrites no record. A queue that restores such a record revives the
+ * receipt, which is harmless. Every restored receipt gets 10 minutes again, so receipts expire in
  * the order of their sequences.
  *
  * Invariant: while its receipt exists, an add creates at most one item, however often it is
  * repeated. The failures that cause a repeat:
  * - The stream breaks, and the sidecar lives: the receipt is here, or the add never arrived.
- * - The sidecar restarts with a write-ahead log: the receipt is restored with its item.
- * - The sidecar restarts, and its queue is at another pod: repeat-lookups.ts fetches the receipts
- *   from there before the repeat is accepted.
+ * - The sidecar restarts: the backup or the write-ahead log has the receipt with its item.
  * - The queue is lost: the receipt is lost with the item, and the repeat rightly adds it again.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -54,21 +52,15 @@ export interface AddId {
   readonly number: number;
 }
 
-/** The ticket that an add got. */
-export interface AddedTicket {
-  readonly number: number;
-  readonly ticket: string;
-}
-
 /** Where a receipt is stored. */
 export interface ReceiptSlot {
   /** The sequence of its item, or its own. */
   readonly sequence: number;
-  /** Only for a detached receipt: the ticket that identifies its record, also on the disk. */
-  key: string | undefined;
+  isDetached: boolean;
 }
 
-export interface Receipt extends AddId, AddedTicket, ReceiptSlot {
+export interface Receipt extends AddId, ReceiptSlot {
+  readonly ticket: string;
   readonly expiresAtMs: number;
 }
 
@@ -77,17 +69,12 @@ export function isReceipt(record: ItemRecord): boolean {
   return record.state === "receipt";
 }
 
-/** The ticket that the add of a record got. */
-export function addedTicketOf({ addNumber, receiptFor, ticket }: ItemRecord): AddedTicket {
-  return { number: addNumber, ticket: receiptFor || ticket };
-}
-
 /** The receipts of one queue. An ordinary add costs three map lookups of its producer. */
 export class Receipts {
   /** Each list is sorted by number, and never empty. */
   readonly #byProducer = new Map<string, Receipt[]>();
   readonly #bySequence = new SequenceMap<Receipt>();
-  readonly #detached = new Map<string, Receipt>();
+  readonly #detached = new Set<number>();
   readonly #onChange: (sequence: number) => void;
   #sweepAtMs = Infinity;
 
@@ -96,8 +83,8 @@ export class Receipts {
     this.#onChange = onChange;
   }
 
-  /** The detached receipts, by key. */
-  get detached(): ReadonlyMap<string, Receipt> {
+  /** The sequences of the detached receipts. */
+  get detached(): ReadonlySet<number> {
     return this.#detached;
   }
 
@@ -117,11 +104,6 @@ export class Receipts {
     return this.#bySequence.get(sequence);
   }
 
-  /** All receipts of a producer. */
-  of(producerId: string): readonly AddedTicket[] {
-    return this.#byProducer.get(producerId) ?? [];
-  }
-
   /**
    * Stores a receipt, unless the add already has one.
    * @param slot its sequence must be higher than all earlier ones.
@@ -130,15 +112,15 @@ export class Receipts {
     const list = this.#byProducer.get(producerId) ?? [];
     const index = countBelow(list, number);
     if (list[index]?.number === number) return;
-    const { sequence, key } = slot;
+    const { sequence, isDetached } = slot;
     const expiresAtMs = nowMs + receiptLimits.lifetimeMs;
-    const receipt: Receipt = { producerId, number, ticket, sequence, key, expiresAtMs };
+    const receipt: Receipt = { producerId, number, ticket, sequence, isDetached, expiresAtMs };
     if (list.length === 0) this.#byProducer.set(producerId, list);
     if (index === list.length) list.push(receipt);
     else list.splice(index, 0, receipt);
     this.#bySequence.set(sequence, receipt);
     this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
-    if (key !== undefined) this.#detach(receipt, key);
+    if (isDetached) this.#detach(receipt);
     if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, evictionBatchSize);
     if (this.#bySequence.size <= receiptLimits.perQueue) return;
     this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictionBatchSize);
@@ -147,7 +129,7 @@ export class Receipts {
   /** Detaches the receipt of an item that the queue has dropped. */
   itemDropped(sequence: number): void {
     const receipt = this.#bySequence.get(sequence);
-    if (receipt !== undefined) this.#detach(receipt, receipt.ticket);
+    if (receipt !== undefined) this.#detach(receipt);
   }
 
   /** Removes the receipts up to this number, whose adds the producer will not repeat. */
@@ -157,7 +139,7 @@ export class Receipts {
     this.#removeRange(list, 0, countBelow(list, through + 1));
   }
 
-  remove({ producerId, number }: Receipt): void {
+  #remove({ producerId, number }: Receipt): void {
     const list = this.#byProducer.get(producerId) ?? [];
     this.#removeRange(list, countBelow(list, number), 1);
   }
@@ -171,19 +153,14 @@ export class Receipts {
   /** The record of a detached receipt. */
   record(sequence: number): ItemRecord | undefined {
     const receipt = this.#bySequence.get(sequence);
-    if (receipt?.key === undefined) return undefined;
-    const { key, ticket, producerId, number } = receipt;
-    const receiptFor = ticket === key ? "" : ticket;
-    return Object.assign(blankRecord(key, "receipt"), {
-      producerId,
-      addNumber: number,
-      receiptFor,
-    });
+    if (receipt?.isDetached !== true) return undefined;
+    const { ticket, producerId, number: addNumber } = receipt;
+    return Object.assign(blankRecord(ticket, "receipt"), { producerId, addNumber });
   }
 
-  #detach(receipt: Receipt, key: string): void {
-    receipt.key = key;
-    this.#detached.set(key, receipt);
+  #detach(receipt: Receipt): void {
+    receipt.isDetached = true;
+    this.#detached.add(receipt.sequence);
     this.#onChange(receipt.sequence);
   }
 
@@ -191,18 +168,16 @@ export class Receipts {
   #removeOldest(shouldRemove: (receipt: Receipt) => boolean): Receipt | undefined {
     for (const receipt of this.#bySequence.values()) {
       if (!shouldRemove(receipt)) return receipt;
-      this.remove(receipt);
+      this.#remove(receipt);
     }
     return undefined;
   }
 
   #removeRange(list: Receipt[], first: number, count: number): void {
-    for (const { producerId, sequence, key } of list.splice(first, count)) {
+    for (const { producerId, sequence } of list.splice(first, count)) {
       this.#bySequence.delete(sequence);
       if (list.length === 0) this.#byProducer.delete(producerId);
-      if (key === undefined) continue;
-      this.#detached.delete(key);
-      this.#onChange(sequence);
+      if (this.#detached.delete(sequence)) this.#onChange(sequence);
     }
   }
 }

@@ -6,7 +6,7 @@
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import type { AdoptedRecord, Recorded, StateRecords } from "./state-records.ts";
+import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 
 /** An add that had an idempotency key. */
 export interface KeyedAdd {
@@ -68,20 +68,20 @@ export class RetainedKeys {
   }
 
   /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
-  add(add: KeyedAdd, adopted?: AdoptedRecord): void {
+  add(add: KeyedAdd, restored?: RestoredRecord): void {
     if (this.#byKey.has(add.key)) return;
     const entry = new RetainedKey(add);
-    entry.sequence = adopted ? this.#records.adopt(entry, adopted) : this.#records.put(entry);
+    entry.sequence = this.#records.put(entry, restored?.sequence);
     this.#byKey.set(entry.key, entry);
     this.#byAge.put(entry);
     this.#sizeBytes += sizeOf(entry);
   }
 
-  adopt(adopted: AdoptedRecord): void {
-    const { idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = adopted.record;
+  restore(restored: RestoredRecord): void {
+    const { idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = restored.record;
     if (key === undefined || ticket === "") return;
-    const addedAtMs = adopted.recordedAtMs - Math.max(0, createdMsAgo);
-    this.add({ key, digest, ticket, addedAtMs }, adopted);
+    const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
+    this.add({ key, digest, ticket, addedAtMs }, restored);
   }
 
   /** Evicts the keys that exceed the limits. */

@@ -11,7 +11,7 @@
  */
 import type { Schedule } from "./demand-options.ts";
 import type { Calendar } from "./ports.ts";
-import type { AdoptedRecord, Recorded, StateRecords } from "./state-records.ts";
+import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 
 /** The wall clock may jump, so it is read at least this often. */
 const maxSleepMs = 60_000;
@@ -102,8 +102,8 @@ export class Schedules {
   }
 
   /** If this queue has run the schedule too, the later time wins. */
-  adopt(adopted: AdoptedRecord): void {
-    const { schedule: name, scheduleEpochMs, skippedTimes = 0, ...record } = adopted.record;
+  restore(restored: RestoredRecord): void {
+    const { schedule: name, scheduleEpochMs, skippedTimes = 0, ...record } = restored.record;
     if (name === undefined || scheduleEpochMs === undefined) return;
     const own = this.#byName.get(name);
     if (own?.ticket !== undefined && own.lastEpochMs >= scheduleEpochMs) return;
@@ -114,7 +114,7 @@ export class Schedules {
     progress.added = record.addedTimes ?? 0;
     progress.skipped = skippedTimes;
     progress.ticket = record.receiptFor || undefined;
-    progress.sequence = this.#records.adopt(progress, adopted);
+    progress.sequence = this.#records.put(progress, restored.sequence);
     this.#byName.set(name, progress);
     this.#dueMs = 0;
   }

@@ -1,26 +1,22 @@
 /**
  * The records of a queue that are neither items nor receipts: holds, retained idempotency keys and
- * the last times of schedules. Each has a sequence and a ticket of its own and the form of an
- * item's record, so replication and the write-ahead log carry them without knowing of them.
+ * the last times of schedules. Each has a sequence of its own and the form of an item's record,
+ * so replication and the write-ahead log carry them without knowing of them.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Tickets } from "./ticket.ts";
 
-/** The values of a record's `state` that mark it as one of these. */
-const kinds = ["hold", "key", "schedule"] as const;
-
 /** Some state that is stored as one record. */
 export interface Recorded {
-  fields(nowMs: number): Partial<ItemRecord> & { readonly state: (typeof kinds)[number] };
+  fields(nowMs: number): Partial<ItemRecord> & { readonly state: "hold" | "key" | "schedule" };
 }
 
-/** A record that comes from another pod or from the disk. */
-export interface AdoptedRecord {
+/** A record of a replica. */
+export interface RestoredRecord {
   readonly record: ItemRecord;
   /** The time that the record's durations are relative to. */
   readonly recordedAtMs: number;
-  /** Its sequence in this queue. */
   readonly sequence: number;
 }
 
@@ -38,17 +34,10 @@ export function blankRecord(ticket: string, state: string): ItemRecord {
   };
 }
 
-export function isStateRecord({ state }: ItemRecord): boolean {
-  return kinds.some((kind) => kind === state);
-}
-
 export class StateRecords {
   readonly #tickets: Tickets;
   readonly #onChange: (sequence: number) => void;
   readonly #bySequence = new ChurnMap<number, Recorded>();
-  /** An adopted record retains its ticket, because that identifies it on the disk. */
-  readonly #adoptedTickets = new Map<number, string>();
-  readonly #adoptedSequences = new Map<string, number>();
 
   /** @param onChange called when a record must be written or deleted. */
   constructor(tickets: Tickets, onChange: (sequence: number) => void) {
@@ -64,14 +53,10 @@ export class StateRecords {
     return this.#bySequence.keys();
   }
 
-  adoptedSequence(ticket: string): number | undefined {
-    return this.#adoptedSequences.get(ticket);
-  }
-
   record(sequence: number, nowMs: number): ItemRecord | undefined {
     const fields = this.#bySequence.get(sequence)?.fields(nowMs);
     if (fields === undefined) return undefined;
-    const ticket = this.#adoptedTickets.get(sequence) ?? this.#tickets.write(sequence);
+    const ticket = this.#tickets.write(sequence);
     return Object.assign(blankRecord(ticket, fields.state), fields, { ticket });
   }
 
@@ -82,18 +67,9 @@ export class StateRecords {
     return sequence;
   }
 
-  /** @returns the record's sequence. */
-  adopt(recorded: Recorded, { record, sequence }: AdoptedRecord): number {
-    this.#adoptedTickets.set(sequence, record.ticket);
-    this.#adoptedSequences.set(record.ticket, sequence);
-    return this.put(recorded, sequence);
-  }
-
   remove(sequence: number | undefined): void {
     if (sequence === undefined) return;
     this.#bySequence.delete(sequence);
-    this.#adoptedSequences.delete(this.#adoptedTickets.get(sequence) ?? "");
-    this.#adoptedTickets.delete(sequence);
     this.#onChange(sequence);
   }
 }

@@ -31,6 +31,13 @@ export interface TicketParts {
   readonly sequence: number;
 }
 
+/** The order of item listings: by issuer, the earliest incarnation first, and then by sequence. */
+export function compareTickets(one: TicketParts, other: TicketParts): number {
+  if (one.incarnation !== other.incarnation) return one.incarnation - other.incarnation;
+  if (one.nodeId !== other.nodeId) return one.nodeId < other.nodeId ? -1 : 1;
+  return one.sequence - other.sequence;
+}
+
 /** The decoded fields of a lease token. */
 export interface LeaseTokenParts {
   readonly ticket: TicketParts;
@@ -38,12 +45,12 @@ export interface LeaseTokenParts {
   readonly providerIncarnation: Incarnation;
 }
 
-/** The refusal for a ticket that no queue of this incarnation knows. */
+/** The refusal for a ticket whose item its queue has lost. */
 export const lostItem: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
-    "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the " +
-    "item or its outcome. Add the item again if you still need it. It may then be done twice.",
+    "The item was lost with its queue, or in a power cut. Add it again if you still need it. It " +
+    "may then be done twice.",
 };
 
 /**
@@ -141,8 +148,7 @@ export class Tickets {
    * responds with `droppedOutcome` if none has it.
    * @param parts the parsed `text`, if the caller already has it.
    * @returns the sequence, UNKNOWN_TICKET if the ticket was never issued, or QUEUE_LOST if it comes
-   *   from another node or an earlier incarnation. In that case the item is gone unless another pod
-   *   has it.
+   *   from another node or an earlier incarnation.
    */
   resolve(text: string, parts = parseTicket(text)): WorkResult<number> {
     if (parts === undefined) return refused(invalidTicket);

@@ -7,7 +7,7 @@ import { apiLimits } from "../../http/limits.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
 import type { QueueScope } from "../work-service.ts";
-import { ticketSchema, unavailablePodsSchema } from "./item-schemas.ts";
+import { ticketSchema, coveredPodSchema } from "./item-schemas.ts";
 
 interface DeadItemsRoute {
   Params: { demand: string };
@@ -48,9 +48,7 @@ const bodySchema = closedObject({
 
 const count = { type: "integer", minimum: 0 } as const;
 
-const unavailablePodsNote =
-  "If the response has `unavailablePods`, the items of these pods are in neither number: " +
-  "repeat the call later.";
+const onePodNote = "With `Memory` and `Disk`, the call covers only the queue of this pod.";
 
 interface DeadItemsSpec {
   readonly action: "redrive" | "discard";
@@ -79,7 +77,7 @@ function deadItemsRoute(app: FastifyInstance, context: WorkContext, spec: DeadIt
         200: jsonResponse(`How many items were ${done}, and how many matching ones are left.`, {
           type: "object",
           required: [done, "left"],
-          properties: { [done]: count, left: count, unavailablePods: unavailablePodsSchema },
+          properties: { [done]: count, left: count, pod: coveredPodSchema },
         }),
         ...problemResponses(
           "UNKNOWN_DEMAND",
@@ -115,10 +113,10 @@ export function redriveItemsRoute(
     action: "redrive",
     done: "redriven",
     scope,
-    summary: "Tries dead items again, in all pods of the Demand. In each pod the oldest go first.",
+    summary: "Tries dead items again. The oldest go first.",
     description:
-      "The call stops at `limit`, or when the queues are full. Repeat it while `left` is above 0. " +
-      unavailablePodsNote,
+      "The call stops at `limit`, or when the queue is full. Repeat it while `left` is above 0. " +
+      onePodNote,
   });
 }
 
@@ -127,10 +125,10 @@ export function discardItemsRoute(app: FastifyInstance, context: WorkContext): v
     action: "discard",
     done: "discarded",
     scope: "demand",
-    summary: "Deletes dead items, in all pods of the Demand. In each pod the oldest go first.",
+    summary: "Deletes dead items. The oldest go first.",
     description:
       "Their requests and outcomes are deleted too. Their tickets then answer " +
       "`OUTCOME_DROPPED`. Send at least one field, so that nothing is deleted by mistake. " +
-      unavailablePodsNote,
+      onePodNote,
   });
 }

@@ -148,11 +148,10 @@ export const explanationSchema = {
   },
 } as const;
 
-/** Part of a response that covers all pods of a Demand. */
-export const unavailablePodsSchema = {
-  type: "array",
-  items: { type: "string" },
+/** Part of a response about the items of a queue. */
+export const coveredPodSchema = {
+  type: "string",
   description:
-    "Pods that did not respond, so their items are not covered. In a cluster each is named by " +
-    "its `metadata.uid`. Absent if all pods responded.",
+    "Only with `Memory` and `Disk`: the response covers the queue of this pod, and no other. In a " +
+    "cluster it is the pod's `metadata.uid`.",
 } as const;

@@ -44,6 +44,8 @@ export type QueuePodInput =
   | { readonly type: "podDisconnected"; readonly nodeId: NodeId; readonly only?: "ours" | "theirs" }
   | { readonly type: "podMessage"; readonly from: Member; readonly message: PodMessage }
   | ReplicaWritten
+  /** Only for a group of one. A closed queue is not written any more. */
+  | Extract<DemandInput, { readonly type: "close" }>
   /** This pod is stopping. Its program may still add items. */
   | { readonly type: "stopping" }
   /** Follows `stopping` when the program has ended. The pod should end once `isDrained` is true. */

@@ -29,11 +29,18 @@ const stallMs = 1_500;
 
 export type PrimaryEffect = DemandEffect | Outgoing;
 
+interface PrimaryComponents {
+  readonly witnesses: Witnesses;
+  readonly log: ReplicaLog | undefined;
+  readonly isGroupOfOne: boolean;
+}
+
 export class Primary {
   readonly queue: DemandQueue;
   readonly adds: ForwardedAdds;
   readonly #witnesses: Witnesses;
   readonly #log: ReplicaLog | undefined;
+  readonly #isGroupOfOne: boolean;
   readonly #uncommitted = new UncommittedEffects<PrimaryEffect>();
   readonly #cooldownsUntilMs = new Map<NodeId, number>();
   /** The channels and calls whose other ends must learn it if this pod loses the queue. */
@@ -53,7 +60,7 @@ export class Primary {
   /** @param start.base the version of the replica that the queue was restored from. */
   constructor(
     queue: DemandQueue,
-    { witnesses, log }: { readonly witnesses: Witnesses; readonly log: ReplicaLog | undefined },
+    { witnesses, log, isGroupOfOne }: PrimaryComponents,
     start: { readonly term: Term; readonly base: QueueVersion | undefined; readonly nowMs: number },
   ) {
     this.queue = queue;
@@ -62,7 +69,8 @@ export class Primary {
     this.#witnesses = witnesses;
     this.#term = start.term;
     this.#lastTickMs = start.nowMs;
-    queue.trackChanges(true);
+    this.#isGroupOfOne = isGroupOfOne;
+    queue.trackChanges(!isGroupOfOne || log !== undefined);
     queue.holdGrants();
     const { backup } = start.term;
     if (backup !== undefined) this.#open(backup, start.base).phase = { name: "named" };
@@ -123,10 +131,11 @@ export class Primary {
   }
 
   begin(nowMs: number): void {
+    // Without heartbeats, a long time between two ticks is no stall.
     if (this.isQuiescent) this.#lastTickMs = nowMs;
-    if (nowMs - Math.min(this.#lastTickMs, this.waitsSinceMs) > stallMs) {
-      this.queue.markStalled(nowMs);
-    }
+    const isStalled = nowMs - Math.min(this.#lastTickMs, this.waitsSinceMs) > stallMs;
+    // The workers of a group of one need no acknowledgement of a renewal.
+    if (isStalled && !this.#isGroupOfOne) this.queue.markStalled(nowMs);
     this.#lastTickMs = nowMs;
     this.queue.begin(nowMs);
   }
@@ -169,7 +178,8 @@ export class Primary {
     const messages = this.#streams.flatMap((stream) =>
       stream.flush(this.queue, this.version, { nowMs, heartbeat }).map(changesTo(stream)),
     );
-    const write = this.#log?.finishedWrite ?? 0;
+    const isDiskless = this.#isGroupOfOne && this.#log?.hasFailed === true;
+    const write = isDiskless ? Infinity : (this.#log?.finishedWrite ?? 0);
     const released = this.#uncommitted.release({ tick: this.#committedTick, write });
     for (const effect of released) {
       if (effect.type === "send" && effect.message.kind.case === "deliver") {

@@ -40,6 +40,10 @@
  *
  * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
  *
+ * **A group of one.** With `Memory` and `Disk`, each pod has its own queue, and is its own authority
+ * (`ownTerm`). It is the primary from its first tick, and sends no messages. Its adds go straight to
+ * the queue. Its leases end with the process, because a power cut may have lost their grants.
+ *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.
  *   A pod that has left stays in this phase.
@@ -79,7 +83,12 @@ import {
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
 import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
-import { type DemandQueue, UncommittedEffects, type WorkRefusal } from "../engine/index.ts";
+import {
+  type DemandQueue,
+  type TicketParts,
+  UncommittedEffects,
+  type WorkRefusal,
+} from "../engine/index.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 import type {
   Outgoing,
@@ -125,6 +134,8 @@ type Phase =
 
 export interface QueuePodComponents extends ForwarderComponents {
   readonly self: Member;
+  /** No other pod takes part in the queue. @default false */
+  readonly isGroupOfOne?: boolean;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
   readonly createQueue: (queueId: number) => DemandQueue;
 }
@@ -138,6 +149,8 @@ export class QueuePod {
   /** Those that wait for the disk. */
   readonly #confirmations = new UncommittedEffects<Outgoing>();
   readonly #witnesses = new Witnesses();
+  /** Only a group of one has it. */
+  readonly #ownTerm: Term | undefined;
   #phase: Phase = { name: "forwarder" };
   #term: Term | undefined;
   #termMessage: TermMessage | undefined;
@@ -160,6 +173,7 @@ export class QueuePod {
     this.#components = components;
     this.#log = stored && new ReplicaLog(components.self, stored);
     this.#replica = new Replica(this.#log, stored);
+    if (components.isGroupOfOne === true) this.#ownTerm = ownTerm(components.self, stored);
     this.#forwarder = new Forwarder(components, (effect) => this.#effects.push(effect));
   }
 
@@ -209,7 +223,7 @@ export class QueuePod {
 
   /** Whether this pod's work may stand still until it hears from the authority. */
   waitsForTerm(nowMs: number): boolean {
-    if (this.#farewell !== undefined || this.#isRemoved) return false;
+    if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;
     if (this.#term === undefined || this.#haveMembersEnded) return true;
     if (this.#phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
     return this.isStopping || this.#lastRequest !== undefined;
@@ -258,6 +272,17 @@ export class QueuePod {
     return this.#forwarder.awaits(ticket);
   }
 
+  /** Whether this pod, or an earlier one on its disk, has the id. */
+  isOrSucceeds(nodeId: NodeId): boolean {
+    return nodeId === this.#components.self.nodeId || this.#log?.wasUsedBy(nodeId) === true;
+  }
+
+  /** Whether the ticket is from before the queue began, or a power cut has lost its item. */
+  hasLost(ticket: TicketParts): boolean {
+    if (ticket.incarnation < (this.#term?.queueId ?? 0)) return true;
+    return this.#ownTerm !== undefined && this.#log?.hasLost(ticket) === true;
+  }
+
   report(): PodReport {
     const isCurrent = this.#phase.name === "backup";
     const { isStopping } = this;
@@ -277,10 +302,15 @@ export class QueuePod {
     if (phase.name === "backup" && nowMs > this.#heartbeatAtMs + probeAfterMs) {
       phase.heardAtMs = Math.max(phase.heardAtMs, nowMs);
     }
+    if (this.#ownTerm !== undefined) this.#learn(this.#ownTerm, nowMs);
   }
 
   take(input: QueuePodInput, nowMs: number): void {
+    const ownQueue = this.#ownTerm && this.queue;
+    if (ownQueue !== undefined && this.#takeAsGroupOfOne(ownQueue, input, nowMs)) return;
     switch (input.type) {
+      case "close":
+        return;
       case "add":
         this.#forwarder.add(this.#isDraining ? { ...input, refusal: draining } : input, nowMs);
         return;
@@ -334,7 +364,10 @@ export class QueuePod {
       this.#forwarder.expire(nowMs);
     }
     const term = this.#term;
-    if (term !== undefined) {
+    if (this.#ownTerm !== undefined) {
+      this.#primary?.finish(nowMs);
+      this.#perform(this.#primary?.flush(nowMs) ?? [], nowMs);
+    } else if (term !== undefined) {
       for (const value of this.#forwarder.flush()) {
         if (value.adds.length > 0)
           this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, nowMs);
@@ -363,7 +396,8 @@ export class QueuePod {
     const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
     if (this.#isIdle) return writeAtMs;
     const ownMs = phase.name === "handingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
-    const heartbeatAtMs = this.isQuiescent ? Infinity : this.#heartbeatAtMs;
+    const heartbeatAtMs =
+      this.#ownTerm !== undefined || this.isQuiescent ? Infinity : this.#heartbeatAtMs;
     return Math.min(heartbeatAtMs, writeAtMs, ownMs ?? Infinity);
   }
 
@@ -415,6 +449,26 @@ export class QueuePod {
     this.#effects.push({ type: "reportChanged" });
   }
 
+  /** @returns false if a group of one takes the input like any other primary. */
+  #takeAsGroupOfOne(queue: DemandQueue, input: QueuePodInput, nowMs: number): boolean {
+    if (input.type === "add") {
+      const { call, request, options } = input;
+      const refusal = this.#log?.admit(request.length, nowMs);
+      // The reply must not wait for that disk. Only a repeat may already have its item.
+      if (refusal === undefined) queue.take(input, nowMs);
+      else if (options.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
+      else this.#effects.push({ type: "reply", call, reply: { kind: "refused", refusal } });
+    } else if (input.type === "acknowledgeTicket") {
+      queue.take({ type: "acknowledge", sequence: queue.sequenceOf(input.ticket) ?? 0 }, nowMs);
+    } else if (input.type === "addCancelled" || input.type === "drain" || input.type === "close") {
+      if (input.type === "close") this.#log?.close();
+      queue.take(input, nowMs);
+    } else {
+      return input.type === "watchUnacknowledged" || input.type === "podMessage";
+    }
+    return true;
+  }
+
   #takeForQueue(input: PrimaryInput, nowMs: number): void {
     const phase = this.#phase;
     if (input.type === "remove" || input.type === "configure") {
@@ -433,7 +487,8 @@ export class QueuePod {
       this.#effects.push({ type: "closeChannel", channelId, reason: "the pod is not the primary" });
     }
     const detail = "This pod is not the Demand's primary any more. Repeat the request.";
-    const reply = { kind: "refused", refusal: { code: "QUEUE_AWAY", detail } } as const;
+    const refusal = { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 } as const;
+    const reply = { kind: "refused", refusal } as const;
     for (const call of calls) this.#effects.push({ type: "reply", call, reply });
   }
 
@@ -547,8 +602,9 @@ export class QueuePod {
   #takeOver(term: Term, nowMs: number): void {
     const queue = this.#components.createQueue(term.queueId);
     const base = this.#replica.version;
-    this.#replica.moveInto(queue, term, nowMs);
-    const components = { witnesses: this.#witnesses, log: this.#log };
+    const isGroupOfOne = this.#ownTerm !== undefined;
+    this.#replica.moveInto(queue, term, { nowMs, mayLackGrants: isGroupOfOne });
+    const components = { witnesses: this.#witnesses, log: this.#log, isGroupOfOne };
     const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };
     primary.begin(nowMs);
@@ -640,4 +696,13 @@ export class QueuePod {
     if (to === self.nodeId) this.#receive(self, message, nowMs);
     else this.#effects.push({ type: "sendToPod", to, message });
   }
+}
+
+/** The term of a group of one. The queue retains its id unless its disk is new or damaged. */
+function ownTerm(primary: Member, stored: StoredReplica | undefined): Term {
+  const { queueId: storedId = 0, version } = stored?.state ?? {};
+  const isIntact = storedId > 0 && stored?.writers.length !== 0;
+  const queueId = isIntact ? storedId : Math.max(primary.incarnation, storedId + 1);
+  const number = (version?.primarySince ?? 0) + 1;
+  return { number, queueId, primary, primarySince: number, backup: undefined };
 }

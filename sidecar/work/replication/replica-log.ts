@@ -1,6 +1,6 @@
 /**
- * The queue on the disk of a dedicated pod (`queue.dedicated.storage`). This file decides what is
- * written, and sidecar/work/replica-on-disk.ts writes it.
+ * The queue on a disk, with `durability: Disk` or `queue.dedicated.storage`. This file decides what
+ * is written, and sidecar/work/replica-on-disk.ts writes it.
  *
  * **Commit.** A primary holds the effects of a tick, and a backup its confirmation, until the disk
  * has the tick. So the disks of a term's members have every change committed in it.
@@ -18,8 +18,13 @@
  * **Failures.** A failed write is repeated. Meanwhile a backup confirms nothing, so the primary
  * continues without it. A primary refuses adds and changes places with its backup. If it has none,
  * the queue waits.
+ *
+ * **A group of one** (`Disk`) syncs its writes a second later, so a power cut can lose acknowledged
+ * items. Each writer notes the last sequence that it found, which tells these items from finished
+ * ones. While its disk fails, the queue refuses adds, and works off its items without the disk.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
   isSameMember,
   type Member,
@@ -29,6 +34,7 @@ import {
 import {
   type QueueNumbers,
   type ReplicatedItem,
+  type TicketParts,
   volumeRefusals,
   type WorkRefusal,
 } from "../engine/index.ts";
@@ -45,9 +51,14 @@ export interface ReplicaState {
   readonly numbers: QueueNumbers;
 }
 
+export interface Writer extends Member {
+  /** The last sequence that the disk had when this pod started. */
+  readonly foundSequence: number;
+}
+
 export interface ReplicaHeader {
   /** The pods that have used the disk, the latest last. */
-  readonly writers: readonly Member[];
+  readonly writers: readonly Writer[];
   /** Undefined if the disk has no replica. */
   readonly state: ReplicaState | undefined;
 }
@@ -55,9 +66,17 @@ export interface ReplicaHeader {
 /** What a pod finds on its disk when it starts. */
 export interface StoredReplica extends ReplicaHeader {
   readonly items: Map<number, ReplicatedItem>;
+  readonly space: DiskSpace;
 }
 
-/** There is one at a time. Give `replicaWritten` once it would survive a power cut. */
+/** The free space of a disk, which the queues of all Demands share. */
+export interface DiskSpace {
+  /** Reserves space for a new item until `release`. @returns false if there is not enough. */
+  tryReserve(sizeBytes: number): boolean;
+  release(sizeBytes: number): void;
+}
+
+/** There is one at a time. Give `replicaWritten` once it is committed. */
 export interface ReplicaWrite {
   readonly type: "writeReplica";
   /** `newFill` restarts the second replica, and `fill` continues it. */
@@ -69,8 +88,7 @@ export interface ReplicaWrite {
 
 export interface ReplicaWritten {
   readonly type: "replicaWritten";
-  /** How many bytes of new items the disk takes. Undefined if the write has failed. */
-  readonly roomBytes: number | undefined;
+  readonly hasFailed: boolean;
 }
 
 /** Writes that are made together (group commit). */
@@ -81,7 +99,8 @@ interface Batch extends Pick<ReplicaWrite, "kind" | "header"> {
 
 export class ReplicaLog {
   readonly #predecessors: readonly Member[];
-  readonly #writers: readonly Member[];
+  readonly #writers: readonly Writer[];
+  readonly #space: DiskSpace;
   #waiting: Batch[] = [];
   #inFlight: Batch | undefined;
   #lastWrite = 0;
@@ -89,13 +108,14 @@ export class ReplicaLog {
   #busySinceMs = Infinity;
   /** Set from a failure until the next success. */
   #retryAtMs: number | undefined;
-  #roomBytes = 0;
-  /** The bytes of adds that `#roomBytes` does not count yet. */
+  /** The space that is reserved for adds which are not written yet. */
   readonly #admittedBytes = { waiting: 0, inFlight: 0 };
 
-  constructor(self: Member, { writers, state }: ReplicaHeader) {
+  constructor(self: Member, { writers, state, space }: StoredReplica) {
+    const foundSequence = state?.numbers.lastSequence ?? 0;
+    this.#space = space;
     this.#predecessors = writers;
-    this.#writers = [...writers, self].slice(-maxWriters);
+    this.#writers = [...writers, { ...self, foundSequence }].slice(-maxWriters);
     this.write("change", [], state);
   }
 
@@ -114,8 +134,13 @@ export class ReplicaLog {
     return this.#busySinceMs;
   }
 
+  /** Whether the last write has failed, or the log is closed. */
+  get hasFailed(): boolean {
+    return this.#retryAtMs !== undefined;
+  }
+
   isFailing(nowMs: number): boolean {
-    return this.#retryAtMs !== undefined || nowMs - this.#busySinceMs >= retryMs;
+    return this.hasFailed || nowMs - this.#busySinceMs >= retryMs;
   }
 
   /** Whether this pod has the disk of one of the term's members. */
@@ -123,14 +148,21 @@ export class ReplicaLog {
     return this.#predecessors.some((it) => isSameMember(it, primary) || isSameMember(it, backup));
   }
 
+  /** Whether a pod with this id has used the disk. */
+  wasUsedBy(nodeId: NodeId): boolean {
+    return this.#writers.some((it) => it.nodeId === nodeId);
+  }
+
+  /** Whether the add of this ticket was missing from the disk after its issuer had ended. */
+  hasLost({ incarnation, sequence }: TicketParts): boolean {
+    return this.#writers.some((it) => it.incarnation > incarnation && it.foundSequence < sequence);
+  }
+
   /** @returns why a new item of this size must be refused, if it must. */
   admit(sizeBytes: number, nowMs: number): WorkRefusal | undefined {
     if (this.isFailing(nowMs)) return volumeRefusals.unwritable;
-    const admitted = this.#admittedBytes;
-    // The room is not known before the first write has finished.
-    const roomBytes = this.#finishedWrite === 0 ? Infinity : this.#roomBytes;
-    if (admitted.waiting + admitted.inFlight + sizeBytes > roomBytes) return volumeRefusals.full;
-    admitted.waiting += sizeBytes;
+    if (!this.#space.tryReserve(sizeBytes)) return volumeRefusals.full;
+    this.#admittedBytes.waiting += sizeBytes;
     return undefined;
   }
 
@@ -148,34 +180,46 @@ export class ReplicaLog {
     if (this.#inFlight !== undefined || nowMs < (this.#retryAtMs ?? 0)) return undefined;
     const admitted = this.#admittedBytes;
     this.#inFlight = this.#waiting.shift();
-    // Without a write, the admitted adds were repeats or were refused.
-    admitted.inFlight = this.#inFlight === undefined ? 0 : admitted.waiting;
+    admitted.inFlight += admitted.waiting;
     admitted.waiting = 0;
-    if (this.#inFlight === undefined) return undefined;
+    // Without a write, the admitted adds were repeats or were refused.
+    if (this.#inFlight === undefined) return void this.#release();
     this.#busySinceMs = Math.min(this.#busySinceMs, nowMs);
     const { kind, records, header } = this.#inFlight;
     return { type: "writeReplica", kind, records: [...records.values()], header };
   }
 
-  written({ roomBytes }: ReplicaWritten, nowMs: number): void {
+  written({ hasFailed }: ReplicaWritten, nowMs: number): void {
     const batch = this.#inFlight;
     if (batch === undefined) return;
     this.#inFlight = undefined;
-    if (roomBytes === undefined) {
+    if (hasFailed) {
       this.#retryAtMs = nowMs + retryMs;
       for (const it of [batch, ...this.#waiting.splice(0)]) this.#append(it);
       return;
     }
     this.#finishedWrite = batch.lastWrite;
-    this.#roomBytes = roomBytes;
-    this.#admittedBytes.inFlight = 0;
+    this.#release();
     this.#retryAtMs = undefined;
     this.#busySinceMs = Infinity;
+  }
+
+  /** Writes nothing more. */
+  close(): void {
+    this.#retryAtMs = Infinity;
+    this.#admittedBytes.inFlight += this.#admittedBytes.waiting;
+    this.#admittedBytes.waiting = 0;
+    this.#release();
   }
 
   nextDeadlineMs(): number {
     const isDue = this.#inFlight === undefined && this.#waiting.length > 0;
     return isDue ? (this.#retryAtMs ?? 0) : Infinity;
+  }
+
+  #release(): void {
+    this.#space.release(this.#admittedBytes.inFlight);
+    this.#admittedBytes.inFlight = 0;
   }
 
   #append(batch: Batch): void {

@@ -2,15 +2,14 @@
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../../runtime/pure/queue-term.ts";
-import {
-  type AdoptableItem,
-  adoptionDeliveryGap,
-  type DemandQueue,
-  recordAt,
-  type ReplicatedItem,
-  storeRecords,
-} from "../engine/index.ts";
+import { type DemandQueue, recordAt, type ReplicatedItem, storeRecords } from "../engine/index.ts";
 import type { ReplicaLog, ReplicaState, StoredReplica } from "./replica-log.ts";
+
+/**
+ * Delivery numbers jump by this much when a queue continues without its leases. So a grant that the
+ * replica lacks cannot be mistaken for a new one.
+ */
+const deliveryGap = 1_000;
 
 /** The queue as it was after one tick. */
 interface Snapshot extends ReplicaState {
@@ -93,15 +92,22 @@ export class Replica {
     this.#snapshot = { ...at, numbers: queue.numbers, items };
   }
 
-  /** Moves the replica into a new queue. Without a replica, the queue stays empty. */
-  moveInto(queue: DemandQueue, { queueId, primarySince }: Term, nowMs: number): void {
+  /**
+   * Moves the replica into a new queue. Without a replica, the queue stays empty.
+   * @param at.mayLackGrants the replica is of the same queue, but may lack its last changes.
+   */
+  moveInto(
+    queue: DemandQueue,
+    { queueId, primarySince }: Term,
+    { nowMs, mayLackGrants }: { readonly nowMs: number; readonly mayLackGrants?: boolean },
+  ): void {
     const snapshot = this.#snapshot;
+    const isSame = snapshot?.queueId === queueId;
     this.drop();
-    if (snapshot !== undefined) restore(queue, snapshot, { queueId, nowMs });
+    if (snapshot !== undefined) restore(queue, snapshot, isSame && !mayLackGrants, nowMs);
     if (this.#log === undefined) return;
     // The disk gets the new version even if nothing has changed, so that it counts as the newer.
     const state = { queueId, version: { primarySince, tick: 0 }, numbers: queue.numbers };
-    const isSame = snapshot?.queueId === queueId;
     const kept = new Set(queue.sequences());
     const changed = isSame ? [...snapshot.items.keys()].filter((it) => !kept.has(it)) : [...kept];
     const records = changed.map((sequence) => recordAt(queue, sequence, nowMs));
@@ -135,18 +141,11 @@ export class Replica {
   }
 }
 
-function restore(
-  queue: DemandQueue,
-  snapshot: Snapshot,
-  { queueId, nowMs }: { readonly queueId: number; readonly nowMs: number },
-): void {
-  const items = [...snapshot.items].map(([sequence, { record, recordedAtMs }]): AdoptableItem => {
-    if (snapshot.queueId === queueId) return { record, recordedAtMs, sequence, lease: undefined };
-    // An old replica lacks the last grants. Their numbers must not be used again, and all leases
-    // ended with the lost queue.
-    const delivery = record.delivery + adoptionDeliveryGap;
-    const released = { ...record, delivery, lease: undefined };
-    return { record: released, recordedAtMs, sequence, lease: undefined };
+function restore(queue: DemandQueue, snapshot: Snapshot, hasLeases: boolean, nowMs: number): void {
+  const records = [...snapshot.items].map(([sequence, { record, recordedAtMs }]) => {
+    if (hasLeases) return { record, recordedAtMs, sequence };
+    const released = { ...record, delivery: record.delivery + deliveryGap, lease: undefined };
+    return { record: released, recordedAtMs, sequence };
   });
-  queue.restore(items, snapshot.numbers, nowMs);
+  queue.restore(records, snapshot.numbers, nowMs);
 }

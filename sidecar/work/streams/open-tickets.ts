@@ -3,7 +3,7 @@
  *
  * Nearly all come from a subscription to this pod's queue. The others are looked up by ticket:
  * those that ended before the producer asked, those that ended while its stream was full, and those
- * whose queue another pod continues. The last kind is looked up again until it has an outcome.
+ * that another pod has added. The last kind is looked up again until it has an outcome.
  */
 import type { Timers } from "../../../runtime/index.ts";
 import type { ServerStream } from "../../http/grpc/stream.ts";
@@ -59,7 +59,7 @@ export class OpenTickets {
     const options = {
       onEnd: () =>
         stream.end({ code: "UNKNOWN_DEMAND", detail: `The Demand ${demand} was removed.` }),
-      onMoved: () => this.#lookUpAll(),
+      onMissing: () => this.#lookUpAll(),
     };
     const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
     if (!subscribed.ok) return subscribed.refusal;
@@ -173,10 +173,9 @@ export class OpenTickets {
   }
 }
 
-/**
- * Whether the status is Not Found or Gone. After any other refusal, the item may still be found.
- */
-function isFinal({ code }: Refusal): boolean {
+/** Whether the status is Not Found or Gone, or the item's pod may be gone for good. */
+function isFinal({ code, retryAfterMs }: Refusal): boolean {
+  if (code === "QUEUE_AWAY") return retryAfterMs === undefined;
   return problemStatus[code] === 404 || problemStatus[code] === 410;
 }
 

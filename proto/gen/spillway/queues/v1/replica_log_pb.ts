@@ -2,12 +2,12 @@
 // @generated from file spillway/queues/v1/replica_log.proto (package spillway.queues.v1, syntax proto3)
 /* eslint-disable */
 
-// What a dedicated pod stores on its disk beside the records of the queue.
+// What a pod stores on its disk beside the records of the queue.
 // sidecar/work/replication/replica-log.ts explains it.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Member, Version } from "./replication_pb.ts";
+import type { Version } from "./replication_pb.ts";
 import { file_spillway_queues_v1_replication } from "./replication_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replica_log.proto.
  */
 export const file_spillway_queues_v1_replica_log: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYV9sb2cucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLRAQoNUmVwbGljYUhlYWRlchISCgpkZW1hbmRfdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAESKwoHd3JpdGVycxgDIAMoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISEAoIcXVldWVfaWQYBCABKAESLAoHdmVyc2lvbhgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBYgZwcm90bzM", [file_spillway_queues_v1_replication]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYV9sb2cucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLRAQoNUmVwbGljYUhlYWRlchISCgpkZW1hbmRfdWlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAESKwoHd3JpdGVycxgDIAMoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5Xcml0ZXISEAoIcXVldWVfaWQYBCABKAESLAoHdmVyc2lvbhgFIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBIkYKBldyaXRlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBEhYKDmZvdW5kX3NlcXVlbmNlGAMgASgBYgZwcm90bzM", [file_spillway_queues_v1_replication]);
 
 /**
  * The entry that says which replica the records beside it are.
@@ -40,9 +40,9 @@ export type ReplicaHeader = Message<"spillway.queues.v1.ReplicaHeader"> & {
   /**
    * The pods that have used the disk, the latest last.
    *
-   * @generated from field: repeated spillway.queues.v1.Member writers = 3;
+   * @generated from field: repeated spillway.queues.v1.Writer writers = 3;
    */
-  writers: Member[];
+  writers: Writer[];
 
   /**
    * See Term.queue_id.
@@ -79,4 +79,35 @@ export type ReplicaHeader = Message<"spillway.queues.v1.ReplicaHeader"> & {
  */
 export const ReplicaHeaderSchema: GenMessage<ReplicaHeader> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replica_log, 0);
+
+/**
+ * One start of a sidecar that has used the disk.
+ *
+ * @generated from message spillway.queues.v1.Writer
+ */
+export type Writer = Message<"spillway.queues.v1.Writer"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * @generated from field: double incarnation = 2;
+   */
+  incarnation: number;
+
+  /**
+   * The `last_sequence` that it found on the disk.
+   *
+   * @generated from field: double found_sequence = 3;
+   */
+  foundSequence: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.Writer.
+ * Use `create(WriterSchema)` to create a new message.
+ */
+export const WriterSchema: GenMessage<Writer> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_replica_log, 1);
 

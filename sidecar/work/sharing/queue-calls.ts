@@ -1,12 +1,18 @@
 /**
- * The calls of a program to a replicated queue, other than adds. Each goes to the primary on a
- * channel, even at the primary itself, so every pod gives the same responses. The primary responds
- * only after its backup has confirmed what it read (queue-responder.ts).
+ * The calls of a program, other than adds, that go to a queue on a channel (queue-responder.ts).
+ * A ticket has one home, and only that can say that the item is unknown or lost. `QUEUE_LOST` makes a
+ * program add its item again, so any doubt gives `QUEUE_AWAY` instead.
  *
- * While there is no primary that responds, a call is repeated for about the time of a failover. It
- * then gets `QUEUE_AWAY`. Only the primary can say that an item is unknown or lost.
+ * **Replicated.** The home is the primary. Its own calls take the channel too, so every pod gives
+ * the same responses. While no primary responds, a call is repeated for about the time of a failover.
+ *
+ * **A group of one.** The home is the pod that issued the ticket. A pod that continues from a disk
+ * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves
+ * that a pod has ended: waits give up after a minute without the issuer.
  */
 import { ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
 import { parseTicket } from "../engine/index.ts";
@@ -27,19 +33,21 @@ import type {
   ItemsQuery,
   ItemView,
 } from "../work-service.ts";
-import { deadItemsRequest, pageOf } from "./all-queues.ts";
-import { primaryAway } from "./queue-away.ts";
-import type { CallResult, QueueClient } from "./queue-client.ts";
-import type { OtherQueue } from "./queue-directory.ts";
+import { issuerAway, issuerGone, primaryAway } from "./queue-away.ts";
+import type { CallResult, OtherQueue, QueueClient } from "./queue-client.ts";
 import { maxWaitMs } from "./queue-responder.ts";
 
-export interface PrimaryCallsComponents
+export interface QueueCallsComponents
   extends Pick<HostComponents, "clock" | "wallClock" | "timers"> {
   readonly clientFor: (queue: OtherQueue) => QueueClient;
+  /** The other pods of a Demand. */
+  readonly podsOf: (demand: string) => readonly NodeId[];
 }
 
 interface Call<T> {
   readonly demand: string;
+  /** The pod that issued the ticket, if the call has one. */
+  readonly issuer?: NodeId | undefined;
   readonly request: QueueRequest;
   /** How long the request asks the primary to wait. */
   readonly waitMs?: number;
@@ -50,13 +58,18 @@ interface Call<T> {
 /** No attempt begins after this time. */
 const failoverMs = 8_000;
 const retryDelayMs = 100;
+/** An issuer that has been unreachable for this long may be gone for good. */
+const goneAfterMs = 60_000;
+/** Visitors can invent any number of issuers. */
+const maxOutages = 1_000;
 
-/** Sends calls to the primaries of this pod's replicated Demands. */
-export class PrimaryCalls {
+export class QueueCalls {
   readonly #local: Demands;
-  readonly #components: PrimaryCallsComponents;
+  readonly #components: QueueCallsComponents;
+  /** The first and the last failed call to each unreachable issuer. */
+  readonly #outages = new RecentMap<NodeId, { sinceMs: number; lastMs: number }>(maxOutages);
 
-  constructor(local: Demands, components: PrimaryCallsComponents) {
+  constructor(local: Demands, components: QueueCallsComponents) {
     this.#local = local;
     this.#components = components;
   }
@@ -144,9 +157,11 @@ export class PrimaryCalls {
   }
 
   #itemCall(ticket: string, verb: ItemVerb, waitMs = 0): Call<ItemView> {
+    const parts = parseTicket(ticket);
     const { wallClock } = this.#components;
     return {
-      demand: parseTicket(ticket)?.demand ?? "",
+      demand: parts?.demand ?? "",
+      issuer: parts?.nodeId,
       request: { case: "item", value: { ticket, verb, waitMs } },
       waitMs,
       read: (response, { demand }) =>
@@ -158,7 +173,8 @@ export class PrimaryCalls {
 
   async #repeat<T>(call: Call<T>): Promise<Result<T>> {
     const { clock } = this.#components;
-    const untilMs = clock.nowMs() + failoverMs;
+    const hasFailover = this.#local.hosts.get(call.demand)?.isReplicated === true;
+    const untilMs = clock.nowMs() + (hasFailover ? failoverMs : 0);
     for (;;) {
       const result = await this.#attempt(call);
       if (!isAway(result) || clock.nowMs() >= untilMs || this.#local.isClosed) return result;
@@ -174,18 +190,44 @@ export class PrimaryCalls {
     return refusal("UNKNOWN_DEMAND", `The Demand ${call.demand} was removed from this pod.`);
   }
 
-  async #send<T>({ demand, request, waitMs, read }: Call<T>): Promise<Result<T>> {
-    const nodeId = this.#local.hosts.get(demand)?.pod?.term?.primary.nodeId;
-    if (nodeId === undefined) return { ok: false, refusal: primaryAway(undefined) };
-    const primary = { demand, nodeId };
-    const response = await this.#components.clientFor(primary).request(request, waitMs);
-    const value = read(response, primary);
+  async #send<T>(call: Call<T>): Promise<Result<T>> {
+    const { demand, issuer } = call;
+    const host = this.#local.hosts.get(demand);
+    if (host?.isReplicated !== false || issuer === undefined) {
+      const primary = host?.term?.primary.nodeId;
+      const result = primary === undefined ? undefined : await this.#ask(primary, call);
+      return result ?? { ok: false, refusal: primaryAway(primary) };
+    }
+    const pods = this.#components.podsOf(demand);
+    const successors = host.options.queue.durability === "disk" ? pods : [];
+    const homes = pods.includes(issuer) ? [issuer] : successors;
+    const results = await Promise.all(homes.map((nodeId) => this.#ask(nodeId, call)));
+    const result = results.find((it) => it !== undefined);
+    if (result !== undefined) this.#outages.delete(issuer);
+    return result ?? { ok: false, refusal: this.#noteOutage(issuer) };
+  }
+
+  /** @returns undefined if the pod does not respond, or is not the home. */
+  async #ask<T>(nodeId: NodeId, call: Call<T>): Promise<Result<T> | undefined> {
+    const queue = { demand: call.demand, nodeId };
+    const response = await this.#components.clientFor(queue).request(call.request, call.waitMs);
+    const value = call.read(response, queue);
     if (value !== undefined) return { ok: true, value };
-    const refused: Refusal | undefined =
-      response?.case === "refused" ? refusalOf(response.value) : undefined;
-    // The Demand has just been removed from the primary's pod, so another will take over.
-    const isFinal = refused !== undefined && refused.code !== "UNKNOWN_DEMAND";
-    return { ok: false, refusal: isFinal ? refused : primaryAway(nodeId) };
+    const refused = response?.case === "refused" ? refusalOf(response.value) : undefined;
+    // The Demand has just been removed from that pod, and another may take over.
+    return refused?.code === "UNKNOWN_DEMAND"
+      ? undefined
+      : refused && { ok: false, refusal: refused };
+  }
+
+  #noteOutage(issuer: NodeId): Refusal {
+    const nowMs = this.#components.clock.nowMs();
+    const known = this.#outages.get(issuer);
+    // The issuer may have been back while nobody called.
+    const sinceMs =
+      known !== undefined && nowMs < known.lastMs + goneAfterMs ? known.sinceMs : nowMs;
+    this.#outages.set(issuer, { sinceMs, lastMs: nowMs });
+    return nowMs - sinceMs < goneAfterMs ? issuerAway(issuer) : issuerGone(issuer);
   }
 
   #pause(): Promise<void> {
@@ -195,6 +237,27 @@ export class PrimaryCalls {
   }
 }
 
+/** Whether a repeat may reach the queue. */
 function isAway(result: Result<unknown>): boolean {
-  return !result.ok && result.refusal.code === "QUEUE_AWAY";
+  const { code, retryAfterMs } = result.ok ? {} : result.refusal;
+  return code === "QUEUE_AWAY" && retryAfterMs !== undefined;
+}
+
+/** @returns undefined if the response is not a page. */
+function pageOf(response: CallResult, demand: string, nowEpochMs: number): ItemsPage | undefined {
+  if (response?.case !== "page") return undefined;
+  const items = response.value.items.flatMap((message) => {
+    const item = itemViewOfMessage(message, demand, nowEpochMs);
+    // Lists do not have the request and the attempts of an item.
+    return item === undefined ? [] : [{ ...item, request: undefined, lastAttempts: undefined }];
+  });
+  return { items, more: response.value.more };
+}
+
+function deadItemsRequest(
+  action: "redrive" | "discard",
+  { tickets = [], ...query }: DeadItemsQuery,
+): QueueRequest {
+  const value = { ...query, tickets: [...tickets], discard: action === "discard" };
+  return { case: "deadItems", value };
 }
