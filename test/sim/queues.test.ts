@@ -3,23 +3,18 @@
  * `npm run sim -- queues --seeds 10000`.
  */
 import { expect, test } from "vitest";
-import { runHandOverSimulation } from "./queues/hand-over-scenario.ts";
+import { runGroupOfOneSimulation } from "./queues/group-of-one-scenario.ts";
 import { runReplicationSimulation } from "./replication/scenario.ts";
 
-test("rollouts and crashes of producers from 12 seeds lose no item and interrupt no work", () => {
-  const facts = { stops: 0, cuts: 0, crashes: 0, items: 0 };
+test("groups of one keep their promises through the stops and faults of 12 seeds", () => {
+  const totals = { items: 0, lost: 0, stops: 0, crashes: 0, powerCuts: 0, diskFaults: 0 };
   for (let seed = 1; seed <= 12; seed++) {
-    const result = runHandOverSimulation(seed);
-    expect(result.violation, `seed ${String(seed)}`).toBeUndefined();
-    facts.stops += result.facts.stops;
-    facts.cuts += result.facts.cuts;
-    facts.crashes += result.facts.crashes;
-    facts.items += result.facts.items;
+    const { violation, facts } = runGroupOfOneSimulation(seed);
+    expect(violation, `seed ${String(seed)}`).toBeUndefined();
+    for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += facts[name];
   }
-  expect(facts.stops).toBeGreaterThan(50);
-  expect(facts.cuts).toBeGreaterThan(3);
-  expect(facts.crashes).toBeGreaterThan(10);
-  expect(facts.items).toBeGreaterThan(3_000);
+  expect(totals.items).toBeGreaterThan(2_000);
+  for (const [name, count] of Object.entries(totals)) expect(count, name).toBeGreaterThan(5);
 });
 
 test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", () => {

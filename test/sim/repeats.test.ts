@@ -5,11 +5,11 @@
 import { expect, test } from "vitest";
 import { runRepeatsSimulation } from "./queues/repeats-scenario.ts";
 
-test("no add is duplicated or lost across restarts and hand-overs, in 12 seeds", () => {
+test("no add is duplicated or lost across lost connections and crashes, in 12 seeds", () => {
   const results = Array.from({ length: 12 }, (_, index) => runRepeatsSimulation(index + 1));
   for (const { seed, violation, facts } of results) {
     expect(violation, `seed ${seed}`).toBeUndefined();
-    expect(facts.restarts).toBeGreaterThan(0);
+    expect(facts.restarts > 0).toBe(facts.durability === "disk");
     expect(facts.found).toBeGreaterThan(0);
   }
   expect(new Set(results.map(({ facts }) => facts.durability)).size).toBe(2);

@@ -1,7 +1,7 @@
 import { dedicatedBreaks } from "./breaks/dedicated-breaks.ts";
 import { membershipBreaks } from "./breaks/membership-breaks.ts";
 import { sessionsBreaks } from "./breaks/sessions-breaks.ts";
-import { handOverBreaks } from "./breaks/hand-over-breaks.ts";
+import { groupOfOneBreaks } from "./breaks/group-of-one-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
@@ -19,7 +19,7 @@ export const simulations = {
     load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
   },
   queues: {
-    breaks: [...replicationBreaks, ...handOverBreaks],
+    breaks: [...replicationBreaks, ...groupOfOneBreaks],
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
   },
   repeats: {

@@ -9,8 +9,8 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
     checker: "item-lost",
     firstSeed: 11,
     file: `${folder}primary.ts`,
-    from: "const write = this.#log?.finishedWrite ?? 0;",
-    to: "const write = Infinity;",
+    from: "(this.#log?.finishedWrite ?? 0)",
+    to: "Infinity",
   },
   {
     name: "backup-does-not-wait-for-its-disk",

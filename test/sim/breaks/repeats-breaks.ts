@@ -2,7 +2,7 @@ import type { SourceBreak } from "./install-break.ts";
 
 const room = "sidecar/work/engine/";
 
-/** Ways to damage receipts and their lookup, each with the checker that has to notice. */
+/** Ways to damage receipts and the order of adds, each with the checker that has to notice. */
 export const repeatsBreaks: readonly SourceBreak[] = [
   {
     name: "receipt-not-in-the-record",
@@ -15,21 +15,21 @@ export const repeatsBreaks: readonly SourceBreak[] = [
     name: "receipt-goes-with-the-outcome",
     checker: "one-item",
     file: `${room}receipts.ts`,
-    from: "if (receipt?.key === undefined) return undefined;",
-    to: "if (receipt?.key !== null) return undefined;",
+    from: "if (receipt?.isDetached !== true) return undefined;",
+    to: "return undefined;",
   },
   {
-    name: "other-pods-not-asked",
+    name: "full-disk-refuses-a-repeat",
     checker: "one-item",
-    file: `${room}repeat-lookups.ts`,
-    from: "if (this.#isDecided(origin)) return false;",
-    to: "return false;",
+    file: "sidecar/work/replication/queue-pod.ts",
+    from: "options.origin?.isRepeat === true",
+    to: "false",
   },
   {
-    name: "new-adds-overtake-repeats",
+    name: "new-adds-overtake-waiting-ones",
     checker: "add-order",
-    file: `${room}repeat-lookups.ts`,
-    from: "    let lookup = this.#lookups.get(producerId);\n",
-    to: "    if (!origin.isRepeat) return false;\n    let lookup = this.#lookups.get(producerId);\n",
+    file: `${room}demand-calls.ts`,
+    from: "this.#waiting.size === 0 && this.#canAdd(add)",
+    to: "this.#canAdd(add)",
   },
 ];

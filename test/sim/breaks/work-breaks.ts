@@ -110,6 +110,13 @@ export const workBreaks: readonly SourceBreak[] = [
     to: "    if (lease.startedAtMs !== undefined && item.failed < 0) {",
   },
   {
+    name: "sleep-counts-as-a-stall",
+    checker: "attempts",
+    file: "sidecar/work/replication/primary.ts",
+    from: "isStalled && !this.#isGroupOfOne",
+    to: "isStalled",
+  },
+  {
     name: "runtime-unbounded",
     checker: "one-lease",
     file: `${room}demand-protocol.ts`,

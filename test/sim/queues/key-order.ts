@@ -1,9 +1,9 @@
 /**
- * The promise of an ordering key, through hand-overs and restarts: an item is delivered only when
- * every item has ended that was added to the same queue with the same key before it. A redrive
- * counts as adding the item again, to the queue that has it then.
+ * The promise of an ordering key, through restarts: an item is delivered only when
+ * every item has ended that was added to its queue with the same key before it. A redrive counts as
+ * adding the item again.
  */
-import type { HandOverEffect } from "../../../sidecar/work/engine/index.ts";
+import type { DemandEffect } from "../../../sidecar/work/engine/index.ts";
 import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 
@@ -11,9 +11,6 @@ import { type ObservedDemand, Violation, type Watcher } from "../work/observed.t
 interface KeyedRun {
   readonly ticket: string;
   readonly run: number;
-  /** The queue in which the run began, and the item's number there. */
-  readonly demandId: string;
-  readonly sequence: number;
   /** The run that began before it, with the same key in the same queue. */
   readonly previous: KeyedRun | undefined;
 }
@@ -25,7 +22,7 @@ export class KeyOrder implements Watcher {
   /** By queue and key. */
   readonly #latest = new Map<string, KeyedRun>();
 
-  said(demand: ObservedDemand, effect: HandOverEffect): void {
+  decided(demand: ObservedDemand, effect: DemandEffect): void {
     if (effect.type === "reply" && effect.reply.kind === "added" && effect.reply.created) {
       this.#began(demand, effect.reply.sequence);
     }
@@ -35,22 +32,22 @@ export class KeyOrder implements Watcher {
     for (const { ticket } of effect.message.kind.value.items) this.#check(demand, ticket);
   }
 
-  #began({ id, node, queue }: ObservedDemand, sequence: number): void {
+  #began({ node, queue }: ObservedDemand, sequence: number): void {
     const record = queue.record(sequence, 0);
     if (record?.orderingKey === undefined) return;
-    // A queue on a disk is the same queue after a restart.
-    const key = `${queue.isOnDisk ? node.nodeId : id} ${record.orderingKey}`;
+    const key = `${node.nodeId} ${queue.name} ${record.orderingKey}`;
     const { ticket, run } = record;
-    const keyed = { ticket, run, demandId: id, sequence, previous: this.#latest.get(key) };
+    const keyed = { ticket, run, previous: this.#latest.get(key) };
     this.#latest.set(key, keyed);
     this.#byTicket.set(ticket, keyed);
   }
 
   #check(demand: ObservedDemand, ticket: string): void {
     const delivered = this.#byTicket.get(ticket);
-    // A pod can be lost between a redrive and its reply. The order of that run is unknown.
     if (delivered === undefined || recordOf(demand, delivered) === undefined) return;
     for (let earlier = delivered.previous; earlier !== undefined; earlier = earlier.previous) {
+      // A crash can undo a redrive, and the next one then has the same run.
+      if (this.#byTicket.get(earlier.ticket) !== earlier) continue;
       const record = recordOf(demand, earlier);
       if (record === undefined || record.outcome !== undefined) continue;
       const overtaken = `${earlier.ticket}, which is ${record.state}`;
@@ -60,8 +57,7 @@ export class KeyOrder implements Watcher {
 }
 
 /** The item as this queue has it; undefined if it is not there, or is in another run. */
-function recordOf({ id, queue }: ObservedDemand, { ticket, run, demandId, sequence }: KeyedRun) {
-  const here = queue.adoptedSequence(ticket) ?? (demandId === id ? sequence : undefined);
-  const record = here === undefined ? undefined : queue.record(here, 0);
+function recordOf({ queue }: ObservedDemand, { ticket, run }: KeyedRun) {
+  const record = queue.record(queue.sequenceOf(ticket) ?? 0, 0);
   return record?.run === run ? record : undefined;
 }

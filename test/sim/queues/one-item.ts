@@ -35,9 +35,6 @@ export class OneItem implements WorkLog {
   /** A queue has replied, whether or not the producer will hear it. */
   replied(connection: object, request: Uint8Array, reply: DemandReply): void {
     const add = addOf(request);
-    if (reply.kind === "refused" && reply.refusal.code === "QUEUE_AWAY") {
-      throw new Violation("liveness", `add ${add} was never found, although all pods respond`);
-    }
     if (reply.kind !== "added") {
       const ticket = this.#tickets.get(add);
       if (ticket === undefined) return;

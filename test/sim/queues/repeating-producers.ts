@@ -1,5 +1,5 @@
 /** Programs that outlive their sidecars and their connections, and repeat their pending adds. */
-import type { HandOverEffect, HandOverInput } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { ObservedDemand, Watcher } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
@@ -66,7 +66,7 @@ export class RepeatingProducers implements Watcher {
     step();
   }
 
-  said(_demand: ObservedDemand, effect: HandOverEffect): void {
+  said(_demand: ObservedDemand, effect: QueuePodEffect): void {
     const open = effect.type === "reply" ? this.#calls.get(effect.call) : undefined;
     if (effect.type !== "reply" || open === undefined) return;
     const { world, random, checker } = this.#components;
@@ -119,6 +119,6 @@ export class RepeatingProducers implements Watcher {
   }
 }
 
-function tell(node: SimNode, input: HandOverInput): void {
+function tell(node: SimNode, input: QueuePodInput): void {
   for (const { pump } of node.demands.values()) pump.handle(input);
 }

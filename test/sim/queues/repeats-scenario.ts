@@ -1,17 +1,18 @@
 /**
- * One run of the simulation of repeated adds. Sidecars restart while their programs go on, and
- * their queues continue from the disk, or at the pod that they were handed to.
+ * One run of the simulation of repeated adds. Programs lose their connections. With `Disk`, their
+ * sidecars also crash and continue from the disk, which is sometimes full.
  */
 import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
-import type { SimResult } from "../result.ts";
+import { SimDisk } from "../replication/sim-disk.ts";
+import { type SimResult, violationOf } from "../result.ts";
 import { Cluster, type Place } from "../work/cluster.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { OneItem } from "./one-item.ts";
 import { RepeatingProducers } from "./repeating-producers.ts";
-import { violationOf, workerPlace } from "./hand-over-scenario.ts";
+import { workerPlace } from "./group-of-one-scenario.ts";
 
 /** What a run was like. */
 interface RepeatsFacts {
@@ -46,39 +47,31 @@ export function runRepeatsSimulation(seed: number): SimResult<RepeatsFacts> {
   });
   const options = optionsOf(random);
   const { durability } = options.queue;
-  const spec = { demands: [{ name: "thumbs", options }], capability: undefined };
-  const places = Array.from({ length: random.integer(2, 3) }, (_, index): Place => {
-    return { nodeId: `web-${index}`, workers: [], spec };
-  });
   const untilMs = world.nowMs + faultsMs;
+  const disk =
+    durability === "disk" ? new SimDisk({ world, random }, random.pick([1, 50])) : undefined;
+  const spec = { demands: [{ name: "thumbs", options, disk }], capability: undefined };
+  const place: Place = { nodeId: "web", workers: [], spec };
   let restarts = 0;
 
-  /** One sidecar at a time, and only in a way that its durability survives. */
-  const restartOne = (): void => {
-    if (world.nowMs >= untilMs) return;
-    const place = random.pick(places);
-    const isPlanned = durability === "memory" || random.chance(0.2);
-    if (isPlanned)
-      cluster.stop(place.nodeId, { programMs: random.integer(0, 500), graceMs: 20_000 });
-    else cluster.kill(place.nodeId);
-    const startAgain = (): void => {
-      if (nodeOf(place.nodeId) !== undefined) {
-        world.after(100, startAgain);
-        return;
-      }
+  const restart = (): void => {
+    if (disk === undefined || world.nowMs >= untilMs) return;
+    cluster.kill(place.nodeId);
+    world.after(random.integer(50, random.pick([500, 3_000])), () => {
       restarts += 1;
+      if (random.chance(0.3)) disk.fullUntilMs = world.nowMs + random.integer(100, 2_000);
       cluster.start(place);
-      world.after(maxNoticeMs + random.integer(0, 2_000), restartOne);
-    };
-    world.after(random.integer(50, random.pick([500, 6_000])), startAgain);
+      world.after(random.integer(100, 6_000), restart);
+    });
   };
 
   let violation: SimResult["violation"];
   try {
-    for (const place of places) cluster.start(place);
+    cluster.start(place);
     for (const name of ["worker-1", "worker-2"]) cluster.start(workerPlace(name, random));
-    for (const { nodeId } of [...places, random.pick(places)]) producers.start(nodeId, untilMs);
-    world.after(random.integer(1_000, 4_000), restartOne);
+    for (let count = random.integer(2, 3); count > 0; count--)
+      producers.start(place.nodeId, untilMs);
+    world.after(random.integer(1_000, 4_000), restart);
     world.run(untilMs + quietMs, () => false);
     awaitEnd(world, () => producers.pending + checker.open().length);
   } catch (error) {
@@ -106,7 +99,7 @@ function optionsOf(random: SeededRandom): DemandOptions {
     queue: {
       maxItems: random.pick([3, 200]),
       overflow: random.pick(["refuse", "wait"]),
-      durability: random.pick(["memory", "disk"]),
+      durability: random.pick(["memory", "disk", "disk"]),
     },
   });
 }

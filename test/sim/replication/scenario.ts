@@ -4,8 +4,7 @@
  */
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
-import { violationOf } from "../queues/hand-over-scenario.ts";
-import type { SimResult } from "../result.ts";
+import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
 import { CutNetwork } from "./partitioned-network.ts";
 import { DedicatedDemand } from "./dedicated-demand.ts";

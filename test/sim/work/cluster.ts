@@ -6,16 +6,13 @@ import type {
   Candidate,
   CapabilityEffect,
   CapabilityReply,
-  HandOverEffect,
-  HandOverInput,
 } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";
 import type { World } from "../world.ts";
-import { Disks } from "./disks.ts";
 import type { ItemBehaviour } from "./item-behaviour.ts";
 import type { Watcher } from "./observed.ts";
-import { PodCalls } from "./pod-calls.ts";
 import { ProducerApp } from "./producer-app.ts";
 import { type NodeSpec, SimNode } from "./sim-node.ts";
 import type { TurnHabits } from "./sim-pump.ts";
@@ -37,16 +34,8 @@ interface Living {
   readonly replies: Map<number, OpenCall>;
   /** Calls whose caller went away: a reply that is on its way still comes. */
   readonly abandoned: Map<number, OpenCall["onReply"]>;
-  /** Queues that have something left to do, once the pod's program has ended. */
-  waitsFor?: Set<string>;
-}
-
-/** How a pod ends. */
-export interface StopTimes {
-  /** From `preStop` to the end of the program, ms. */
-  readonly programMs: number;
-  /** Of the pod, from `preStop` on, ms. */
-  readonly graceMs: number;
+  /** Set once the pod's program has ended: the queues that still have items. */
+  stopping?: { readonly waitsFor: Set<string>; readonly onDrained: () => void };
 }
 
 interface OpenCall {
@@ -75,8 +64,6 @@ export class Cluster {
   /** Dials under way or wanted again, `from>to`. */
   readonly #dialling = new Set<string>();
   readonly #wanted = new Map<string, readonly string[]>();
-  readonly #podCalls: PodCalls;
-  readonly #disks: Disks;
   weather: NetworkWeather;
   #producing = { untilMs: 0, meanGapMs: 100 };
 
@@ -89,17 +76,11 @@ export class Cluster {
     readonly weather: NetworkWeather;
   }) {
     this.#world = components.world;
-    this.#disks = new Disks(components.world);
     this.#random = components.random;
     this.#turns = components.turns;
     this.#watchers = components.watchers;
     this.#log = components.log;
     this.weather = components.weather;
-    this.#podCalls = new PodCalls({
-      world: this.#world,
-      random: this.#random.fork(),
-      weather: () => this.weather,
-    });
   }
 
   /** Producers of nodes that start from now on add items until then. */
@@ -151,8 +132,8 @@ export class Cluster {
       abandoned: new Map(),
     };
     this.#living.set(place.nodeId, living);
+    node.start();
     for (const { name } of place.spec.demands) {
-      this.#disks.restore(node, name);
       const producer = new ProducerApp(node, name, {
         world: this.#world,
         random: this.#random.fork(),
@@ -161,7 +142,6 @@ export class Cluster {
       living.producers.set(name, producer);
       producer.produce(this.#producing.untilMs, this.#producing.meanGapMs);
       this.#announce(node, name);
-      this.#tellPods(node, name);
     }
     if (node.capability !== undefined) {
       this.#tellCandidates(node);
@@ -177,7 +157,6 @@ export class Cluster {
     this.#living.delete(nodeId);
     this.#wanted.delete(nodeId);
     living.node.kill();
-    this.#podCalls.gone(living.node, this.nodes());
     for (const worker of living.workers) worker.sidecarDied();
     for (const session of this.#sessions) {
       if (sessionNodes.get(session)?.includes(living.node) === true) this.#break(session);
@@ -199,39 +178,18 @@ export class Cluster {
     });
   }
 
-  /**
-   * Ends a pod as Kubernetes does: `preStop`, then the program ends, then the sidecar has what
-   * remains of the grace, 2 s at least.
-   */
-  stop(nodeId: string, { programMs, graceMs }: StopTimes): void {
+  /** The program of a producer ends, and its queues work off their items. */
+  stop(nodeId: string, onDrained: () => void): void {
     const living = this.#living.get(nodeId);
     if (living === undefined) return;
-    const { node } = living;
+    const { demands } = living.node;
     this.#world.note(() => `${nodeId} is stopping`);
-    const tell = (input: HandOverInput): void => {
-      for (const { pump } of node.demands.values()) if (node.alive) pump.handle(input);
-    };
-    const kill = (): void => {
-      if (node.alive) this.kill(nodeId);
-    };
-    tell({ type: "stopping" });
-    this.#world.after(programMs, () => {
-      this.#world.note(() => `the program of ${nodeId} has ended`);
-      for (const producer of living.producers.values()) producer.end();
-      living.waitsFor = new Set(node.demands.keys());
-      tell({ type: "drain" });
-      tell({ type: "handOver" });
-      this.#world.after(Math.max(2_000, graceMs - programMs), kill);
-    });
-  }
-
-  /** Two pods that add to the same demand cannot reach each other for a while. */
-  cutProducers(lastsMs: number): void {
-    const producers = this.nodes().filter(({ demands }) => demands.size > 0);
-    const [one, other] = [this.#random.pick(producers), this.#random.pick(producers)];
-    if (one === other) return;
-    this.#world.note(() => `${one.self.nodeId} and ${other.self.nodeId} are cut off`);
-    this.#podCalls.cut(one, other, lastsMs);
+    for (const producer of living.producers.values()) producer.end();
+    living.stopping = { waitsFor: new Set(demands.keys()), onDrained };
+    for (const { pump } of demands.values()) {
+      pump.handle({ type: "stopping" });
+      pump.handle({ type: "drain" });
+    }
   }
 
   /** A demand grants nothing for a while. */
@@ -300,66 +258,16 @@ export class Cluster {
     living.workers.push(worker);
   }
 
-  #demandEffect(node: SimNode, demand: string, effect: HandOverEffect): void {
+  #demandEffect(node: SimNode, demand: string, effect: QueuePodEffect): void {
     if (effect.type === "reply") {
       const producer = this.#living.get(node.self.nodeId)?.producers.get(demand);
       producer?.reply(effect.call, effect.reply);
     } else if (effect.type === "providersChanged") {
       this.#note(node, demand);
-    } else if (effect.type === "writeLog") {
-      this.#toDisk(node, demand, effect);
-    } else if (effect.type === "sendRequest") {
-      const { call, request } = effect;
-      const to = this.#living.get(effect.to)?.node;
-      this.#podCalls.ask({ from: node, to, demand, call, request });
-    } else if (effect.type === "sendResponse") {
-      this.#podCalls.answer(node, effect.call, effect.response);
-    } else if (effect.type === "announceStopping") {
-      for (const other of this.#podsOf(demand, node)) {
-        this.#podCalls.tellEnding(node, other, demand);
-      }
-    } else if (effect.type === "handedOver" || effect.type === "drained") {
-      this.#over(node, demand);
+    } else if (effect.type === "drained") {
+      const { waitsFor, onDrained } = this.#living.get(node.self.nodeId)?.stopping ?? {};
+      if (waitsFor?.delete(demand) === true && waitsFor.size === 0) onDrained?.();
     }
-  }
-
-  /** What was under way when the process ended is not there. */
-  #toDisk(node: SimNode, demand: string, effect: Parameters<Disks["write"]>[2]): void {
-    const recordedAtMs = this.#world.nowMs;
-    this.#disks.inOrder(node, this.#random.chance(0.9) ? 0 : this.#random.integer(1, 50), () => {
-      if (!node.alive) return;
-      this.#disks.write(node, demand, effect, recordedAtMs);
-      const { write } = effect;
-      node.demands.get(demand)?.pump.handle({ type: "written", write, succeeded: true });
-    });
-  }
-
-  /** Other pods that have the demand. */
-  #podsOf(demand: string, node: SimNode): readonly SimNode[] {
-    return this.nodes().filter((other) => other !== node && other.demands.has(demand));
-  }
-
-  /** A queue has nothing left to do: when none has, the pod's process ends, once all is said. */
-  #over(node: SimNode, demand: string): void {
-    const living = this.#living.get(node.self.nodeId);
-    if (living?.waitsFor?.delete(demand) !== true || living.waitsFor.size > 0) return;
-    this.#world.after(2 * this.weather.maxDelayMs, () => {
-      if (node.alive) this.kill(node.self.nodeId);
-    });
-  }
-
-  /** Tells a producer of the other pods of its demand, some time after they came or went. */
-  #tellPods(node: SimNode, demand: string, told = ""): void {
-    if (!node.alive) return;
-    const pods = this.#podsOf(demand, node).map(({ self }) => self);
-    const names = pods
-      .map(({ nodeId, incarnation }) => `${nodeId}/${String(incarnation)}`)
-      .join(" ");
-    const { pump } = node.demands.get(demand) ?? {};
-    if (names !== told) pump?.handle({ type: "pods", pods });
-    this.#world.after(this.#random.integer(200, 1_500), () => {
-      this.#tellPods(node, demand, names);
-    });
   }
 
   #capabilityEffect(node: SimNode, effect: CapabilityEffect): void {
@@ -386,7 +294,7 @@ export class Cluster {
   }
 
   #note(node: SimNode, demand: string): void {
-    const queue = node.demands.get(demand)?.observed.queue;
+    const queue = node.demands.get(demand)?.observed.pod.queue;
     if (queue === undefined) return;
     const candidate: Candidate = { ...node.self, demand, ...queue.providers() };
     const untilMs = this.#world.nowMs + announcementTtlMs;

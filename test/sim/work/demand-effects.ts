@@ -1,6 +1,6 @@
 /** What the effects of a queue's turn say: which outcome and which word came of which input. */
 import type { Lease, SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { HandOverEffect, HandOverInput } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { DemandTurn } from "./observed.ts";
 
 /** An outcome effect and its place among the effects. */
@@ -35,7 +35,7 @@ export function saidLease(link: number, lease: Lease): SaidLease {
 
 /** Dead items that a call redrove or discarded, as its answer says; undefined: of another call. */
 export function deadTaken(
-  effect: HandOverEffect,
+  effect: QueuePodEffect,
 ): { readonly action: "redrive" | "discard"; readonly sequences: readonly number[] } | undefined {
   if (effect.type !== "reply") return undefined;
   const { reply } = effect;
@@ -44,7 +44,7 @@ export function deadTaken(
 }
 
 /** Items whose next run an input began. */
-export function redrivenBy(input: HandOverInput, { effects }: DemandTurn): readonly number[] {
+export function redrivenBy(input: QueuePodInput, { effects }: DemandTurn): readonly number[] {
   if (input.type !== "redrive" && input.type !== "deadItems") return [];
   const answer = effects.find((effect) => effect.type === "reply" && effect.call === input.call);
   const taken = answer && deadTaken(answer);
@@ -72,7 +72,7 @@ export function outcomesByCause(turn: DemandTurn): readonly (readonly CausedOutc
  */
 export function matchWords<Owed extends SaidLease>(
   owed: readonly Owed[],
-  effects: readonly HandOverEffect[],
+  effects: readonly QueuePodEffect[],
   lost: ReadonlySet<number>,
 ): {
   readonly words: readonly (Owed & {
@@ -90,7 +90,7 @@ export function matchWords<Owed extends SaidLease>(
   return { words, idleWords: left };
 }
 
-function saidWords(effects: readonly HandOverEffect[]): SaidWord[] {
+function saidWords(effects: readonly QueuePodEffect[]): SaidWord[] {
   const said: SaidWord[] = [];
   for (const [at, effect] of effects.entries()) {
     if (effect.type !== "send" || effect.message.kind.case !== "settled") continue;

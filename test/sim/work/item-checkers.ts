@@ -3,7 +3,8 @@
  * counts.
  */
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { HandOverInput, ItemSnapshot } from "../../../sidecar/work/engine/index.ts";
+import type { ItemSnapshot } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import { deadTaken } from "./demand-effects.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "./observed.ts";
@@ -137,11 +138,11 @@ export class StaleLease implements Watcher {
     this.#ledger = ledger;
   }
 
-  beforeTake(demand: ObservedDemand, input: HandOverInput): void {
+  beforeTake(demand: ObservedDemand, input: QueuePodInput): void {
     this.#before = factsOf(demand, input);
   }
 
-  afterTake(demand: ObservedDemand, input: HandOverInput): void {
+  afterTake(demand: ObservedDemand, input: QueuePodInput): void {
     this.#changed.push(factsOf(demand, input) !== this.#before);
   }
 
@@ -199,7 +200,7 @@ export class RightAttempts implements Watcher {
 }
 
 /** What a verb may change of the item that it is about; empty for every other input. */
-function factsOf(demand: ObservedDemand, input: HandOverInput): string {
+function factsOf(demand: ObservedDemand, input: QueuePodInput): string {
   if (input.type !== "message") return "";
   const { kind } = input.message;
   switch (kind.case) {

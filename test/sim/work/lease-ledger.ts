@@ -8,7 +8,8 @@ import type {
   SettledStatus,
   ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { HandOverInput, WorkPeer } from "../../../sidecar/work/engine/index.ts";
+import type { WorkPeer } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import {
   type Cause,
   type CausedOutcome,
@@ -158,7 +159,7 @@ export class LeaseLedger implements Watcher {
     for (const { sequence } of outcomes) this.#ended(open, sequence);
   }
 
-  #takeInput(open: OpenTurn, input: HandOverInput, at: Cause): void {
+  #takeInput(open: OpenTurn, input: QueuePodInput, at: Cause): void {
     const { book } = open;
     if (input.type === "channelOpened") {
       const { channelId, peer } = input;

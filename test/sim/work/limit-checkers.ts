@@ -1,9 +1,6 @@
 /** Promises about numbers: providers, credit, slots, queues. */
-import type {
-  CapabilityInput,
-  HandOverEffect,
-  PulledWork,
-} from "../../../sidecar/work/engine/index.ts";
+import type { CapabilityInput, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,
   type DemandTurn,
@@ -38,7 +35,7 @@ export class ProviderBound implements Watcher {
     applyUntil(turn.effects.length);
   }
 
-  #apply(demand: ObservedDemand, admitted: Set<number>, effect: HandOverEffect | undefined): void {
+  #apply(demand: ObservedDemand, admitted: Set<number>, effect: QueuePodEffect | undefined): void {
     if (effect?.type === "closeChannel") admitted.delete(effect.channelId);
     if (effect?.type !== "send") return;
     if (effect.message.kind.case === "full") admitted.delete(effect.channelId);
@@ -50,7 +47,7 @@ export class ProviderBound implements Watcher {
   }
 }
 
-function isAdmit(effect: HandOverEffect, link: number): boolean {
+function isAdmit(effect: QueuePodEffect, link: number): boolean {
   return (
     effect.type === "send" && effect.channelId === link && effect.message.kind.case === "admit"
   );

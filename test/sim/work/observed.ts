@@ -1,22 +1,28 @@
 /** What checkers see: every turn of an engine, its inputs and effects, with the engine itself. */
 import type {
+  DemandEffect,
   CapabilityEffect,
   CapabilityInput,
   CapabilityPool,
-  HandOverEffect,
-  HandOverInput,
   DemandOptions,
   DemandQueue,
-  HandOverQueue,
   CapabilityOptions,
   WorkPeer,
 } from "../../../sidecar/work/engine/index.ts";
+import type {
+  QueuePodEffect,
+  QueuePodInput,
+  QueuePod,
+} from "../../../sidecar/work/replication/index.ts";
+import type { SimDisk } from "../replication/sim-disk.ts";
 
 /** A queue of one start of one node. */
 export interface ObservedDemand {
   readonly node: WorkPeer;
+  readonly pod: QueuePod;
+  /** It exists from the first turn on. */
   readonly queue: DemandQueue;
-  readonly lasting: HandOverQueue;
+  readonly disk: SimDisk | undefined;
   readonly options: DemandOptions;
   /** Names the queue in one start of its node. */
   readonly id: string;
@@ -33,8 +39,8 @@ export interface ObservedCapability {
 /** One turn of a queue: what was due, then each input, then what follows from them. */
 export interface DemandTurn {
   /** None: time passed. */
-  readonly inputs: readonly HandOverInput[];
-  readonly effects: readonly HandOverEffect[];
+  readonly inputs: readonly QueuePodInput[];
+  readonly effects: readonly QueuePodEffect[];
   /** Something was due when it began. */
   readonly due: boolean;
   /**
@@ -56,13 +62,17 @@ export interface CapabilityTurn {
 /** Sees everything, changes nothing. */
 export interface Watcher {
   readonly name: string;
+  /** The first turn has begun, so the queue has what its disk had. */
+  started?(demand: ObservedDemand): void;
   /** Before the queue takes one input of the turn. */
-  beforeTake?(demand: ObservedDemand, input: HandOverInput): void;
+  beforeTake?(demand: ObservedDemand, input: QueuePodInput): void;
   /** After it took the input; what follows at the end of the turn has not happened yet. */
-  afterTake?(demand: ObservedDemand, input: HandOverInput): void;
+  afterTake?(demand: ObservedDemand, input: QueuePodInput): void;
   afterDemand?(demand: ObservedDemand, turn: DemandTurn, nowMs: number): void;
-  /** An effect of it is carried out. */
-  said?(demand: ObservedDemand, effect: HandOverEffect): void;
+  /** The queue has made an effect, which may still have to wait for the disk. */
+  decided?(demand: ObservedDemand, effect: DemandEffect): void;
+  /** The pod has released an effect, and it is carried out. */
+  said?(demand: ObservedDemand, effect: QueuePodEffect): void;
   afterCapability?(capability: ObservedCapability, turn: CapabilityTurn, nowMs: number): void;
   /** A node died: what its engines knew is gone. */
   nodeDied?(node: WorkPeer): void;

@@ -2,7 +2,7 @@
 import type { DemandOptions } from "../../../sidecar/work/engine/index.ts";
 import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
-import type { SimResult } from "../result.ts";
+import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
 import { Bounds, CreditBound, ProviderBound, SlotBound, WorkBound } from "./limit-checkers.ts";
 import { Cluster, type Place } from "./cluster.ts";
@@ -95,9 +95,7 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     }
     checkLiveness(outcomes, cluster, world.nowMs);
   } catch (error) {
-    const checker = error instanceof Violation ? error.checker : "no-throw";
-    const message = error instanceof Violation ? error.message : stackOf(error);
-    violation = { checker, message, history: world.history() };
+    violation = violationOf(error, world);
   }
   const { shared, late } = turns;
   return { seed, events: world.eventCount, facts: { ...faults, shared, late }, violation };
@@ -255,8 +253,4 @@ function workerHabits(random: SeededRandom): WorkerHabits {
     waitMs: random.pick([100, 1_000, 5_000]),
     parallel: random.integer(1, 4),
   };
-}
-
-function stackOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

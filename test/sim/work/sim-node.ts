@@ -11,18 +11,21 @@ import {
   CapabilityPool,
   type CapabilityReply,
   type ContractComparer,
-  type KnownPods,
-  type HandOverEffect,
-  type HandOverInput,
+  type DemandEffect,
   type DemandOptions,
   DemandQueue,
-  HandOverQueue,
   type DemandReply,
   Tickets,
   type WorkPeer,
 } from "../../../sidecar/work/engine/index.ts";
+import {
+  type QueuePodEffect,
+  type QueuePodInput,
+  QueuePod,
+} from "../../../sidecar/work/replication/index.ts";
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
+import type { SimDisk } from "../replication/sim-disk.ts";
 import type { World } from "../world.ts";
 import type { SessionEnd, SimSession } from "../network.ts";
 import type { ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
@@ -44,9 +47,30 @@ function contractOf({ incarnation }: WorkPeer): WorkContract {
 
 const judgeContracts: ContractComparer = () => ({ difference: undefined, isVerified: true });
 
+/** The period of every schedule, whatever its expression. */
+const schedulePeriodMs = 4_000;
+
+/** A Demand whose pod is a group of one: `Disk` with a disk, and otherwise `Memory`. */
+export interface DemandSpec {
+  readonly name: string;
+  readonly options: DemandOptions;
+  readonly disk?: SimDisk | undefined;
+}
+
+/** Shows its effects before the pod holds them back. */
+class WatchedQueue extends DemandQueue {
+  onEffect: (effect: DemandEffect) => void = () => undefined;
+
+  override finish(nowMs: number): DemandEffect[] {
+    const effects = super.finish(nowMs);
+    for (const effect of effects) this.onEffect(effect);
+    return effects;
+  }
+}
+
 /** What one start of a node is made of. */
 export interface NodeSpec {
-  readonly demands: readonly { readonly name: string; readonly options: DemandOptions }[];
+  readonly demands: readonly DemandSpec[];
   readonly capability: { readonly name: string; readonly options: CapabilityOptions } | undefined;
 }
 
@@ -55,7 +79,7 @@ export interface NodeSurroundings {
   /** Sessions are wanted with exactly these. */
   want(node: SimNode, nodeIds: readonly string[]): void;
   /** The application's side of the effects. */
-  demandEffect(node: SimNode, demand: string, effect: HandOverEffect): void;
+  demandEffect(node: SimNode, demand: string, effect: QueuePodEffect): void;
   capabilityEffect(node: SimNode, effect: CapabilityEffect): void;
 }
 
@@ -72,7 +96,7 @@ export class SimNode {
     string,
     {
       readonly observed: ObservedDemand;
-      readonly pump: SimPump<HandOverInput, HandOverEffect>;
+      readonly pump: SimPump<QueuePodInput, QueuePodEffect>;
     }
   >();
   readonly capability:
@@ -94,8 +118,6 @@ export class SimNode {
   readonly #demandChannels = new Map<number, Channel & { readonly demand: string }>();
   readonly #demandLinks = new Map<string, { readonly link: number; readonly demand: string }>();
   readonly #sessionIds = new Map<SimSession, number>();
-  /** By demand, as it was told last. */
-  readonly #pods = new Map<string, KnownPods>();
   #lastLink = 0;
   #lastChannel = 0;
 
@@ -117,25 +139,9 @@ export class SimNode {
     this.#watchers = components.watchers;
     this.#surroundings = components.surroundings;
     const tickets = new Tickets(self, new Uint8Array(16));
-    for (const { name, options } of spec.demands) {
-      const queue = new DemandQueue(
-        { name, contract: contractOf(self), options },
-        {
-          self,
-          tickets,
-          random: components.random.fork(),
-          compareContracts: judgeContracts,
-          digestOf: (it) => it.join(),
-        },
-      );
-      const lasting = new HandOverQueue(queue, {
-        self,
-        random: components.random.fork(),
-        pods: () => this.#pods.get(name) ?? { present: [], isComplete: false },
-      });
-      const id = `${self.nodeId}#${String(self.incarnation)}/${name}`;
-      const observed: ObservedDemand = { node: self, queue, lasting, options, id };
-      this.demands.set(name, { observed, pump: this.#demandPump(observed, name) });
+    for (const demand of spec.demands) {
+      const observed = this.#observe(demand, tickets);
+      this.demands.set(demand.name, { observed, pump: this.#demandPump(observed, demand.name) });
     }
     if (spec.capability !== undefined) {
       const { name, options } = spec.capability;
@@ -146,6 +152,14 @@ export class SimNode {
       const id = `${self.nodeId}#${String(self.incarnation)}/${name}`;
       const observed: ObservedCapability = { node: self, pool, options, id };
       this.capability = { observed, pump: this.#capabilityPump(observed) };
+    }
+  }
+
+  /** Gives each pod its first tick, in which it becomes the primary. */
+  start(): void {
+    for (const { observed, pump } of this.demands.values()) {
+      const { options } = observed;
+      pump.handle({ type: "configure", contract: contractOf(this.self), options });
     }
   }
 
@@ -263,20 +277,61 @@ export class SimNode {
     this.capability?.pump.handle({ type: "connectionDown", nodeId });
   }
 
-  #demandPump(observed: ObservedDemand, name: string): SimPump<HandOverInput, HandOverEffect> {
+  #observe({ name, options, disk }: DemandSpec, issuer: Tickets): ObservedDemand {
+    const { self } = this;
+    const random = this.#random.fork();
+    const calendar = {
+      nowEpochMs: () => this.#world.nowMs,
+      nextEpochMs: (_: unknown, afterEpochMs: number) =>
+        (Math.floor(afterEpochMs / schedulePeriodMs) + 1) * schedulePeriodMs,
+    };
+    const createQueue = (queueId: number): DemandQueue => {
+      const queue = new WatchedQueue(
+        { name, contract: contractOf(self), options },
+        {
+          self,
+          tickets: issuer.of(name, queueId),
+          random,
+          calendar,
+          compareContracts: judgeContracts,
+          digestOf: (it) => `${String(it[0])} ${String(it.length)}`,
+        },
+      );
+      queue.onEffect = (effect) => {
+        for (const watcher of this.#watchers) watcher.decided?.(observed, effect);
+      };
+      return queue;
+    };
+    const components = { self, random, tickets: issuer, options: () => options, createQueue };
+    const pod = new QueuePod({ ...components, isGroupOfOne: true }, disk?.mount());
+    const observed: ObservedDemand = {
+      node: self,
+      pod,
+      get queue() {
+        if (pod.queue === undefined) throw new Error("a group of one is not its own primary");
+        return pod.queue;
+      },
+      disk,
+      options,
+      id: `${self.nodeId}#${String(self.incarnation)}/${name}`,
+    };
+    return observed;
+  }
+
+  #demandPump(observed: ObservedDemand, name: string): SimPump<QueuePodInput, QueuePodEffect> {
     const watchers = this.#watchers;
     let recorded: number[] = [];
-    return new SimPump(observed.lasting, {
+    let hasStarted = false;
+    return new SimPump(observed.pod, {
       ...this.#pumpComponents(),
       name: observed.id,
-      gathered: ["add", "message", "podRequest", "podResponse"],
+      gathered: ["add", "message", "replicaWritten"],
       beforeTake: (input) => {
-        if (input.type === "pods") {
-          this.#pods.set(name, { present: input.pods.map((it) => it.nodeId), isComplete: true });
-        }
         for (const watcher of watchers) watcher.beforeTake?.(observed, input);
       },
       afterTake: (input) => {
+        if (!hasStarted) for (const watcher of watchers) watcher.started?.(observed);
+        hasStarted = true;
         recorded.push(observed.queue.lastOutcome());
         if (input === undefined) return;
         for (const watcher of watchers) watcher.afterTake?.(observed, input);
@@ -323,7 +378,7 @@ export class SimNode {
     };
   }
 
-  #performDemand(demand: string, effect: HandOverEffect): void {
+  #performDemand(demand: string, effect: QueuePodEffect): void {
     switch (effect.type) {
       case "send": {
         const channel = this.#demandChannels.get(effect.channelId);
@@ -338,6 +393,12 @@ export class SimNode {
         this.#demandChannels.delete(effect.channelId);
         this.#demandLinks.delete(this.#key(channel.session, channel.channel));
         channel.session.closeChannel("dialler", channel.channel);
+        return;
+      }
+      case "writeReplica": {
+        const { observed, pump } = this.demands.get(demand) ?? {};
+        const run = (step: () => void): void => (this.alive ? step() : undefined);
+        observed?.disk?.write({ run, handle: (written) => pump?.handle(written) }, effect);
         return;
       }
       default:

@@ -156,21 +156,23 @@ export class WorkerApp {
     this.#working.add(item.lease);
     this.#log.began(this.#node, item);
     const behaviour = behaviourOf(item.request);
+    // A result names its item, so that a checker can tell where it belongs.
+    const result = Buffer.from(item.ticket, "latin1");
     const quickMs = this.#random.integer(1, 40);
     switch (behaviour) {
       case "quick":
-        this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([1]) });
+        this.#after(quickMs, item, { kind: "complete", result });
         return;
       case "slow":
         this.#beat(item);
         this.#after(this.#random.integer(500, 6_000), item, {
           kind: "complete",
-          result: new Uint8Array([2]),
+          result,
         });
         return;
       case "failing":
         if (item.attempt > 2) {
-          this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([3]) });
+          this.#after(quickMs, item, { kind: "complete", result });
         } else {
           const delay = this.#random.chance(0.5) ? { delayMs: this.#random.integer(0, 500) } : {};
           this.#after(quickMs, item, { kind: "fail", error: simError(true), ...delay });
@@ -194,7 +196,7 @@ export class WorkerApp {
         if (this.#random.chance(0.5)) {
           this.#after(quickMs, item, { kind: "release", reason: "not now" });
         } else {
-          this.#after(quickMs, item, { kind: "complete", result: new Uint8Array([4]) });
+          this.#after(quickMs, item, { kind: "complete", result });
         }
         return;
     }
