@@ -156,9 +156,9 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_AWAY: {
     title: "Queue away",
     meaning:
-      "The item was not found, but it may still exist: a pod does not respond, a queue is moving, or a disk is not in use.",
+      "The item was not found, but it may still exist: the primary or the pod that has the item does not respond.",
     remedy:
-      "Try again after `Retry-After`. Do not add the item again. If it lasts, run `spillway status`.",
+      "Try again after `Retry-After`. If it lasts, run `spillway status`. Without `Retry-After`, the pod may be gone for good, but an item that you add again may be done twice.",
   },
   DRAINING: {
     title: "Draining",

@@ -1,7 +1,6 @@
 /**
- * What the operations listener shows of this node's own queues, including the items that they have
- * taken over. It never asks another pod: the command line asks each pod and merges the responses.
- * All times are Unix time.
+ * What the operations listener shows of this node's own queues. It never asks another pod: the
+ * command line asks each pod and merges the responses. All times are Unix time.
  */
 import type { Refusal, Result } from "../http/refusal.ts";
 import type { Attempt, DeadGroup, HistoryStep, ItemSearch, WorkerCount } from "./engine/index.ts";

@@ -1,4 +1,4 @@
-/** Repeated adds between real nodes: TLS on loopback, real time, a real write-ahead log. */
+/** Repeated adds at a real node, with real time and a real write-ahead log. */
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
 import { NodeConfigSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
@@ -11,27 +11,27 @@ import { echoDescriptorSet } from "../support/node-cluster.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 /** @returns what starts a node. A second start under one name is a restart. */
-async function starter(durability: "memory" | "disk", nodes: readonly string[]) {
+async function starter() {
   const cluster = await createTestCluster();
   const folder = temporaryFolder();
   const demand = {
     name: "echo",
     contract: { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet: "echo" },
-    settings: settingsOf(demandSettings, { queue: { durability }, retention: { maxItems: 1 } }),
-    roster: { nodes, stranded: [] },
+    settings: settingsOf(demandSettings, {
+      queue: { durability: "disk" },
+      retention: { maxItems: 1 },
+    }),
   };
   const descriptorSets = [{ hash: "echo", content: echoDescriptorSet() }];
-  return async (nodeId: string, backup?: RunningNode): Promise<RunningNode> => {
+  return async (nodeId: string): Promise<RunningNode> => {
     const leaf = await cluster.leaf(nodeId);
     const host = "127.0.0.1";
-    const staticPeers = backup ? [{ nodeId: "b", host, port: backup.peerAddress.port }] : [];
     const config = create(NodeConfigSchema, {
       clusterId: cluster.clusterId,
       namespace: "test",
       nodeId,
       stateFolder: `${folder}/${nodeId}`,
       listeners: { peer: { host, port: 0 } },
-      discovery: { staticPeers },
     });
     const credentials = {
       certificate: { pem: leaf.certificatePem },
@@ -68,22 +68,8 @@ function readyAt({ service }: RunningNode): number | undefined {
   return service.work.demands()[0]?.counts.ready;
 }
 
-test("after a hand-over, repeats get their first tickets, and those that never arrived are added", async () => {
-  const start = await starter("memory", ["a", "b"]);
-  const backup = await start("b");
-  const first = await start("a", backup);
-  const tickets = await addAll(first, 1_000, false);
-  await first.drain();
-  await first.close("it stops");
-  const second = await start("a", backup);
-  const repeated = await addAll(second, 1_010, true);
-  expect(repeated.slice(0, 1_000)).toEqual(tickets);
-  expect(readyAt(second)).toBe(10);
-  expect(readyAt(backup)).toBe(1_000);
-});
-
 test("after restarts from disk, a repeated add gets the ticket of an item that was dropped", async () => {
-  const start = await starter("disk", ["a"]);
+  const start = await starter();
   let node = await start("a");
   const tickets = await addAll(node, 5, false);
   for (const ticket of tickets.slice(0, 4)) await node.service.work.cancel(ticket);

@@ -10,7 +10,7 @@ export function deleteByForce({ namespace, name }: PodName): void {
   kubectl(["-n", namespace, "delete", "pod", name, "--wait=false", "--grace-period=0", "--force"]);
 }
 
-/** Kills the sidecar of a pod, and deletes the pod, so that nothing is handed over. */
+/** Kills the sidecar of a pod, and deletes the pod, so that it has no planned stop. */
 export function killPod(name: PodName): void {
   signalSidecar(name, "SIGKILL");
   deleteByForce(name);

@@ -19,7 +19,6 @@ import {
   DemandQueue,
   type DemandReply,
   type ItemSnapshot,
-  type KnownPods,
   type PayloadCheck,
   Tickets,
   type WorkPeer,
@@ -40,9 +39,6 @@ export function rigTickets(nodeId: string, incarnation: number): Tickets {
   return new Tickets({ nodeId, incarnation }, new Uint8Array(16));
 }
 
-/** The known pods of a pod that has no peers. */
-export const noPods = (): KnownPods => ({ present: [], isComplete: true });
-
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
 
 /** A queue whose clock advances only in `elapse`. */
@@ -51,6 +47,7 @@ export class DemandRig {
   nowMs = 1_000;
   /** Every effect since the start. */
   readonly effects: DemandEffect[] = [];
+  readonly #options: PartialDemandOptions;
   #call = 0;
   #channel = 0;
   #tick: DemandInput[] | undefined;
@@ -67,6 +64,7 @@ export class DemandRig {
     } = {},
   ) {
     const { self = { nodeId: "web-0", incarnation: 7 } } = extra;
+    this.#options = options;
     this.queue = new DemandQueue(
       { name: "thumbs", contract: rigContract, options: queueOptions(options) },
       {
@@ -92,6 +90,11 @@ export class DemandRig {
     const effects = this.queue.handle(input, this.nowMs);
     this.effects.push(...effects);
     return effects;
+  }
+
+  setPaused(paused: boolean): void {
+    const options = queueOptions({ ...this.#options, paused });
+    this.handle({ type: "configure", contract: rigContract, options });
   }
 
   /** Handles all inputs that the callback sends as one tick. */

@@ -57,7 +57,7 @@ export interface ClusterNodeSpec {
     readonly paused?: boolean;
     /** How many outcomes are retained. */
     readonly retainedItems?: number;
-    readonly durability?: "replicated" | "disk";
+    readonly durability?: "replicated" | "disk" | "memory";
     /** Further settings. */
     readonly more?: object;
   })[];

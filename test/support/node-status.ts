@@ -28,7 +28,6 @@ export function demandStatus(
     })),
     unsavedItems: 0,
     isOnDisk: false,
-    takenOver: [],
   };
   return reported as DemandStatus;
 }

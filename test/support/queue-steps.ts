@@ -1,16 +1,17 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
 import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { AddItemOptions, ItemState } from "../../sidecar/work/engine/index.ts";
+import type { AddItemOptions, DemandQueue, ItemState } from "../../sidecar/work/engine/index.ts";
 import { DemandRig, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 
+const queueId = 5;
 const actions = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
 
 export type Step =
   | { readonly is: "add"; readonly options: AddItemOptions }
   | { readonly is: "pull" }
-  | { readonly is: "move" }
+  | { readonly is: "failover" }
   | { readonly is: "pass"; readonly ms: number }
   | { readonly is: (typeof actions)[number]; readonly pick: number };
 
@@ -21,34 +22,26 @@ export function stepsOf(options: fc.Arbitrary<AddItemOptions>): fc.Arbitrary<Ste
     { weight: 10, arbitrary: fc.constant({ is: "pull" }) },
     { weight: 8, arbitrary: fc.record({ is: fc.constantFrom(...actions), pick: fc.nat(20) }) },
     { weight: 4, arbitrary: fc.record({ is: fc.constant("pass"), ms: fc.nat(400) }) },
-    { weight: 1, arbitrary: fc.constant({ is: "move" }) },
+    { weight: 1, arbitrary: fc.constant({ is: "failover" }) },
   );
   return fc.array(step, { maxLength: 120 });
 }
 
-/** Gives the records and leases of one queue to another, as a hand-over does. */
-export function moveQueue(from: DemandRig, to: DemandRig): DemandRig {
-  const { queue, nowMs } = from;
-  const leases = new Map(queue.runningLeases(nowMs).map((it) => [Number(it.sequence), it]));
-  const items = queue.sequences().flatMap((sequence) => {
-    const record = queue.record(sequence, nowMs);
-    return record === undefined ? [] : { record, recordedAtMs: nowMs, lease: leases.get(sequence) };
-  });
-  to.nowMs = Math.max(to.nowMs, nowMs);
-  items.sort((one, other) => one.record.position - other.record.position);
-  to.queue.adopt(items, to.nowMs);
-  to.queue.advance(to.nowMs);
-  return to;
+/** What a replica of the queue has. It is not sorted, so the newest record comes first here. */
+export function recordsOf(queue: DemandQueue, nowMs: number) {
+  return queue
+    .sequences()
+    .toReversed()
+    .flatMap((sequence) => {
+      const record = queue.record(sequence, nowMs);
+      return record === undefined ? [] : { record, recordedAtMs: nowMs, sequence };
+    });
 }
 
 /** Lets a new queue continue another one under the same numbers, as the next primary does. */
 export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): DemandRig {
-  const items = queue.sequences().flatMap((sequence) => {
-    const record = queue.record(sequence, nowMs);
-    return record === undefined ? [] : { record, recordedAtMs: nowMs, lease: undefined, sequence };
-  });
   to.nowMs = Math.max(to.nowMs, nowMs);
-  to.queue.restore(items, queue.numbers, to.nowMs);
+  to.queue.restore(recordsOf(queue, nowMs), queue.numbers, to.nowMs);
   to.queue.advance(to.nowMs);
   return to;
 }
@@ -70,15 +63,12 @@ export class QueuePlayer {
   /** Each add, with the ticket that it got. Its request is its index. */
   readonly adds: { readonly options: AddItemOptions; readonly ticket: string | undefined }[] = [];
   readonly #options: PartialDemandOptions;
-  readonly #replicated: { readonly queueId?: number };
-  #sequences = new Map<string, number>();
+  readonly #sequences = new Map<string, number>();
   #incarnation = 7;
 
-  /** @param isReplicated a `move` is then a failover, and otherwise a hand-over. */
-  constructor(options: PartialDemandOptions = {}, isReplicated = false) {
-    this.#replicated = isReplicated ? { queueId: 5 } : {};
+  constructor(options: PartialDemandOptions = {}) {
     this.#options = { lease: { durationMs: 1e9 }, ...options };
-    this.rig = new DemandRig(this.#options, this.#replicated);
+    this.rig = new DemandRig(this.#options, { queueId });
     this.worker = this.rig.provider("worker-0");
   }
 
@@ -87,7 +77,7 @@ export class QueuePlayer {
     if (step.is === "pull") return this.#pull();
     if (step.is === "add") this.#add(step.options);
     else if (step.is === "pass") this.rig.elapse(step.ms);
-    else if (step.is === "move") this.#move();
+    else if (step.is === "failover") this.#failOver();
     else this.#act(step.is, step.pick);
     return undefined;
   }
@@ -99,7 +89,7 @@ export class QueuePlayer {
   }
 
   sequenceOf({ ticket }: SeenItem): number {
-    return this.rig.queue.adoptedSequence(ticket) ?? this.#sequences.get(ticket) ?? 0;
+    return this.#sequences.get(ticket) ?? 0;
   }
 
   leaseOf(item: SeenItem): Lease {
@@ -126,16 +116,13 @@ export class QueuePlayer {
     return item;
   }
 
-  #move(): void {
+  #failOver(): void {
     this.#incarnation += 1;
     const self = { nodeId: "web-0", incarnation: this.#incarnation };
-    const { queueId } = this.#replicated;
-    const next = new DemandRig(this.#options, { self, ...this.#replicated });
-    this.rig = (queueId === undefined ? moveQueue : restoreQueue)(this.rig, next);
-    this.#sequences = new Map();
+    this.rig = restoreQueue(this.rig, new DemandRig(this.#options, { self, queueId }));
     this.worker = this.rig.open("worker-0");
     const held = this.inState("leased").map((item) => this.leaseOf(item));
-    this.worker.hello({ held, heldOfIncarnation: queueId ?? this.#incarnation });
+    this.worker.hello({ held, heldOfIncarnation: queueId });
   }
 
   #act(action: (typeof actions)[number], pick: number): void {

@@ -186,7 +186,7 @@ class Campaign {
     const findings = await checkHistory({
       entries,
       sidecarKills: this.#sidecarKills,
-      retained: await listEnds(socketPath),
+      retained: await listEnds(sockets),
       endOf: async (ticket) => endOfItem(await get(socketPath, `/v1/items/${ticket}`)),
     });
     const output = readFileSync(join(this.#folder, "up.log"), "utf8").split("\n");
@@ -213,10 +213,10 @@ class Campaign {
       await eventually(() => this.#entries().some(isLast), { what, intervalMs: 1_000 });
     }
     const isEmpty = async (): Promise<boolean> => {
-      for (const demand of demands) {
+      for (const [socketPath, demand] of queuesAt(sockets)) {
         for (const state of ["delayed", "ready", "leased"]) {
-          const page = await get(sockets[0] ?? "", `/v1/demands/${demand}/items?state=${state}`);
-          if (page.items.length > 0 || page.unavailablePods !== undefined) return false;
+          const page = await get(socketPath, `/v1/demands/${demand}/items?state=${state}`);
+          if (page.items.length > 0) return false;
         }
       }
       return true;
@@ -252,10 +252,15 @@ function keyOf(identity: ProcessIdentity): string {
   return JSON.stringify(identity);
 }
 
+/** With Memory and Disk, a list covers only the pod that is asked. */
+function queuesAt(sockets: readonly string[]): (readonly [socketPath: string, demand: string])[] {
+  return sockets.flatMap((socketPath) => demands.map((demand) => [socketPath, demand] as const));
+}
+
 /** The end of each item that a queue of any pod has. */
-async function listEnds(socketPath: string): Promise<Map<string, string>> {
+async function listEnds(sockets: readonly string[]): Promise<Map<string, string>> {
   const ends = new Map<string, string>();
-  for (const demand of demands) {
+  for (const [socketPath, demand] of queuesAt(sockets)) {
     for (let query: string | undefined = ""; query !== undefined; ) {
       const page = await get(socketPath, `/v1/demands/${demand}/items?limit=1000${query}`);
       for (const item of page.items) ends.set(item.ticket, endOfItem(item));

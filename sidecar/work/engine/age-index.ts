@@ -13,8 +13,8 @@ export function isOlder(one: Age, other: Age): boolean {
 const pageSize = 64;
 
 /**
- * Items sorted by age, in pages: the leaves of a B+ tree. Sequences alone would not do, because an
- * adopted item is older than its sequence. Adding the newest item and removing the oldest need no
+ * Items sorted by age, in pages: the leaves of a B+ tree. Sequences alone would not do, because a
+ * forwarded item is older than its sequence. Adding the newest item and removing the oldest need no
  * search.
  */
 export class AgeIndex<T extends Age> {

@@ -133,9 +133,6 @@ export type DemandInput =
    * empty. About `dropBytes` of the oldest outcomes or dead items are evicted.
    */
   | { readonly type: "memory"; readonly isShort: boolean; readonly dropBytes: number }
-  /** Grants nothing until `resume`. */
-  | { readonly type: "pause" }
-  | { readonly type: "resume" }
   /**
    * The demand was removed from the configuration, perhaps by mistake. Nothing is added or granted
    * until `configure`, but leased items may finish. `close` will follow at `untilMs`.

@@ -31,7 +31,8 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     pendingItems: store.pendingItems,
     pendingBytes: store.pendingBytes,
     fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
-    blockedItems: store.counts().ready - (state.paused ? 0 : store.limiter.runnableItems(nowMs)),
+    blockedItems:
+      store.counts().ready - (state.options.paused ? 0 : store.limiter.runnableItems(nowMs)),
     ...(limited !== undefined && { limited }),
     ...(schedules.length > 0 && { schedules }),
     waiters,
@@ -48,7 +49,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
     ...(deadDropped !== undefined && { deadDropped }),
     ...(state.removed && { droppedInMs: Math.max(0, state.removedUntilMs - nowMs) }),
     ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
-    paused: state.paused,
+    paused: state.options.paused,
     draining: state.draining,
     totals: {
       ...state.counters,

@@ -134,7 +134,7 @@ function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
   return [
     ...(state.removed ? [{ code: "DEMAND_REMOVED", remainingMs } as const] : []),
-    ...(state.paused ? [{ code: "PAUSED" } as const] : []),
+    ...(state.options.paused ? [{ code: "PAUSED" } as const] : []),
     ...(state.draining ? [{ code: "DRAINING" } as const] : []),
   ];
 }

@@ -64,7 +64,7 @@ export class DeadCounts {
   }
 }
 
-/** The end of the last attempt. Unlike the time of the outcome, it survives an adoption. */
+/** The end of the last attempt. Unlike the time of the outcome, it is part of the record. */
 function failedAtMs({ attempts, createdAtMs }: Item): number {
   const last = attempts.at(-1);
   return last === undefined ? createdAtMs : last.startedAtMs + last.durationMs;

@@ -1,6 +1,6 @@
 /**
  * The last attempts of an item, and its failure. An item stores only attempts that have failed or
- * were adopted. Its running or successful attempt is derived from its lease, so an item that
+ * were restored. Its running or successful attempt is derived from its lease, so an item that
  * succeeds at once allocates nothing here.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";

@@ -6,7 +6,7 @@
  *
  * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
- * depends on positions alone, which move with the items to another pod and through a restart.
+ * depends on positions alone, which stay with the items through a failover and a restart.
  * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/indexed-heap.ts";

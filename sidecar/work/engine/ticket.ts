@@ -59,8 +59,8 @@ export const lostItem: WorkRefusal = {
  *
  * Programs give tickets to their own clients, so one ticket must not reveal another. Each ticket
  * therefore has a MAC of its sequence under a secret key, which needs no storage. Only this
- * incarnation can verify the MAC. A queue that adopts the item stores the whole ticket and compares
- * that instead.
+ * incarnation can verify the MAC. Any other queue that has the item stores the whole ticket, and
+ * compares that instead.
  *
  * A ticket takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
  */

@@ -106,11 +106,13 @@ export class QueueCalls {
       const ended = await this.#local.waitForAdded(ticket, remainingMs(), signal);
       const isOver = remainingMs() === 0 || signal?.aborted === true || this.#local.isClosed;
       const lookMs = isOver || ended !== undefined ? 0 : Math.min(remainingMs(), maxWaitMs);
+      const sentAtMs = clock.nowMs();
       const found = await this.#attempt(this.#itemCall(ticket, ItemVerb.LOOK, Math.ceil(lookMs)));
       if (found.ok && found.value.outcome !== undefined) return found;
       if (ended !== undefined) return { ok: true, value: ended } as const;
       if (isOver || (!found.ok && !isAway(found))) return found;
-      if (!found.ok) await this.#pause();
+      // A faulty pod may respond at once, whatever wait was requested.
+      if (!found.ok || clock.nowMs() < sentAtMs + retryDelayMs) await this.#pause();
     }
   }
 

@@ -116,14 +116,14 @@ export class OpenTickets {
   #onEvent(event: OutcomeEvent): void {
     const { item } = event;
     if (!this.#numbers.has(item.ticket)) {
-      if (this.#unmatched.size === 0) setImmediate(() => this.#adoptUnmatched());
+      if (this.#unmatched.size === 0) setImmediate(() => this.#watchUnmatched());
       this.#unmatched.set(item.ticket, event);
     } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
       this.#toLookUp.add(item.ticket);
     } else this.#report(item.ticket, { ok: true, value: item });
   }
 
-  #adoptUnmatched(): void {
+  #watchUnmatched(): void {
     const events = [...this.#unmatched.values()];
     this.#unmatched.clear();
     for (const { item, submitter } of events) {

@@ -158,21 +158,6 @@ describe("sidecars of a real operator", () => {
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
   });
 
-  it("report an item as lost only after the operator confirms that its pod has terminated", async () => {
-    const operator = await startOperator({ reportIntervalMs: 1_000 });
-    const gone = await startPod(operator, { demand: true });
-    const path = `/v1/items/${await gone.add(4)}`;
-    await gone.stop();
-    operator.plane.release(gone.nodeId);
-    const other = await startPod(operator, { demand: true });
-    await eventually(async () => {
-      expect(await other.call({ path })).toMatchObject({ status: 503 });
-      return operator.plane.sidecar(other.nodeId)?.report?.missingNodes.includes(gone.nodeId);
-    });
-    operator.plane.notifyNodesEnded(other.nodeId, [gone.nodeId]);
-    await eventually(async () => (await other.call({ path })).text.includes("QUEUE_LOST"));
-  });
-
   it("reach the operator and each other over IPv6", async () => {
     const operator = await startOperator({ listen: { host: "::1", port: 0 } });
     const producer = await startPod(operator, { demand: true });

@@ -51,7 +51,14 @@ describe("a Demand", () => {
     await queue.announced;
   });
 
-  const refusals = ["QUEUE_LOST", "OUTCOME_DROPPED", "UNKNOWN_DEMAND", "UNKNOWN_TICKET"] as const;
+  // QUEUE_AWAY is final if it has no time for a retry.
+  const refusals = [
+    "QUEUE_LOST",
+    "OUTCOME_DROPPED",
+    "UNKNOWN_DEMAND",
+    "UNKNOWN_TICKET",
+    "QUEUE_AWAY",
+  ] as const;
 
   test.each(refusals)("reports %s from a restarted sidecar, and keeps working", async (code) => {
     await sidecar.start(textNode());
@@ -67,7 +74,7 @@ describe("a Demand", () => {
     expect(host.warnings.map(({ code }) => code)).toContain("SIDECAR_UNREACHABLE");
   });
 
-  test("gets the outcome of an item that has moved to another pod", async () => {
+  test("gets the outcome of an item that is at another pod", async () => {
     const before = textNode();
     await sidecar.start(before);
     const ticket = demand().addWorkItem({ value: "a" });
@@ -87,7 +94,10 @@ describe("a Demand", () => {
     await sidecar.start(node);
     const ticket = demand().addWorkItem({ value: "a" });
     await ticket.id;
-    const away = { ok: false, refusal: { code: "QUEUE_AWAY", detail: "" } } as const;
+    const away = {
+      ok: false,
+      refusal: { code: "QUEUE_AWAY", detail: "", retryAfterMs: 1 },
+    } as const;
     vi.spyOn(node, "cancel").mockResolvedValueOnce(away).mockResolvedValueOnce(away);
     ticket.cancel();
     expect(await ticket.outcome).toMatchObject({ system: { code: "CANCELLED" } });

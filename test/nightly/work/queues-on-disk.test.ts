@@ -118,7 +118,7 @@ test("Disk items of a removed replica are unavailable, and status names their qu
   const list = await socketCall(without.socketPath, { path: "/v1/demands/thumbnails/items" });
   expect(JSON.parse(list.text)).toEqual({
     items: [],
-    unavailablePods: [expect.stringContaining("web-0")],
+    pod: expect.stringContaining("shop-0"),
   });
   await without.running.end("SIGINT");
 

@@ -107,7 +107,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", ...queues.map((it) => it.namespace), "--wait=false"]);
 });
 
-describe("Disk keeps its items, and Memory reports them lost", () => {
+describe("Disk keeps its items, and Memory loses them", () => {
   test("when a sidecar is killed", async () => {
     const all = await filled();
     for (const { victim } of all) signalSidecar(victim, "SIGKILL");
@@ -117,11 +117,12 @@ describe("Disk keeps its items, and Memory reports them lost", () => {
   test("when a pod is deleted by force", async () => {
     const all = await filled();
     for (const { victim } of all) {
-      // The kubelet would leave it 2 s, and that is enough to hand a small queue over.
+      // The kubelet would leave it 2 s for a planned stop.
       signalSidecar(victim, "SIGSTOP");
       deleteByForce(victim);
     }
-    await expectStates(all, afterLoss);
+    // The next pod has another id, and only a disk tells it whose tickets it has.
+    await expectStates(all, { ...afterLoss, Memory: "503 QUEUE_AWAY" });
     const reasonsIn = (namespace: string) =>
       kubectl(["-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"]);
     await eventually(() => reasonsIn("losses-memory").includes("ItemsLost"), waiting);

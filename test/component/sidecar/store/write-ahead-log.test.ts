@@ -199,16 +199,16 @@ describe("a volume of 96 MiB", () => {
     const log = opened(temporaryFolder(), volumeBytes);
     const large = "a".repeat(mebibyte);
     let count = 0;
-    for (; log.tryReserve(mebibyte); count += 1) {
+    for (; log.tryReserve(mebibyte, 3 / 4); count += 1) {
       await log.write("thumbs", { items: [item(`${count}`, large)], isSnapshot: false }, 0);
-      await log.release(mebibyte);
+      log.release(mebibyte);
     }
     expect(count).toBe(23);
     const results = Array.from({ length: 10 }, (_, at) => item(`result ${at}`, large));
     const tooMuch = log.write("thumbs", { items: results, isSnapshot: false }, 0);
     await expect(tooMuch).rejects.toThrow("full");
     await log.write("thumbs", { items: [], isSnapshot: true }, 0);
-    expect(log.tryReserve(mebibyte)).toBe(true);
+    expect(log.tryReserve(mebibyte, 3 / 4)).toBe(true);
   });
 
   test("does not overflow when items change size", async () => {
@@ -217,9 +217,9 @@ describe("a volume of 96 MiB", () => {
     let largestBytes = 0;
     for (let round = 1; round <= 8; round += 1) {
       const text = "a".repeat(round * 30_000);
-      for (let at = 0; log.tryReserve(text.length) && at < 2_000; at += 1) {
+      for (let at = 0; log.tryReserve(text.length, 3 / 4) && at < 2_000; at += 1) {
         await log.write("thumbs", { items: [item(`${round} ${at}`, text)], isSnapshot: false }, 0);
-        await log.release(text.length);
+        log.release(text.length);
         if (at % 50 > 0) continue;
         const sizes = filesOf(folder).map(
           (file) => statSync(file, { throwIfNoEntry: false })?.size,

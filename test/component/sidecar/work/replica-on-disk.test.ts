@@ -12,7 +12,7 @@ import { NodeCluster } from "../../../support/node-cluster.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const mebibyte = 1_048_576;
-const writer = { nodeId: "queue-0", incarnation: 1 };
+const writer = { nodeId: "queue-0", incarnation: 1, foundSequence: 0 };
 
 function openLog(folder: string, volumeBytes?: number): WriteAheadLog {
   const log = new WriteAheadLog(folder, silentLogger, volumeBytes);
@@ -24,7 +24,10 @@ function openLog(folder: string, volumeBytes?: number): WriteAheadLog {
 function open(folder: string, uid = "uid") {
   const clocks = { clock: realClock, wallClock: realWallClock };
   const components = { store: openLog(folder), ...clocks, logger: silentLogger };
-  const disk = new ReplicaOnDisk({ name: "mails", uid: () => uid }, components);
+  const disk = new ReplicaOnDisk(
+    { name: "mails", uid: () => uid, isGroupOfOne: false },
+    components,
+  );
   const { writers, state, items } = disk.read();
   return { disk, found: { writers, tick: state?.version.tick, items: [...items.keys()].sort() } };
 }
@@ -42,7 +45,7 @@ function write(kind: ReplicaWrite["kind"], sequences: number[], tick?: number): 
 async function folderWith(...writes: ReplicaWrite[]): Promise<string> {
   const folder = temporaryFolder();
   const { disk } = open(folder);
-  for (const it of writes) expect((await disk.write(it)).roomBytes).toBeGreaterThan(0);
+  for (const it of writes) expect((await disk.write(it)).hasFailed).toBe(false);
   return folder;
 }
 

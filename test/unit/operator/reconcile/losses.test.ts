@@ -9,7 +9,7 @@ const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfte
 
 function queue(over: Partial<QueueIncarnation>): QueueIncarnation {
   const pod = { start: "a/1", podUid: "a", podName: "web-0", state: "connected" } as const;
-  const items = { unsavedItems: 1_400, isOnDisk: false, takenOver: [] };
+  const items = { unsavedItems: 1_400, isOnDisk: false };
   return { ...pod, ...items, sinceMs: startMs, ...over };
 }
 
@@ -37,13 +37,9 @@ describe("lost items", () => {
   });
 
   test.each([
-    ["a queue that was handed over or finished", [queue({ state: "PodEnded", unsavedItems: 0 })]],
+    ["a queue that has finished its items", [queue({ state: "PodEnded", unsavedItems: 0 })]],
     ["a queue on a disk after a crash", [queue({ state: "SidecarRestarted", isOnDisk: true })]],
     ["a ready pod that cannot reach the operator", [queue({ state: "disconnected" })]],
-    [
-      "a hand-over after the last report",
-      [queue({ state: "PodEnded" }), other({ takenOver: ["a/1"] })],
-    ],
   ])("are not reported for %s", (_name, queues) => {
     const { status, events } = decide(queues, 45_000);
     expect({ status, events }).toEqual({ status: quiet.status, events: [] });
@@ -65,7 +61,7 @@ describe("lost items", () => {
         get: (target, name: keyof QueueIncarnation) => ((reads += 1), target[name]),
       };
       const queues = Array.from({ length: pods }, (_, n) => {
-        const names = { start: `${n}/1`, podUid: `${n}`, takenOver: [`invented-${n}/1`] };
+        const names = { start: `${n}/1`, podUid: `${n}` };
         return new Proxy(queue({ ...names, state: "PodEnded" }), counting);
       });
       decide(queues, 10_000);

@@ -107,8 +107,6 @@ test("a loss is recorded once, and the restart of a single sidecar is not a loss
     podName: "a",
     state: "SidecarRestarted",
   } as const;
-  const starts = [
-    { ...ended, sinceMs: nowMs - 20_000, unsavedItems: 5, isOnDisk: false, takenOver: [] },
-  ];
+  const starts = [{ ...ended, sinceMs: nowMs - 20_000, unsavedItems: 5, isOnDisk: false }];
   expect(decide({}, { ...primary(), starts }).status.losses).toBeUndefined();
 });

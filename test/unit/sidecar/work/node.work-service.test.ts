@@ -37,7 +37,7 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
   expect(last).toMatchObject({ value: { more: false, items: [{ ticket: tickets[2] }] } });
   expect(await work.items("ask", { limit: 2, state: "dead" })).toEqual({
     ok: true,
-    value: { items: [], more: false },
+    value: { items: [], more: false, pod: "node" },
   });
   expect(await work.items("nothing", { limit: 2 })).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
@@ -82,7 +82,7 @@ test("dead items are read with their request and errors, and redriven by ticket"
   });
   expect(await work.deadItems("ask", "redrive", query, "pod")).toEqual({
     ok: true,
-    value: { done: 1, left: 0 },
+    value: { done: 1, left: 0, pod: "node" },
   });
   expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   expect(await work.deadItems("nothing", "discard", query, "demand")).toMatchObject({

@@ -46,10 +46,9 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     let written = Promise.resolve();
     const { time, done, completeAll, closeLink } = await rig({
       tryReserve: () => true,
-      release: async () => undefined,
+      release: () => undefined,
       list: () => [],
       commit: async () => undefined,
-      roomBytes: () => Infinity,
       isDamaged: false,
       write: () => written,
     });

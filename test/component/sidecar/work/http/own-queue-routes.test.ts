@@ -221,35 +221,6 @@ test("any pod names the pod that has an item, and shows its attempts to the appl
   expect(await fetchItem(endpointOf(cluster, other), done)).toMatchObject({ code: "QUEUE_LOST" });
 });
 
-test("after a hand-over, items, attempts and dead counts are at the new pod only", async () => {
-  const { cluster, web, other, ops, done } = await rig();
-  const before = await valueOf(fetchItem(ops, done));
-  await cluster.after(web.node.drain(), 10_000);
-  const next = endpointOf(cluster, other);
-  const { attempts } = await valueOf(fetchItem(next, done));
-  expect(attempts).toMatchObject(doneAttempts);
-  expect(attempts[1]?.startAtMs).toBeCloseTo(before.attempts[1]?.startAtMs ?? 0, -1);
-  expect((await valueOf(fetchItems(next, {}))).items).toHaveLength(3);
-  expect((await valueOf(fetchItems(ops, {}))).items).toEqual([]);
-  const activity = async (at: typeof ops) =>
-    (await valueOf(fetchActivity(at, { demand: "echo", steps: true }))).queues[0];
-  expect(await activity(next)).toMatchObject({
-    failures: [{ count: 1 }],
-    steps: [{ added: 0, waiting: 1 }],
-  });
-  expect(await activity(ops)).toMatchObject({ failures: [], steps: [{ added: 3, waiting: 0 }] });
-});
-
-test("a pod that has adopted items refuses its old cursors, which would skip them", async () => {
-  const { cluster, web, other } = await rig();
-  const next = endpointOf(cluster, other);
-  await cluster.after(cluster.add(other, "echo"), 100);
-  const { cursor } = (await valueOf(fetchItems(next, {}))).items[0] ?? {};
-  expect(await fetchItems(next, { cursor })).toMatchObject({ ok: true });
-  await cluster.after(web.node.drain(), 10_000);
-  expect(await fetchItems(next, { cursor })).toMatchObject({ code: "INVALID_ARGUMENT" });
-});
-
 test("attempts and dead counts survive a restart from the disk", async () => {
   const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * 1_048_576);
   onTestFinished(() => log.close());

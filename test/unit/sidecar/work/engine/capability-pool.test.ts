@@ -23,17 +23,6 @@ function present(count = 1): {
   return { rig, demand, leases: rig.pulled(call).map(({ lease }) => lease) };
 }
 
-test("a Moved message that names unknown nodes adds no known demands", () => {
-  const { rig, demand } = present();
-  const known = rig.snapshot().demands.length;
-  const from = { sequence: 1n, delivery: 1 };
-  for (let index = 0; index < 10; index++) {
-    const value = { nodeId: `nowhere-${String(index)}`, incarnation: 1n, leases: [{ from }] };
-    demand.send({ case: "moved", value });
-  }
-  expect(rig.snapshot().demands.length).toBe(known);
-});
-
 describe("a presence", () => {
   test("renews leases in time, also when the demand makes them shorter", () => {
     const { rig, demand } = present();

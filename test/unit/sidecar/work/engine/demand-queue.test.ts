@@ -216,7 +216,7 @@ describe("a draining queue", () => {
     expect(rig.effects.slice(from).map(({ type }) => type)).toContain("drained");
   });
 
-  test("admits no provider, but lets lease holders settle", () => {
+  test("still admits providers, and lets lease holders settle", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -224,7 +224,7 @@ describe("a draining queue", () => {
     worker.lost();
     rig.handle({ type: "drain" });
     const back = rig.open("worker-0");
-    expect(back.hello({ held: [lease] })).toMatchObject({ case: "draining" });
+    expect(back.hello({ held: [lease] })).toMatchObject({ case: "admit" });
     back.complete(lease);
     expect(rig.item(sequence).state).toBe("done");
   });
@@ -251,11 +251,11 @@ describe("a paused queue", () => {
   test("grants nothing until it is resumed", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
-    rig.handle({ type: "pause" });
+    rig.setPaused(true);
     const sequence = rig.add();
     expect(rig.queue.explain(sequence, rig.nowMs)?.reasons[0]).toEqual({ code: "PAUSED" });
     expect(worker.deliveries()).toHaveLength(0);
-    rig.handle({ type: "resume" });
+    rig.setPaused(false);
     expect(worker.deliveries()).toHaveLength(1);
   });
 });
@@ -323,7 +323,7 @@ test("counts every ready item of a paused queue as blocked", () => {
   const rig = new DemandRig();
   rig.add();
   expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(0);
-  rig.handle({ type: "pause" });
+  rig.setPaused(true);
   expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(1);
 });
 

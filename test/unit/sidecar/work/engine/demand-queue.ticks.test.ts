@@ -220,7 +220,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   const workers = ["worker-0", "worker-1", "worker-2"].map((nodeId) => rig.provider(nodeId, 4));
   for (let index = 0; index < 12; index++) rig.add();
   const leases = workers.flatMap((worker) => leasesOf(worker).map((lease) => ({ worker, lease })));
-  rig.handle({ type: "pause" });
+  rig.setPaused(true);
   const played: Played = { rig, workers, leases, homes: ["worker-0", "worker-1", "worker-2"] };
   const setUp = rig.effects.length;
   for (let start = 0; start < script.length; ) {
@@ -241,7 +241,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   const others = rig.effects
     .slice(setUp)
     .filter(({ type }) => type === "reply" || type === "outcome" || type === "closeChannel");
-  rig.handle({ type: "resume" });
+  rig.setPaused(false);
   const last = rig.open("worker-9");
   if (last.hello()?.case !== "admit") throw new Error("worker-9 was not let in");
   last.credit(1_000);

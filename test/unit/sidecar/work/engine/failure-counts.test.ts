@@ -5,6 +5,7 @@ import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_p
 import { searchItems } from "../../../../../sidecar/work/engine/index.ts";
 import { encodeItem } from "../../../../../sidecar/work/messages/record-codec.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
+import { recordsOf } from "../../../../support/queue-steps.ts";
 
 const options = {
   retry: { maxAttempts: 1 },
@@ -31,16 +32,16 @@ class Failing {
     this.#deaths.set(ticket, { code: code || "UNKNOWN", atMs: this.rig.nowMs });
   }
 
-  /** Goes on in a new queue with the encoded records, as after a restart or a hand-over. */
+  /** Goes on in a new queue with the encoded records, as after a restart or a failover. */
   move(): void {
     const { queue, nowMs } = this.rig;
-    const items = queue.sequences().flatMap((sequence) => queue.record(sequence, nowMs) ?? []);
     const self = { nodeId: "web-0", incarnation: ++this.#incarnation };
     this.rig = new DemandRig(options, { self });
     this.rig.nowMs = nowMs + 500;
-    const records = items.map((item) => fromBinary(ItemSchema, encodeItem(item)));
-    const adoptable = records.map((record) => ({ record, recordedAtMs: nowMs, lease: undefined }));
-    this.rig.queue.adopt(adoptable, this.rig.nowMs);
+    const records = recordsOf(queue, nowMs).map((it) => {
+      return { ...it, record: fromBinary(ItemSchema, encodeItem(it.record)) };
+    });
+    this.rig.queue.restore(records, queue.numbers, this.rig.nowMs);
     this.#worker = this.rig.provider("worker");
   }
 
@@ -78,7 +79,6 @@ describe("dead items by code", () => {
         rig.handle({ type: "memory", isShort: false, dropBytes: 1 }),
       ),
       fc.constant(({ rig }: Failing) => rig.redrive(rig.queue.sequences().at(-1) ?? 0)),
-      fc.constant(({ rig }: Failing) => rig.queue.drop(new Set(rig.queue.tickets().slice(-1)))),
     );
     fc.assert(
       fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {

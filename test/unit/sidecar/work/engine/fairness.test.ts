@@ -25,7 +25,7 @@ test("while a key waits, no other key of its priority is granted twice", () => {
       const lanes = new Set(waiting.filter((it) => before.has(it)).map(laneOf));
       for (const lane of overtakers.keys()) if (!lanes.has(lane)) overtakers.delete(lane);
       const item = player.play(step);
-      if (step.is === "move") overtakers.clear();
+      if (step.is === "failover") overtakers.clear();
       if (step.is === "pull") expect(item === undefined).toBe(waiting.length === 0);
       if (item === undefined) continue;
       expect(waiting).toContain(item);

@@ -164,7 +164,7 @@ describe("the backlog", () => {
   test("is not reported while the demand is paused", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
-    rig.handle({ type: "pause" });
+    rig.setPaused(true);
     rig.add();
     expect(worker.received().some(({ case: name }) => name === "backlog")).toBe(false);
   });

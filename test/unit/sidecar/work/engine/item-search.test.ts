@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type ItemSearch, searchItems } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
+import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 function search({ queue }: DemandRig, query: Partial<ItemSearch>) {
   const { items, next } = searchItems(new Map([[0, queue]]), { limit: 100, ...query });
@@ -51,18 +52,9 @@ test("a search stops after 10,000 items, but finds a rare state beyond them at o
   expect(search(rig, { state: "leased" })).toEqual({ found: [leased] });
 });
 
-test("an adopted item is listed by its age, not by its time of adoption", () => {
-  const [other, rig] = [
-    new DemandRig({}, { self: { nodeId: "web-1", incarnation: 1 } }),
-    new DemandRig(),
-  ];
-  const oldest = rig.add();
-  other.elapse(10);
-  const record = other.queue.record(other.add(), other.nowMs);
-  rig.elapse(20);
-  const newest = rig.add();
-  if (record !== undefined)
-    rig.queue.adopt([{ record, recordedAtMs: other.nowMs, lease: undefined }], rig.nowMs);
-  const adopted = rig.queue.adoptedSequence(record?.ticket ?? "");
-  expect(search(rig, {}).found).toEqual([newest, adopted, oldest]);
+test("after a failover, items are listed by their age, whichever has ended first", () => {
+  const rig = new DemandRig();
+  const sequences = [1, 2, 3].map(() => (rig.elapse(10), rig.add())).toReversed();
+  for (const sequence of sequences) rig.cancel(sequence);
+  expect(search(restoreQueue(rig, new DemandRig()), {}).found).toEqual(sequences);
 });

@@ -7,7 +7,6 @@ import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import {
   mixedAdds,
-  moveQueue,
   QueuePlayer,
   restoreQueue,
   type SeenItem,
@@ -35,59 +34,49 @@ function obeys(timesMs: readonly number[], rate: Rate | undefined): boolean {
   );
 }
 
-test("through hand-overs and failovers, an item is granted exactly if no limit forbids it", () => {
-  const property = fc.property(
-    anyLimits,
-    stepsOf(mixedAdds),
-    fc.boolean(),
-    (limits, steps, isOne) => {
-      const { maxRunning, rateLimit } = limits;
-      const player = new QueuePlayer(limits, isOne);
-      const grants: { readonly key: string; readonly atMs: number }[] = [];
-      let beganAtMs = player.rig.nowMs;
-      let earlierGrants = 0;
-      const allows = (
-        scope: "demand" | "perKey",
-        key: string,
-        more: readonly string[],
-      ): boolean => {
-        const counts = (it: string): boolean => scope === "demand" || it === key;
-        const running = [...player.inState("leased").map(keyOf), ...more].filter(counts).length;
-        // A queue begins as if a whole burst had just been granted.
-        const times = [
-          ...Array<number>(rateLimit[scope]?.burst ?? 0).fill(beganAtMs),
-          ...grants.slice(earlierGrants).flatMap((it) => (counts(it.key) ? it.atMs : [])),
-          ...[...more.filter(counts), key].map(() => player.rig.nowMs),
-        ];
-        return running < (maxRunning[scope] ?? Infinity) && obeys(times, rateLimit[scope]);
-      };
-      for (const step of steps) {
-        const runnable: string[] = [];
-        for (const key of step.is === "pull" ? unblockedItems(player).map(keyOf) : []) {
-          if (allows("demand", key, runnable) && allows("perKey", key, runnable))
-            runnable.push(key);
-        }
-        const allowed = ["a", "b", "c", ""].filter(
-          (key) => runnable.length > 0 && allows("perKey", key, []),
-        );
-        const { counts, blockedItems } = player.rig.queue.snapshot(player.rig.nowMs);
-        const item = player.play(step);
-        if (step.is === "move") [beganAtMs, earlierGrants] = [player.rig.nowMs, grants.length];
-        if (step.is !== "pull") continue;
-        expect(counts.ready - blockedItems).toBe(runnable.length);
-        expect(item !== undefined).toBe(runnable.length > 0);
-        if (item === undefined) continue;
-        expect(allowed).toContain(keyOf(item));
-        grants.push({ key: keyOf(item), atMs: player.rig.nowMs });
+test("through failovers, an item is granted exactly if no limit forbids it", () => {
+  const property = fc.property(anyLimits, stepsOf(mixedAdds), (limits, steps) => {
+    const { maxRunning, rateLimit } = limits;
+    const player = new QueuePlayer(limits);
+    const grants: { readonly key: string; readonly atMs: number }[] = [];
+    let beganAtMs = player.rig.nowMs;
+    let earlierGrants = 0;
+    const allows = (scope: "demand" | "perKey", key: string, more: readonly string[]): boolean => {
+      const counts = (it: string): boolean => scope === "demand" || it === key;
+      const running = [...player.inState("leased").map(keyOf), ...more].filter(counts).length;
+      // A queue begins as if a whole burst had just been granted.
+      const times = [
+        ...Array<number>(rateLimit[scope]?.burst ?? 0).fill(beganAtMs),
+        ...grants.slice(earlierGrants).flatMap((it) => (counts(it.key) ? it.atMs : [])),
+        ...[...more.filter(counts), key].map(() => player.rig.nowMs),
+      ];
+      return running < (maxRunning[scope] ?? Infinity) && obeys(times, rateLimit[scope]);
+    };
+    for (const step of steps) {
+      const runnable: string[] = [];
+      for (const key of step.is === "pull" ? unblockedItems(player).map(keyOf) : []) {
+        if (allows("demand", key, runnable) && allows("perKey", key, runnable)) runnable.push(key);
       }
-      expect(
-        obeys(
-          grants.map(({ atMs }) => atMs),
-          rateLimit.demand,
-        ),
-      ).toBe(true);
-    },
-  );
+      const allowed = ["a", "b", "c", ""].filter(
+        (key) => runnable.length > 0 && allows("perKey", key, []),
+      );
+      const { counts, blockedItems } = player.rig.queue.snapshot(player.rig.nowMs);
+      const item = player.play(step);
+      if (step.is === "failover") [beganAtMs, earlierGrants] = [player.rig.nowMs, grants.length];
+      if (step.is !== "pull") continue;
+      expect(counts.ready - blockedItems).toBe(runnable.length);
+      expect(item !== undefined).toBe(runnable.length > 0);
+      if (item === undefined) continue;
+      expect(allowed).toContain(keyOf(item));
+      grants.push({ key: keyOf(item), atMs: player.rig.nowMs });
+    }
+    expect(
+      obeys(
+        grants.map(({ atMs }) => atMs),
+        rateLimit.demand,
+      ),
+    ).toBe(true);
+  });
   fc.assert(property, { numRuns: 150 });
 });
 
@@ -120,13 +109,14 @@ test.each(["demand", "perKey"])("a timer grants at the full rate of %s", (scope)
   expect(worker.deliveries()).toHaveLength(70);
 });
 
-test("a queue that has long been idle has no tokens after an adoption", () => {
+test("a queue has no tokens after a failover, however long it was idle", () => {
   const options = { rateLimit: { perKey: { perSecond: 1, burst: 5 } } };
-  const [from, to] = [new DemandRig(options), new DemandRig(options)];
-  const worker = to.provider("worker-0", 9);
+  const from = new DemandRig(options);
   from.add({ fairnessKey: "a" });
-  to.elapse(60_000);
-  moveQueue(from, to).elapse(999);
+  from.elapse(60_000);
+  const to = restoreQueue(from, new DemandRig(options));
+  const worker = to.provider("worker-0", 9);
+  to.elapse(999);
   expect(worker.deliveries()).toHaveLength(0);
   to.elapse(1);
   expect(worker.deliveries()).toHaveLength(1);
@@ -201,7 +191,7 @@ describe("fail with holdKey", () => {
       .deliveries()
       .map(({ lease, attempt }) => `${lease?.sequence}/${attempt}`);
     expect(granted).toEqual(["1/1", "3/1", "1/1", "2/1"]);
-    expect(rig.queue.size).toBe(3);
+    expect(rig.queue.sequences().length).toBe(3);
   });
 
   test("does not retry an item whose error is not retryable", () => {
@@ -222,11 +212,11 @@ describe("fail with holdKey", () => {
     expect(worker.deliveries()).toHaveLength(2);
   });
 
-  test.each([moveQueue, restoreQueue])("survives $name, even without items of its key", (move) => {
+  test("survives a failover, even without items of its key", () => {
     const { rig } = held();
     for (const sequence of [1, 2, 3]) rig.cancel(sequence);
     rig.elapse(4_000);
-    const next = move(rig, new DemandRig());
+    const next = restoreQueue(rig, new DemandRig());
     next.provider("worker-0", 9);
     const later = next.add({ fairnessKey: "a" });
     next.elapse(5_999);

@@ -19,7 +19,7 @@ test("every message from a demand round-trips through the wire format", () => {
   demand.elapse(500);
   demand.open("worker-1").hello();
   demand.open("worker-2").hello({ contract: { ...rigContract, request: "" } });
-  demand.handle({ type: "drain" });
+  demand.handle({ type: "close", code: "SHUTDOWN", reason: "it ends" });
   demand.open("worker-3").hello();
   const cases = new Set<string | undefined>();
   for (const effect of demand.effects) {

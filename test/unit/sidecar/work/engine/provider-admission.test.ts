@@ -36,9 +36,9 @@ describe("the response to Hello", () => {
     expect(answer.value.retryAfterMs).toBeLessThanOrEqual(2_000);
   });
 
-  test("DRAINING is sent while the demand drains", () => {
+  test("DRAINING is sent when the demand is closed", () => {
     const rig = new DemandRig();
-    rig.handle({ type: "drain" });
+    rig.handle({ type: "close", code: "SHUTDOWN", reason: "it ends" });
     expect(rig.open("worker-0").hello()).toMatchObject({ case: "draining" });
   });
 

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { AddOrigin } from "../../../../../sidecar/work/engine/index.ts";
 import { receiptLimits, Receipts } from "../../../../../sidecar/work/engine/receipts.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
+import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 function first(number: number, fields: Partial<AddOrigin> = {}): { origin: AddOrigin } {
   return { origin: { producerId: "p", number, confirmedThrough: 0, isRepeat: false, ...fields } };
@@ -35,7 +36,7 @@ test("a receipt outlives its item's outcome, until it is confirmed or 10 minutes
   rig.tryAdd(first(2, { isRepeat: true, confirmedThrough: 1 }));
   expect(rig.queue.sequences()).toEqual([2]);
   rig.elapse(1_000);
-  expect(rig.queue.size).toBe(0);
+  expect(rig.queue.sequences()).toEqual([]);
   expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
 });
 
@@ -46,13 +47,7 @@ test("a repeat of a deduplicated add gets the same ticket after its idempotency 
   expect(rig.tryAdd({ ...keyed, ...first(1) })).toMatchObject({ ticket });
   rig.cancel(1);
   rig.elapse(2_000);
-  const next = new DemandRig();
-  const records = rig.queue.sequences().flatMap((it) => rig.queue.record(it, 0) ?? []);
-  next.queue.adopt(
-    records.map((record) => ({ record, recordedAtMs: 0, lease: undefined })),
-    next.nowMs,
-  );
-  for (const it of [rig, next]) {
+  for (const it of [rig, restoreQueue(rig, new DemandRig())]) {
     expect(it.tryAdd({ ...keyed, ...repeat(1) })).toMatchObject({ ticket, created: false });
   }
 });
@@ -72,17 +67,6 @@ test("a repeat shares the position of its waiting first add, even if that caller
   expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({ waiters: 1, totals: { added: 2 } });
 });
 
-test("an item that returns to a queue with its receipt is adopted, and replaces that record", () => {
-  const rig = new DemandRig();
-  const { ticket } = rig.item(rig.add(first(1)));
-  const record = rig.queue.record(1, rig.nowMs);
-  rig.queue.drop(new Set([ticket]));
-  if (record !== undefined)
-    rig.queue.adopt([{ record, recordedAtMs: 0, lease: undefined }], rig.nowMs);
-  expect(rig.queue.sequences()).toEqual([2]);
-  expect(rig.tryAdd(repeat(1))).toMatchObject({ ticket, sequence: 2, state: "ready" });
-});
-
 test.each([{ producerId: "" }, { producerId: "x".repeat(65) }, { number: 0 }, { number: 2 ** 53 }])(
   "an origin with %o is refused",
   (fields) => {
@@ -96,15 +80,18 @@ test("receipts stay bounded if a producer never confirms, or if many producers l
   let sequence = 0;
   const add = (producerId: string, number: number): void => {
     sequence += 1;
-    receipts.add({ producerId, number }, "ticket", { sequence, key: String(sequence) }, 0);
+    receipts.add({ producerId, number }, "ticket", { sequence, isDetached: true }, 0);
   };
   const { perProducer, perQueue } = receiptLimits;
   add("quiet", 1);
   for (let number = 1; number <= perProducer + 5; number++) add("busy", number);
-  expect(receipts.of("busy").length).toBeLessThanOrEqual(perProducer);
-  expect(receipts.find({ producerId: "busy", number: perProducer / 2 })).toBeDefined();
-  expect(receipts.of("quiet")).toHaveLength(1);
+  const has = (producerId: string, number: number) => !!receipts.find({ producerId, number });
+  expect([has("busy", 5), has("busy", perProducer / 2), has("quiet", 1)]).toEqual([
+    false,
+    true,
+    true,
+  ]);
   for (let index = 0; index < perQueue; index++) add(String(index), 1);
   expect(receipts.detached.size).toBeLessThanOrEqual(perQueue);
-  expect([receipts.of("busy").length, receipts.of(String(perQueue - 1)).length]).toEqual([0, 1]);
+  expect([has("busy", perProducer), has(String(perQueue - 1), 1)]).toEqual([false, true]);
 });

@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Item as ItemRecord } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { moveQueue, QueuePlayer, stepsOf } from "../../../../support/queue-steps.ts";
+import { QueuePlayer, restoreQueue, stepsOf } from "../../../../support/queue-steps.ts";
 
 const keys = { maxItems: 100_000, maxAgeMs: 86_400_000 };
 const options = { retention: { maxItems: 0, keys }, deadLetter: { maxItems: 0 } };
@@ -14,13 +13,13 @@ function ticketOf(rig: DemandRig, idempotencyKey: string): string | undefined {
   return reply.ticket;
 }
 
-test("a key gives one ticket through evictions, replacements and hand-overs", () => {
+test("a key gives one ticket through evictions, replacements and failovers", () => {
   const adds = fc.record(
     { idempotencyKey: fc.nat(15).map(String), uniqueKey: fc.constantFrom("x", "y") },
     { requiredKeys: ["idempotencyKey"] },
   );
-  const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
-    const player = new QueuePlayer(options, isReplicated);
+  const property = fc.property(stepsOf(adds), (steps) => {
+    const player = new QueuePlayer(options);
     for (const step of steps) player.play(step);
     const firsts = new Set<string | undefined>();
     for (const [index, { options: add, ticket }] of player.adds.entries()) {
@@ -35,14 +34,14 @@ test("a key gives one ticket through evictions, replacements and hand-overs", ()
   fc.assert(property);
 });
 
-test("a key lasts for maxAge from its add, wherever the queue moves", () => {
+test("a key lasts for maxAge from its add, also after a failover", () => {
   const rig = new DemandRig(options);
   const ticket = ticketOf(rig, "k");
   rig.elapse(keys.maxAgeMs - 1);
-  const next = moveQueue(rig, new DemandRig(options, { self: { nodeId: "b", incarnation: 1 } }));
+  const next = restoreQueue(rig, new DemandRig(options, { self: { nodeId: "b", incarnation: 1 } }));
   expect(ticketOf(next, "k")).toBe(ticket);
   next.elapse(1_001);
-  expect(next.queue.size).toBe(0);
+  expect(next.queue.sequences()).toEqual([]);
   expect(ticketOf(next, "k")).not.toBe(ticket);
 });
 
@@ -61,20 +60,15 @@ test("with keys.maxItems of 0, a key is dropped with its outcome", () => {
   expect(ticketOf(rig, "k")).not.toBe(ticketOf(rig, "k"));
 });
 
-test("replaying the change log restores a key under the ticket that the log recorded", () => {
+test("the record of a key is written, and is deleted by the next primary when it expires", () => {
   const rig = new DemandRig(options);
   rig.queue.trackChanges(true);
-  const ticket = ticketOf(rig, "k");
+  ticketOf(rig, "k");
   rig.elapse(1);
-  const changed = [...rig.queue.takeChanges()];
-  const log: ItemRecord[] = changed.flatMap((it) => rig.queue.record(it, rig.nowMs) ?? []);
-  const next = new DemandRig(options, { self: { nodeId: "web-0", incarnation: 8 } });
-  const items = log.map((record) => ({ record, recordedAtMs: next.nowMs, lease: undefined }));
-  next.queue.adopt(items, next.nowMs);
-  expect(ticketOf(next, "k")).toBe(ticket);
-  const sequence = next.queue.adoptedRecordSequence(log[0]?.ticket ?? "") ?? 0;
-  expect(next.queue.record(sequence, next.nowMs)).toEqual(log[0]);
+  const sequences = rig.queue.sequences();
+  expect([...rig.queue.takeChanges()]).toEqual(expect.arrayContaining(sequences));
+  const next = restoreQueue(rig, new DemandRig(options));
   next.queue.trackChanges(true);
   next.elapse(2 * keys.maxAgeMs);
-  expect([...next.queue.takeChanges()]).toEqual([sequence]);
+  expect([[...next.queue.takeChanges()], sequences.length]).toEqual([sequences, 1]);
 });

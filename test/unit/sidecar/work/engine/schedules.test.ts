@@ -4,7 +4,7 @@ import { nextCronEpochMs } from "../../../../../runtime/calendar.ts";
 import type { Calendar } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
-import { moveQueue, restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 const minuteMs = 60_000;
 const schedule = { name: "tick", cron: "1", timeZone: "UTC", request: Uint8Array.of(5) };
@@ -28,7 +28,7 @@ const added = (rig: DemandRig): number => rig.queue.tally().added;
 
 test("through outages and wrong clocks, each occurrence adds one item or counts as skipped", () => {
   const step = fc.record({
-    is: fc.constantFrom("pass", "pass", "end", "failover", "handOver"),
+    is: fc.constantFrom("pass", "pass", "end", "failover"),
     ms: fc.nat(4 * minuteMs),
     offsetMs: fc.integer({ min: 0, max: 2 * minuteMs }),
   });
@@ -50,7 +50,7 @@ test("through outages and wrong clocks, each occurrence adds one item or counts 
         clock = { offsetMs };
         const next = rigOf(options, clock);
         next.nowMs = rig.nowMs + ms;
-        rig = (is === "failover" ? restoreQueue : moveQueue)(rig, next);
+        rig = restoreQueue(rig, next);
       }
       const minute = Math.floor((rig.nowMs + clock.offsetMs) / minuteMs);
       if (minute > model.lastMinute) {
@@ -121,19 +121,17 @@ test("a changed expression has no missed runs, and a removed schedule leaves no 
     rig.handle({ type: "configure", contract: rigContract, options: queueOptions(over) });
   rig.elapse(10 * minuteMs);
   configure(options);
-  expect([added(rig), rig.queue.size]).toEqual([0, 1]);
+  expect([added(rig), rig.queue.sequences().length]).toEqual([0, 1]);
   configure({});
-  expect([rig.queue.size, rig.queue.nextDeadlineMs()]).toEqual([0, Infinity]);
+  expect([rig.queue.sequences().length, rig.queue.nextDeadlineMs()]).toEqual([0, Infinity]);
 });
 
-test("a draining queue leaves due runs to its successor, even one that is already running", () => {
+test("a draining queue leaves due runs to the next start", () => {
   const [rig, next] = [rigOf(options), rigOf(options)];
   rig.elapse(0);
   rig.handle({ type: "drain" });
   rig.elapse(minuteMs);
   rig.queue.advance(rig.nowMs);
-  next.nowMs = rig.nowMs;
-  next.elapse(0);
-  moveQueue(rig, next);
-  expect([added(rig), added(next), next.queue.size]).toEqual([0, 1, 2]);
+  restoreQueue(rig, next);
+  expect([added(rig), added(next)]).toEqual([0, 1]);
 });

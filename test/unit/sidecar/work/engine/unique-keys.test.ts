@@ -1,15 +1,15 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { mixedAdds, moveQueue, QueuePlayer, stepsOf } from "../../../../support/queue-steps.ts";
+import { mixedAdds, QueuePlayer, restoreQueue, stepsOf } from "../../../../support/queue-steps.ts";
 
 const adds = fc
   .tuple(mixedAdds, fc.constantFrom("x", "y", "z"))
   .map(([{ orderingKey: _orderingKey, ...options }, uniqueKey]) => ({ ...options, uniqueKey }));
 
 test("a unique key has one running item and one waiting item, with the latest request", () => {
-  const property = fc.property(stepsOf(adds), fc.boolean(), (steps, isReplicated) => {
-    const player = new QueuePlayer({}, isReplicated);
+  const property = fc.property(stepsOf(adds), (steps) => {
+    const player = new QueuePlayer();
     const open = (key: string | undefined) =>
       player.inState("ready", "delayed", "leased").filter((it) => it.options.uniqueKey === key);
     const pull = () => {
@@ -55,7 +55,7 @@ test("a debounced item starts one delay after the last add, and at most after te
       for (const [index, gapMs] of gaps.entries()) {
         if (rig.nowMs + gapMs >= latestMs) break;
         rig.elapse(gapMs);
-        if (index === moveAt) rig = moveQueue(rig, new DemandRig());
+        if (index === moveAt) rig = restoreQueue(rig, new DemandRig());
         expect(rig.item(rig.add(options))).toMatchObject({
           sequence: 1,
           delayedUntilMs: Math.min(rig.nowMs + 100, latestMs),

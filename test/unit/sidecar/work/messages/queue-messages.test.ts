@@ -1,28 +1,27 @@
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import {
-  ItemSchema,
-  RecordSchema,
-  ToQueueSchema,
-} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import {
+  decodePodMessage,
+  encodePodMessage,
+} from "../../../../../sidecar/work/messages/pod-codec.ts";
+import {
   decodeResponse,
   encodeResponse,
-  encodeRequest,
-  decodeRequest,
 } from "../../../../../sidecar/work/messages/queue-messages.ts";
 
 const ticket = new Tickets({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
 
 function bytesOfRecord(item: MessageInitShape<typeof ItemSchema>) {
-  const record = create(RecordSchema, { sequence: 1n, item: create(ItemSchema, item) });
-  return encodeRequest(1, { case: "records", value: { copy: 1, records: [record] } });
+  const value = { version: {}, records: { records: [{ sequence: 1n, item }] } };
+  return encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } }));
 }
 
 function told(item: MessageInitShape<typeof ItemSchema>) {
-  return decodeRequest(bytesOfRecord({ ticket, ...item }));
+  return decodePodMessage(bytesOfRecord({ ticket, ...item }));
 }
 
 function shown(item: MessageInitShape<typeof ItemSchema>) {
@@ -43,35 +42,15 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { errors: [{ startedMsAgo: Number.NaN }] },
   { worker: "x".repeat(257) },
   { durationMs: Infinity },
+  { lease: { incarnation: 2n ** 53n - 1n } },
+  { lease: { nodeId: "x".repeat(513) } },
+  { lease: { capability: "x".repeat(513) } },
   { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
 ])("an item of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();
   expect(shown(wrong)).toBeUndefined();
   expect(shown({ createdMsAgo: 5.5 })).toBeDefined();
   expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
-});
-
-test("a pod that has been running for no time at all gets no copy", () => {
-  const offered = (runningMs: number) =>
-    decodeResponse(encodeResponse(1n, { case: "offered", value: { runningMs } }));
-  expect(offered(NaN)).toBeUndefined();
-  expect(offered(5.5)).toBeDefined();
-});
-
-test("a number in a hand-over is refused if it is too large to be forwarded", () => {
-  const given = (incarnation: bigint) =>
-    decodeRequest(
-      toBinary(
-        ToQueueSchema,
-        create(ToQueueSchema, { kind: { case: "give", value: { leases: [{ incarnation }] } } }),
-      ),
-    );
-  const taken = (toSequence: bigint) =>
-    decodeResponse(encodeResponse(1n, { case: "taken", value: { leases: [{ toSequence }] } }));
-  for (const of of [given, taken]) {
-    expect(of(2n ** 64n - 1n)).toBeUndefined();
-    expect(of(5n)).toBeDefined();
-  }
 });
 
 test("the largest item with the longest errors still fits into a valid message", () => {
@@ -99,17 +78,9 @@ test("a small item does not pin the large message that carried it", () => {
     Buffer.alloc(2 ** 20),
   ]);
   const record = bytesOfRecord({ ticket, request: new Uint8Array([1]), outcome });
-  const { kind } = decodeRequest(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
-  const item = kind?.case === "records" ? kind.value.records[0]?.item : undefined;
+  const { kind } = decodePodMessage(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
+  const item = kind?.case === "changes" ? kind.value.records?.records[0]?.item : undefined;
   const payloads = [item?.request, item?.outcome?.kind.value] as Uint8Array[];
   expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
   for (const { buffer } of payloads) expect(buffer.byteLength).toBeLessThan(65_536);
-});
-
-test("a lease that is handed over has short names", () => {
-  const isRead = (lease: { nodeId?: string; capability?: string }): boolean =>
-    decodeRequest(encodeRequest(1, { case: "give", value: { copy: 1, leases: [lease] } })) !==
-    undefined;
-  const long = "x".repeat(513);
-  expect([{}, { nodeId: long }, { capability: long }].map(isRead)).toEqual([true, false, false]);
 });

@@ -45,9 +45,10 @@ describe("the next primary", () => {
       const view = () => ({
         outcomes: rig.queue.outcomes(0, 10),
         items: rig.queue.list({ limit: 10 }).items,
-        leases: rig.queue
-          .runningLeases(rig.nowMs)
-          .map((it) => [it.sequence, it.delivery, it.nodeId]),
+        leases: leases.slice(3).map(({ sequence }) => {
+          const { delivery, lease } = rig.queue.record(Number(sequence), rig.nowMs) ?? {};
+          return [delivery, lease?.nodeId];
+        }),
         attempts: leases.slice(0, 3).map((it) => rig.queue.details(Number(it.sequence), rig.nowMs)),
       });
       const before = view();
@@ -71,7 +72,7 @@ describe("the next primary", () => {
     const { say, leases } = work(rig, 1);
     say({ case: "complete", value: { lease: leases[0] } });
     rig.wait(700_000);
-    expect(rig.queue.size).toBe(0);
+    expect(rig.queue.sequences()).toEqual([]);
     rig.set("ended", "a");
     const ticket = ticketOf(rig.add("b")());
     expect(rig.queue.adoptedSequence(ticket)).toBeGreaterThan(Number(leases[0]?.sequence));
@@ -101,7 +102,7 @@ describe("the next primary", () => {
     expect(changesOf(rig).map(({ records }) => records?.isCaughtUp)).toEqual([false, true]);
     expect(rig.all("reply")).toEqual([]);
     rig.set("ended", "a");
-    expect(rig.queue.size).toBe(0);
+    expect(rig.queue.sequences()).toEqual([]);
   });
 });
 
@@ -218,7 +219,7 @@ describe("backups", () => {
     rig.set("ended", "a");
     expect(rig.review()).toBe("oldReplica");
     expect(rig.term.queueId).not.toBe(77);
-    expect(rig.queue.tickets()).toEqual([kept]);
+    expect(rig.queue.list({ limit: 9 }).items).toMatchObject([{ ticket: kept }]);
     rig.release();
     expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, item: undefined }]);
   });
@@ -244,7 +245,7 @@ describe("an add", () => {
     rig.wait(19_900);
     expect(reply()).toBeUndefined();
     rig.wait(600);
-    const [value] = rig.queue.tickets();
+    const [value] = rig.queue.list({ limit: 1 }).items.map(({ ticket }) => ticket);
     expect(reply()).toMatchObject({ refusal: { code: "QUEUE_AWAY", value } });
   });
 

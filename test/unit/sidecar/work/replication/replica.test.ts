@@ -12,7 +12,8 @@ test.each([
   const { queueId, primarySince, isTaken } = it;
   const own = { primarySince: 5, tick: 1 };
   const state = { queueId: 7, version: own, numbers: { lastSequence: 0, lastOutcome: 0 } };
-  const replica = new Replica(undefined, { writers: [], state, items: new Map() });
+  const space = { tryReserve: () => true, release: () => undefined };
+  const replica = new Replica(undefined, { writers: [], state, items: new Map(), space });
   const version = { primarySince, tick: 99 };
   const fill = create(ChangesSchema, { index: 1, version, records: { copy: 1, isCaughtUp: true } });
   const primary = { nodeId: "a", incarnation: 1 };

@@ -1,48 +1,18 @@
-/** What a queue still promises when its items move to another pod, or come back from the disk. */
-import { create } from "@bufbuild/protobuf";
+/** What a queue still promises when it is rebuilt from a replica. */
 import { describe, expect, test } from "vitest";
-import { RecordsSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { ReplicaStore } from "../../../../../sidecar/work/engine/replica-store.ts";
-import { HandOverQueue } from "../../../../../sidecar/work/engine/index.ts";
-import { DemandRig, noPods } from "../../../../support/demand-rig.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
 
-/** The records of all items, in the opposite order: neither a log nor a replica sorts them. */
-function recordsOf({ queue, nowMs }: DemandRig) {
-  const records = queue.sequences().flatMap((sequence) => {
-    const item = queue.record(sequence, nowMs);
-    return item === undefined ? [] : { sequence: BigInt(sequence), item };
-  });
-  return records.reverse();
-}
+const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRig());
 
-function handOver(from: DemandRig, to = new DemandRig()): DemandRig {
-  const owner = { nodeId: "web-1", incarnation: 1 };
-  const replicas = new ReplicaStore();
-  replicas.apply(owner, create(RecordsSchema, { copy: 1, records: recordsOf(from) }), to.nowMs);
-  const leases = from.queue.runningLeases(from.nowMs);
-  const give = { $typeName: "spillway.queues.v1.Give", copy: 1, leases } as const;
-  to.queue.adopt(replicas.take(owner, give) ?? [], to.nowMs);
+/** The leases end with the process. */
+function restart({ queue, nowMs }: DemandRig): DemandRig {
+  const to = new DemandRig();
+  const records = recordsOf(queue, nowMs);
+  for (const { record } of records) record.lease = undefined;
+  to.queue.restore(records, queue.numbers, to.nowMs);
   return to;
 }
-
-function restartWith(records: ReturnType<typeof recordsOf>): DemandRig {
-  const to = new DemandRig({ queue: { durability: "disk" } });
-  const self = { nodeId: "web-0", incarnation: 7 };
-  const items = records.map(({ item }) => ({
-    record: item,
-    recordedAtMs: to.nowMs,
-    lease: undefined,
-  }));
-  const lasting = new HandOverQueue(to.queue, {
-    self,
-    random: { next: () => 0.5 },
-    pods: noPods,
-  });
-  lasting.take({ type: "restored", items }, to.nowMs);
-  return to;
-}
-
-const restart = (from: DemandRig): DemandRig => restartWith(recordsOf(from));
 
 /** Adds an item whose request is one byte, by which the tests know it. */
 function addKeyed(rig: DemandRig, name: number, delayMs = 0): number {
@@ -61,7 +31,7 @@ function drain(rig: DemandRig, nodeId = "drainer"): number[] {
 }
 
 describe.each([
-  ["a hand-over", (from: DemandRig) => handOver(from)],
+  ["a failover", failOver],
   ["a restart", restart],
 ])("the order of a key after %s", (_name, move) => {
   test("holds while its first item waits for a retry", () => {
@@ -99,19 +69,19 @@ test("items that are added after a restart stay behind the records that were not
   const first = new DemandRig({ retention: { maxItems: 1 } });
   for (const name of [1, 2, 3]) first.cancel(addKeyed(first, name));
   addKeyed(first, 4);
-  const onDisk = recordsOf(first).filter(({ item }) => item.outcome === undefined);
-  const second = restartWith(onDisk);
+  const second = restart(first);
   addKeyed(second, 5);
-  const added = recordsOf(second).filter(({ item }) => item.request[0] === 5);
-  expect(drain(restartWith([...added, ...onDisk]))).toEqual([4, 5]);
+  const [added, unchanged] = [second, first].map((it) => recordsOf(it.queue, it.nowMs).slice(0, 1));
+  const third = new DemandRig();
+  third.queue.restore([...(added ?? []), ...(unchanged ?? [])], second.queue.numbers, third.nowMs);
+  expect(drain(third)).toEqual([4, 5]);
 });
 
-test("a running item still blocks its key in a queue that has items with the same key", () => {
-  const [from, to] = [new DemandRig(), new DemandRig()];
-  for (const name of [1, 2]) addKeyed(from, name);
-  from.provider("worker", 1).started();
-  addKeyed(to, 9);
-  expect(drain(handOver(from, to))).toEqual([9]);
+test("a running item still blocks its key after a failover", () => {
+  const before = new DemandRig();
+  for (const name of [1, 2]) addKeyed(before, name);
+  before.provider("worker", 1).started();
+  expect(drain(failOver(before))).toEqual([]);
 });
 
 describe("the attempt number", () => {
@@ -144,11 +114,11 @@ describe("the attempt number", () => {
     expect(worker.deliveries().map(({ attempt }) => attempt)).toEqual([2, 1]);
   });
 
-  test("stays the same for work that continues through a hand-over", () => {
+  test("stays the same for work that continues through a failover", () => {
     const before = new DemandRig();
     before.add();
     before.provider("worker", 1);
-    const after = handOver(before);
+    const after = failOver(before);
     // The worker never starts it, so the lease ends without a failed attempt.
     after.elapse(60_000);
     expect(attemptsOf(after)).toEqual([1]);

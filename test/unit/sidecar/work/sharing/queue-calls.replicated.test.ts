@@ -80,6 +80,19 @@ describe("while the primary is cut off", () => {
   });
 });
 
+test("pages list each item once, whichever pod serves each page", async () => {
+  const pods = await ReplicatedPods.start();
+  const tickets = [];
+  for (const pod of [...pods.all, ...pods.all]) tickets.push(await pods.add(pod));
+  const listed: string[] = [];
+  for (const { work } of pods.all) {
+    const page = await pods.value(work.items("echo", { limit: 2, after: listed.at(-1) }));
+    listed.push(...page.items.map(({ ticket }) => ticket));
+    expect([page.more, page.pod]).toEqual([listed.length < 6, undefined]);
+  }
+  expect(listed.toSorted()).toEqual(tickets.toSorted());
+});
+
 test("a missing item is correctly reported as unknown, dropped or lost", async () => {
   const pods = await ReplicatedPods.start(3, { retention: { maxItems: 1 } });
   const pod = pods.role("forwarder");

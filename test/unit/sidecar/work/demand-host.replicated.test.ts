@@ -207,7 +207,7 @@ describe("a pod that stops", () => {
     expect(await pods.code(last.work.add("echo", noBytes, {}))).toBe("DRAINING");
     await pods.cluster.time.elapse(5_000);
     expect(isDrained).toBe(false);
-    expect(pods.warnings).toEqual([expect.stringContaining("are lost when this sidecar ends")]);
+    expect(pods.warnings).toEqual([expect.stringContaining("unfinished items are lost")]);
     await pods.work();
     expect(isDrained).toBe(true);
   });
