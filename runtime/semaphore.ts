@@ -32,11 +32,6 @@ export class Semaphore {
     this.#options = options;
   }
 
-  /** Whether no task runs or waits. A map of semaphores can then drop this one. */
-  get isIdle(): boolean {
-    return this.#running === 0;
-  }
-
   /**
    * Runs a task when a permit is free; if one is free now, before this call returns.
    * @param signal ends the wait. It does not stop a task that has started.
@@ -78,28 +73,5 @@ export class Semaphore {
       signal?.addEventListener("abort", abort);
       this.#waiters.add(settle);
     });
-  }
-}
-
-/** One semaphore for each key. With one permit it is a mutex for each key. */
-export class KeyedSemaphore {
-  readonly #options: SemaphoreOptions;
-  /** Only those in use. */
-  readonly #semaphores = new Map<string, Semaphore>();
-
-  /** @param options the limits of each key. */
-  constructor(options: SemaphoreOptions) {
-    this.#options = options;
-  }
-
-  /** Runs a task as `Semaphore.run` does, under the semaphore of its key. */
-  async run<T>(key: string, task: () => Promise<T>): Promise<SemaphoreResult<T>> {
-    const semaphore = this.#semaphores.get(key) ?? new Semaphore(this.#options);
-    this.#semaphores.set(key, semaphore);
-    try {
-      return await semaphore.run(task);
-    } finally {
-      if (semaphore.isIdle && this.#semaphores.get(key) === semaphore) this.#semaphores.delete(key);
-    }
   }
 }

@@ -131,7 +131,7 @@ test(
   options,
   async () => {
     const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {
-      // With unfinished items it waits 25 s for a worker.
+      // With unfinished items it waits 25 s for them.
       await process.stop(60_000);
       const ended = { status: { phase: "Succeeded" } };
       await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);

@@ -42,7 +42,7 @@ export function validateItem(
 }
 
 /** @returns why no receipt can be stored for the add, or undefined. */
-export function validateOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefined {
+function validateOrigin({ producerId, number }: AddOrigin): WorkRefusal | undefined {
   const { length } = producerId;
   return (
     validateNumber("The length of the producer's id", length, 1, maxProducerIdLength) ??

@@ -39,7 +39,7 @@ export function newTarget(candidate: Candidate): Target {
   };
 }
 
-export function targetKey(nodeId: NodeId, demand: string): string {
+function targetKey(nodeId: NodeId, demand: string): string {
   return `${nodeId}/${demand}`;
 }
 

@@ -30,12 +30,7 @@ export function isCounter(value: number): boolean {
   return Number.isInteger(value) && value >= 0 && value <= 2 ** 52;
 }
 
-export function isValidLease({
-  nodeId,
-  incarnation,
-  capability,
-  runningMs = 0,
-}: RunningLease): boolean {
+function isValidLease({ nodeId, incarnation, capability, runningMs = 0 }: RunningLease): boolean {
   const isShort = Math.max(nodeId.length, capability.length) <= workMessageLimits.nameLength;
   return isShort && isCounter(Number(incarnation)) && isTime(runningMs);
 }

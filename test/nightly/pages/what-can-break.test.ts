@@ -221,7 +221,7 @@ async function strand(): Promise<void> {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const log = new WriteAheadLog(folder, silentLogger);
   const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));
-  await log.write("stranded", { items: [{ key: "ticket", bytes }], isSnapshot: true }, Date.now());
+  await log.write("stranded/0", { items: [{ key: "1", bytes }], isSnapshot: true }, Date.now());
   await log.close();
 }
 

@@ -194,13 +194,13 @@ export class Cluster {
 
   /** A demand grants nothing for a while. */
   pause(): void {
-    const demands = this.nodes().flatMap((node) => [...node.demands.values()]);
+    const demands = this.nodes().flatMap((node) =>
+      [...node.demands.keys()].map((name) => ({ node, name })),
+    );
     if (demands.length === 0) return;
-    const { pump } = this.#random.pick(demands);
-    pump.handle({ type: "pause" });
-    this.#world.after(this.#random.integer(50, 3_000), () => {
-      pump.handle({ type: "resume" });
-    });
+    const { node, name } = this.#random.pick(demands);
+    node.configure(name, true);
+    this.#world.after(this.#random.integer(50, 3_000), () => node.configure(name, false));
   }
 
   /** Kills one worker process. */

@@ -157,10 +157,14 @@ export class SimNode {
 
   /** Gives each pod its first tick, in which it becomes the primary. */
   start(): void {
-    for (const { observed, pump } of this.demands.values()) {
-      const { options } = observed;
-      pump.handle({ type: "configure", contract: contractOf(this.self), options });
-    }
+    for (const name of this.demands.keys()) this.configure(name, false);
+  }
+
+  configure(name: string, paused: boolean): void {
+    const demand = this.demands.get(name);
+    if (demand === undefined) return;
+    const options = { ...demand.observed.options, paused };
+    demand.pump.handle({ type: "configure", contract: contractOf(this.self), options });
   }
 
   /** The process is killed: nothing of it runs any more. Its sessions break. */

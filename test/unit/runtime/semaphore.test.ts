@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { KeyedSemaphore, Semaphore, type SemaphoreOptions } from "../../../runtime/semaphore.ts";
+import { Semaphore, type SemaphoreOptions } from "../../../runtime/semaphore.ts";
 import { FakeTime } from "../../support/fake-time.ts";
 
 /** A semaphore whose only permit is taken until `finish` is called. */
@@ -27,7 +27,6 @@ describe("a semaphore", () => {
     };
     await Promise.all(numbers.map((index) => semaphore.run(() => task(index))));
     expect({ started, mostRunning }).toEqual({ started: numbers, mostRunning: 3 });
-    expect(semaphore.isIdle).toBe(true);
   });
 
   test("passes on the permit of a task that throws", async () => {
@@ -57,20 +56,4 @@ describe("a semaphore", () => {
     finish();
     expect(await Promise.all([left, late])).toEqual([{ type: "aborted" }, { type: "timedOut" }]);
   });
-});
-
-test("a keyed semaphore serializes tasks of one key, but not tasks of different keys", async () => {
-  const mutexes = new KeyedSemaphore({ permits: 1 });
-  const started: string[] = [];
-  const { promise, resolve } = Promise.withResolvers<undefined>();
-  const run = (key: string) =>
-    mutexes.run(key, () => {
-      started.push(key);
-      return promise;
-    });
-  const all = Promise.all(["a", "a", "b"].map(run));
-  expect(started).toEqual(["a", "b"]);
-  resolve(undefined);
-  await all;
-  expect(started).toEqual(["a", "b", "a"]);
 });

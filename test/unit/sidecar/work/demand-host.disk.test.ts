@@ -29,15 +29,18 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
     worker,
     disk: first,
     web: await start(first),
-    add: (options?: AddOptions) => cluster.after(cluster.add(pod.web, "echo", options), 100),
-    cancel: (ticket: string) => cluster.after(pod.web.node.demands.cancel(ticket), 100),
+    add: (options?: AddOptions): Promise<string> =>
+      cluster.after(cluster.add(pod.web, "echo", options), 100),
+    cancel: (ticket: string): Promise<unknown> =>
+      cluster.after(pod.web.node.demands.cancel(ticket), 100),
     /** The state of an item, or the code of the refusal. */
     lookUp(ticket: string): string {
       const found = pod.web.node.demands.item(ticket);
       return found.ok ? found.value.state : found.refusal.code;
     },
     /** Kills the sidecar, and starts the next one on this disk. */
-    async restart(disk = pod.disk.copy()): Promise<void> {
+    async restart(left?: MemoryDisk): Promise<void> {
+      const disk = left ?? pod.disk.copy();
       await pod.web.kill();
       cluster.network.heal("web", "worker");
       [pod.disk, pod.web] = [disk, await start(disk)];
