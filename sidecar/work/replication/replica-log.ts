@@ -111,8 +111,10 @@ export class ReplicaLog {
   /** The space that is reserved for adds which are not written yet. */
   readonly #admittedBytes = { waiting: 0, inFlight: 0 };
 
-  constructor(self: Member, { writers, state, space }: StoredReplica) {
-    const foundSequence = state?.numbers.lastSequence ?? 0;
+  constructor(self: Member, { writers, state, items, space }: StoredReplica) {
+    let foundSequence = state?.numbers.lastSequence ?? 0;
+    // A crash can leave a group of one with records that are newer than the header.
+    for (const sequence of items.keys()) foundSequence = Math.max(foundSequence, sequence);
     this.#space = space;
     this.#predecessors = writers;
     this.#writers = [...writers, { ...self, foundSequence }].slice(-maxWriters);

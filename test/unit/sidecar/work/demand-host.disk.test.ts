@@ -34,7 +34,7 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
     cancel: (ticket: string): Promise<unknown> =>
       cluster.after(pod.web.node.demands.cancel(ticket), 100),
     /** The state of an item, or the code of the refusal. */
-    lookUp(ticket: string): string {
+    lookUp(this: void, ticket: string): string {
       const found = pod.web.node.demands.item(ticket);
       return found.ok ? found.value.state : found.refusal.code;
     },
@@ -72,6 +72,18 @@ describe("after a restart", () => {
     const later = await pod.add();
     await pod.restart();
     expect([kept, lost, later].map(pod.lookUp)).toEqual(["ready", "QUEUE_LOST", "ready"]);
+  });
+
+  test("an item whose write was cut off before the header is not reported as lost", async () => {
+    const pod = await podWith({ retention: { maxItems: 0 } });
+    await pod.add();
+    const header = [...pod.disk.list("echo/1")].filter(({ key }) => key === "header");
+    const ticket = await pod.add();
+    await pod.disk.write("echo/1", { items: header, isSnapshot: false }, 0);
+    await pod.restart();
+    await pod.cancel(ticket);
+    await pod.add();
+    expect([header.length, pod.lookUp(ticket)]).toEqual([1, "OUTCOME_DROPPED"]);
   });
 
   test.each(["new", "damaged"])("an item that a %s disk lacks is reported as lost", async (how) => {
@@ -172,6 +184,15 @@ describe("at a planned stop", () => {
     expect(await cluster.after(waiting, 100)).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     await pod.restart();
     expect(pod.lookUp(ticket)).toBe("ready");
+  });
+
+  test("an add that waits for the disk learns that its item may exist", async () => {
+    const { cluster, web, disk } = await podWith({}, { isPersistent: true });
+    disk.beforeWrite = () => Promise.withResolvers<void>().promise;
+    const added = web.node.demands.add("echo", new Uint8Array(), {});
+    await cluster.time.elapse(10);
+    web.node.close("the sidecar ends");
+    expect(await added).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
   test("a pod without a claim works off its items first", async () => {
