@@ -19,6 +19,7 @@ import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
 import type { ReplicaLog } from "./replica-log.ts";
+import type { Move } from "./spread.ts";
 import { patience, replacementWaitMs, type Witnesses } from "./witnesses.ts";
 
 /** A pod that stayed silent while it was filled is not tried again for this long. */
@@ -38,6 +39,8 @@ interface PrimaryComponents {
 export class Primary {
   readonly queue: DemandQueue;
   readonly adds: ForwardedAdds;
+  /** What would spread the queues of the pods better. */
+  move: Move | undefined;
   readonly #witnesses: Witnesses;
   readonly #log: ReplicaLog | undefined;
   readonly #isGroupOfOne: boolean;
@@ -210,7 +213,8 @@ export class Primary {
   }
 
   /**
-   * Looks for a backup if the present one is silent, stopping, missing, on this host, or a Job's.
+   * Looks for a backup if the present one is silent, stopping, missing, on this host, a Job's, or
+   * crowded.
    * @param isFinished this pod is about to close the queue, and needs no backup for that.
    * @returns the backup that the next term should have, or undefined if this term is right.
    */
@@ -226,9 +230,10 @@ export class Primary {
     }
     this.#streams = this.#streams.filter((it) => it.isNeeded || isGood(it));
     const first = this.#streams.find(isGood);
-    const better = this.#isMisplaced(first)
-      ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillAnother(nowMs, first))
-      : undefined;
+    const better =
+      first?.phase.name === "named"
+        ? (this.#streams.find((it) => it !== first && isGood(it)) ?? this.#fillBetter(first, nowMs))
+        : undefined;
     const good = better ?? first ?? this.#fillAnother(nowMs);
     const releasesBackup = this.#hasWaitedInVain(good, nowMs) || isFinished;
     if (good?.phase.name === "complete") good.propose(this.#term.number);
@@ -286,10 +291,16 @@ export class Primary {
     return nowMs - (this.#unreplacedSinceMs ?? nowMs) >= replacementWaitMs;
   }
 
-  /** Whether this is the term's backup, and another pod might be a better one. */
-  #isMisplaced(stream: BackupStream | undefined): boolean {
-    if (stream?.phase.name !== "named") return false;
-    return this.#drawbackOf(stream.peer) > Number(!this.#witnesses.spansHosts);
+  /** Begins to fill a pod that would be a better backup than the term's, if there is one. */
+  #fillBetter(present: BackupStream, nowMs: number): BackupStream | undefined {
+    const isMisplaced = this.#drawbackOf(present.peer) > Number(!this.#witnesses.spansHosts);
+    const wanted = this.move?.backup;
+    const isFree =
+      wanted !== undefined &&
+      (this.#cooldownsUntilMs.get(wanted.nodeId) ?? 0) <= nowMs &&
+      !this.#streams.some(({ peer }) => peer.nodeId === wanted.nodeId);
+    if (isFree && this.#witnesses.isStaying(wanted)) return this.#open(wanted);
+    return isMisplaced ? this.#fillAnother(nowMs, present) : undefined;
   }
 
   /** The pod of a Job is the last choice, and a pod on this host the one before it. */

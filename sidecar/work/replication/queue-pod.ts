@@ -19,7 +19,8 @@
  *
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
  * the term changes, and it may take over, because the authority may have agreed unheard. A
- * backup on the primary's host is replaced in the same way once a pod runs on another host.
+ * backup on the primary's host is replaced in the same way once a pod runs on another host. These
+ * steps and the hand-over also spread the queues of many Demands over the pods (spread.ts).
  *
  * **The pod of a Job** is the last choice. As the backup it is replaced once another pod is filled,
  * and as the primary it changes places with a backup that is not a Job's.
@@ -101,6 +102,7 @@ import { termToMessage } from "./pod-messages.ts";
 import { Primary, type PrimaryEffect } from "./primary.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaLog, type StoredReplica } from "./replica-log.ts";
+import { Spread, type SpreadComponents } from "./spread.ts";
 import { patience, replacementWaitMs, Witnesses } from "./witnesses.ts";
 
 /** The period of heartbeats, probes and repeated requests for a term. */
@@ -136,6 +138,8 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly self: Member;
   /** No other pod takes part in the queue. @default false */
   readonly isGroupOfOne?: boolean;
+  /** @default the pod has no other Demands */
+  readonly spread?: SpreadComponents | undefined;
   /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
   readonly createQueue: (queueId: number) => DemandQueue;
 }
@@ -151,6 +155,7 @@ export class QueuePod {
   readonly #witnesses = new Witnesses();
   /** Only a group of one has it. */
   readonly #ownTerm: Term | undefined;
+  readonly #spread: Spread | undefined;
   #phase: Phase = { name: "forwarder" };
   #term: Term | undefined;
   #termMessage: TermMessage | undefined;
@@ -171,6 +176,7 @@ export class QueuePod {
   /** @param stored what the pod's disk has. Absent if the queue is only in memory. */
   constructor(components: QueuePodComponents, stored?: StoredReplica) {
     this.#components = components;
+    this.#spread = components.spread && new Spread(components.spread);
     this.#log = stored && new ReplicaLog(components.self, stored);
     this.#replica = new Replica(this.#log, stored);
     if (components.isGroupOfOne === true) this.#ownTerm = ownTerm(components.self, stored);
@@ -326,6 +332,7 @@ export class QueuePod {
       case "authority": {
         const hadEnded = this.#haveMembersEnded;
         this.#witnesses.setPods(input.pods, input.isPodStarting);
+        this.#spread?.noticed(input, nowMs);
         this.#primary?.wake();
         if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
@@ -396,8 +403,9 @@ export class QueuePod {
     const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
     if (this.#isIdle) return writeAtMs;
     const ownMs = phase.name === "handingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
-    const heartbeatAtMs =
-      this.#ownTerm !== undefined || this.isQuiescent ? Infinity : this.#heartbeatAtMs;
+    const spreadAtMs = (this.#primary && this.#spread?.deadlineMs) ?? Infinity;
+    const isQuiet = this.#ownTerm !== undefined || this.isQuiescent;
+    const heartbeatAtMs = Math.max(this.#heartbeatAtMs, isQuiet ? spreadAtMs : 0);
     return Math.min(heartbeatAtMs, writeAtMs, ownMs ?? Infinity);
   }
 
@@ -641,6 +649,8 @@ export class QueuePod {
     const { primary } = phase;
     const { self } = this.#components;
     if (phase.name === "primary") primary.finish(nowMs);
+    // A hand-over that has paused the queue keeps its reason.
+    if (phase.name === "primary" && isHeartbeat) primary.move = this.#spread?.plan(after, nowMs);
     const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
     const heartbeat = isHeartbeat ? { isQuiescent: this.#mayQuiesce } : undefined;
     this.#perform(primary.flush(nowMs, heartbeat), nowMs);
@@ -656,7 +666,9 @@ export class QueuePod {
 
   #wantsToHandOver({ primary, backup = primary }: Term, nowMs: number): boolean {
     const isLastChoice = this.#witnesses.isOfJob(primary) && !this.#witnesses.isOfJob(backup);
-    return isLastChoice || this.isStopping || this.#log?.isFailing(nowMs) === true;
+    const move = this.#primary?.move;
+    const spreads = move?.handsOver === true && isSameMember(move.backup, backup);
+    return isLastChoice || spreads || this.isStopping || this.#log?.isFailing(nowMs) === true;
   }
 
   #probe(nowMs: number): void {

@@ -18,6 +18,8 @@ export interface Dependencies {
   readonly requestBytes: number;
   /** Whether messages are encoded and decoded, which takes most of a run's time. */
   readonly isEncoded: boolean;
+  /** Each primary believes that its pair has many other queues, and soon moves this one. */
+  readonly isCrowded: boolean;
 }
 
 export const demandName = "mails";

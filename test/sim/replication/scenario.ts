@@ -66,6 +66,7 @@ function run<Of extends Demand>(
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 ? 140_000 : 2,
     isEncoded: seed % 32 === 1,
+    isCrowded: seed % 6 === 5,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   // With long gaps between adds, faults meet a queue that is quiescent.

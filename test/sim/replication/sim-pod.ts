@@ -105,7 +105,11 @@ export class SimPod extends SimProcess {
           compareContracts: () => ({ difference: undefined, isVerified: true }),
         },
       );
-    const components = { self, tickets, random, options: () => options, createQueue };
+    const terms = () => Array.from({ length: 50 }, () => this.engine.term ?? []).flat();
+    const spread = dependencies.isCrowded
+      ? { demand: demandName, terms, calmMs: 2_000 }
+      : undefined;
+    const components = { self, tickets, random, options: () => options, createQueue, spread };
     this.engine = new QueuePod(components, disk?.mount());
     this.#ticker = new Ticker(this.engine, this, dependencies.gatherMs, (effects) => {
       for (const effect of effects) this.#perform(effect);
