@@ -1,7 +1,25 @@
 /** A benchmark that consists of parts, each of which can run alone. */
 import { inspect } from "node:util";
-import type { BenchRatio, BenchRun, BenchSize } from "./report.ts";
+import type { BenchOutcome, BenchRatio, BenchRun, BenchSize } from "./report.ts";
 import { Figures, type Part } from "./sessions/part.ts";
+
+/** Like `benchOf`, for parts that have their own plans and rows. */
+export function partsOf(
+  parts: Readonly<
+    Record<string, (size: BenchSize, progress: (line: string) => void) => Promise<BenchOutcome>>
+  >,
+): BenchRun {
+  return async (size, progress, chosen) => {
+    const names = Object.keys(parts);
+    const unknown = chosen.find((name) => !names.includes(name));
+    if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${names.join(", ")}`);
+    const all: BenchOutcome[] = [];
+    for (const [name, run] of Object.entries(parts)) {
+      if (chosen.length === 0 || chosen.includes(name)) all.push(await run(size, progress));
+    }
+    return { rows: all.flatMap((it) => it.rows), ratios: all.flatMap((it) => it.ratios) };
+  };
+}
 
 /** @returns the benchmark. It throws when it is asked for a part that does not exist. */
 export function benchOf<Plan>(

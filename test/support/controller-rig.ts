@@ -56,7 +56,7 @@ export class RecordingSidecars implements Sidecars {
     this.terminatedNodes.set(podUid, nodeIds);
   }
 
-  setTerm(_demandUid: string, notice: TermNotice | undefined): void {
+  setTerm(_demandUid: string, notice: TermNotice | undefined, _podUids: readonly string[]): void {
     if (notice !== undefined) this.notices.push(notice);
     else this.notices.length = 0;
   }

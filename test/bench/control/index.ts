@@ -14,7 +14,9 @@ import { fileURLToPath } from "node:url";
 import { setTimeout as delay } from "node:timers/promises";
 import { type TestPod, testPod, TestSidecar, tokenOf } from "../../support/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
+import { partsOf } from "../parts.ts";
 import { type BenchOutcome, type BenchSize, ratio, summarise } from "../report.ts";
+import { measureNotices } from "./notices.ts";
 import type { OperatorCommand, OperatorReply } from "./operator-messages.ts";
 
 const sidecarsOf: Readonly<Record<BenchSize, number>> = { small: 40, real: 1_000 };
@@ -24,7 +26,9 @@ const kib = 1_024;
 const reportIntervalMs = 10_000;
 
 /** Runs the benchmark. */
-export async function runBench(
+export const runBench = partsOf({ streams: measureStreams, notices: measureNotices });
+
+async function measureStreams(
   size: BenchSize,
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {

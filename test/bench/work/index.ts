@@ -23,14 +23,8 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_pr
 import { fileURLToPath } from "node:url";
 import { askChild, nextMessage } from "../children.ts";
 import { withCpuTime } from "../cpu-time.ts";
-import {
-  type BenchOutcome,
-  type BenchRow,
-  type BenchRun,
-  type BenchSize,
-  ratio,
-  summarise,
-} from "../report.ts";
+import { partsOf } from "../parts.ts";
+import { type BenchOutcome, type BenchRow, type BenchSize, ratio, summarise } from "../report.ts";
 import { bullSystem } from "./bull.ts";
 import type { DepthFigures } from "./depth-process.ts";
 import { foreignSystems } from "./python.ts";
@@ -74,16 +68,11 @@ interface Running {
 }
 
 /** Runs the benchmark. */
-export const runBench: BenchRun = async (size, progress, chosen) => {
-  const parts = { general: runGeneral, replicated: runReplicated, many: measureManyDemands };
-  const unknown = chosen.find((name) => !Object.hasOwn(parts, name));
-  if (unknown !== undefined) throw new Error(`"${unknown}" is not general, replicated or many`);
-  const outcomes: BenchOutcome[] = [];
-  for (const [name, runPart] of Object.entries(parts)) {
-    if (chosen.length === 0 || chosen.includes(name)) outcomes.push(await runPart(size, progress));
-  }
-  return { rows: outcomes.flatMap((it) => it.rows), ratios: outcomes.flatMap((it) => it.ratios) };
-};
+export const runBench = partsOf({
+  general: runGeneral,
+  replicated: runReplicated,
+  many: measureManyDemands,
+});
 
 async function runReplicated(
   size: BenchSize,
