@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { create, fromJsonString, toJsonString } from "@bufbuild/protobuf";
 import {
   QueueStatusSchema,
@@ -19,7 +20,7 @@ import {
   type Term,
   type TermDecision,
 } from "../../runtime/pure/queue-term.ts";
-import { noticeFor, TermAuthority } from "../../runtime/pure/term-authority.ts";
+import { noticeFor, TermAuthority, type TermNotice } from "../../runtime/pure/term-authority.ts";
 import {
   memberOf,
   noticeToMessage,
@@ -45,7 +46,7 @@ interface Queue {
   /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
   readonly file: string | undefined;
   /** The notice that each sidecar got last. */
-  readonly sent: WeakMap<Socket, string>;
+  readonly sent: WeakMap<Socket, TermNotice>;
 }
 
 /** The latest start of a sidecar. It has ended if its socket is closed. */
@@ -121,7 +122,7 @@ export class QueueAuthorities {
       }
       const status = fromJsonString(QueueStatusSchema, text);
       this.#queues.get(status.demandUid)?.authority.heard(from, statusFromMessage(status));
-      this.#decide();
+      this.#decide(status.demandUid);
     });
     socket.on("data", (chunk: Buffer) => lines.push(chunk));
     socket.on("error", () => {
@@ -130,8 +131,10 @@ export class QueueAuthorities {
     socket.on("close", () => this.#decide());
   }
 
-  #decide(): void {
+  /** @param only the name of a Demand. Without it, all are decided. */
+  #decide(only?: string): void {
     for (const [demand, { authority, replicas, others, sent, file, hasDisks }] of this.#queues) {
+      if (demand !== (only ?? demand)) continue;
       const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
       const podOf = (replica: Replica) => this.#podOf(replica, dedicatedTo) ?? [];
       authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf), { hasDisks });
@@ -144,12 +147,11 @@ export class QueueAuthorities {
       const notice = authority.notice();
       if (notice === undefined) continue;
       for (const { nodeId } of replicas) {
-        const message = noticeToMessage(demand, noticeFor(nodeId, notice));
-        const line = `${toJsonString(TermNoticeSchema, message)}\n`;
+        const own = noticeFor(nodeId, notice);
         const socket = this.#sidecars.get(nodeId)?.socket;
-        if (socket?.writable !== true || sent.get(socket) === line) continue;
-        sent.set(socket, line);
-        socket.write(line);
+        if (socket?.writable !== true || isDeepStrictEqual(sent.get(socket), own)) continue;
+        sent.set(socket, own);
+        socket.write(`${toJsonString(TermNoticeSchema, noticeToMessage(demand, own))}\n`);
       }
     }
   }

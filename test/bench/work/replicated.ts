@@ -98,6 +98,7 @@ export async function measureManyDemands(
       const { primaries } = await awaitRoles(pods.sidecars);
       figures.add("most primaries at one of 3 pods", many, "", Math.max(...primaries));
       const [ofMany, ofOne] = await Promise.all([idleCpu(pods, idleMs), idleCpu(single, idleMs)]);
+      progress(`primaries ${primaries.join(", ")}; ${ofMany} and ${ofOne} ms of CPU time a second`);
       figures.add(idle, many, "ms/s", ofMany);
       figures.add(idle, system, "ms/s", ofOne);
     });
