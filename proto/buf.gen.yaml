@@ -18,6 +18,13 @@ plugins:
       - spillway.queues.v1.Item
       - spillway.queues.v1.PodMessage
       - spillway.queues.v1.ToQueue
+      - spillway.sessions.v1.Catalog
+      - spillway.sessions.v1.FrontBatch
+      - spillway.sessions.v1.PeerBatch
+      - spillway.sessions.v1.ReliefBatch
+      - spillway.sessions.v1.ScanPage
+      - spillway.sessions.v1.ScanRequest
+      - spillway.sessions.v1.View
       - spillway.work.v1.ToDemand
       - spillway.work.v1.ToProvider
 inputs:

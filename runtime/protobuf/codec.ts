@@ -10,17 +10,26 @@
 import { SlabAllocator } from "../pure/slab-allocator.ts";
 import { WireReader, WireWriter } from "./wire-cursors.ts";
 
+/** Any object with some of the fields of a message. Its other properties are not encoded. */
+export type Init<T> = T extends Uint8Array | string | number | bigint | boolean | undefined
+  ? T
+  : T extends readonly (infer Entry)[]
+    ? readonly Init<Entry>[]
+    : T extends { case: string; value: infer Value }
+      ? { readonly case: T["case"]; readonly value: Init<Value> }
+      : object & { readonly [Field in keyof T]?: Init<T[Field]> };
+
 const writer = new WireWriter();
 
 /** Encodes and decodes one type of message. */
 export class Codec<Message> {
-  readonly #write: (to: WireWriter, message: Message) => number;
+  readonly #write: (to: WireWriter, message: Init<Message>) => number;
   readonly #read: (from: WireReader, end: number) => Message;
   /** Encoded messages of one type have similar lifetimes. */
   readonly #encoded = new SlabAllocator();
 
   constructor(
-    write: (to: WireWriter, message: Message) => number,
+    write: (to: WireWriter, message: Init<Message>) => number,
     read: (from: WireReader, end: number) => Message,
   ) {
     this.#write = write;
@@ -28,7 +37,7 @@ export class Codec<Message> {
   }
 
   /** @returns bytes that the caller owns. @throws {RangeError} if a number does not fit. */
-  encode(message: Message): Uint8Array {
+  encode(message: Init<Message>): Uint8Array {
     try {
       const bytes = this.#encoded.allocate(this.#write(writer, message));
       writer.copyTo(bytes);

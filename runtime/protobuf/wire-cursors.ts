@@ -80,6 +80,13 @@ export class WireWriter {
     this.uint32(tag, Number(value));
   }
 
+  /** It takes the low 32 bits of any number. */
+  sfixed32(tag: number, value: number): void {
+    const at = this.#take(4);
+    this.#view.setInt32(at, value, true);
+    this.#tag(tag);
+  }
+
   double(tag: number, value: number): void {
     const at = this.#take(8);
     this.#view.setFloat64(at, value, true);
@@ -144,8 +151,8 @@ export class WireWriter {
   }
 }
 
-/** A view of each message would take longer than copying its few doubles into this one. */
-const doubleView = new DataView(new ArrayBuffer(8));
+/** A view of each message would take longer than copying its few fixed numbers into this one. */
+const fixedView = new DataView(new ArrayBuffer(8));
 
 /** Reads one message. Malformed bytes are a `RangeError`. */
 export class WireReader {
@@ -197,11 +204,12 @@ export class WireReader {
     return this.#varint() !== 0;
   }
 
-  /** `hasMore` refuses a double that is cut off. */
+  sfixed32(): number {
+    return this.#fixed(4).getInt32(0, true);
+  }
+
   double(): number {
-    for (let index = 0; index < 8; index++)
-      doubleView.setUint8(index, this.#bytes[this.#at++] ?? 0);
-    return doubleView.getFloat64(0, true);
+    return this.#fixed(8).getFloat64(0, true);
   }
 
   bytes(): Uint8Array {
@@ -253,6 +261,12 @@ export class WireReader {
     else if (wireType === 2) this.#at = this.end();
     else if (wireType === 5) this.#at += 4;
     else throw new RangeError("a tag is not valid");
+  }
+
+  /** `hasMore` refuses a value that is cut off. */
+  #fixed(sizeBytes: number): DataView {
+    for (let at = 0; at < sizeBytes; at++) fixedView.setUint8(at, this.#bytes[this.#at++] ?? 0);
+    return fixedView;
   }
 
   /** A value above 2^53 is rounded. */

@@ -3,7 +3,7 @@
  * events. Handlers know nothing of HTTP/2, so the SDK also runs them in its own process.
  */
 import type { DescMethod } from "@bufbuild/protobuf";
-import type { Codec } from "../../../runtime/protobuf/codec.ts";
+import type { Codec, Init } from "../../../runtime/protobuf/codec.ts";
 import type { Refusal } from "../refusal.ts";
 
 /** The sidecar's end of a stream. */
@@ -56,7 +56,7 @@ export function methodPath({ parent, name }: Pick<DescMethod, "parent" | "name">
 /** The codec of a message that has one repeated field. */
 export function batchCodec<Batch, Entry>(
   codec: Codec<Batch>,
-  wrap: (entries: Entry[]) => NoInfer<Batch>,
+  wrap: (entries: Entry[]) => NoInfer<Init<Batch>>,
   unwrap: (batch: Batch) => readonly Entry[],
 ): BatchCodec<Entry> {
   return {

@@ -38,7 +38,7 @@ export interface SearchCall {
   readonly after?: string | undefined;
 }
 
-/** Asks one owner for a page of its matches. search/scan-codec.ts describes the bytes. */
+/** Asks one owner for a page of its matches. The bytes are those of search.proto. */
 export interface ScanCall {
   readonly type: "scan";
   /** Only the front knows it. Another pod is never tried. */

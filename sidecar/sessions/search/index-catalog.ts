@@ -1,9 +1,8 @@
 /**
  * The indexes of a tier: those of `spec.indexes`, and those of FT.CREATE. The latter are one record
  * of the tier that does not expire, so every front sees a change at once.
- *
- *     record  (value(name) database(8) count(32) value…(the definition))…
  */
+import { catalogCodec } from "../../../proto/gen/codecs/sessions-search.ts";
 import {
   noAbsoluteTimeoutMs,
   type SessionTierSettings,
@@ -14,8 +13,9 @@ import { toLatin1 } from "../session-keys.ts";
 import { revokedId } from "../session-refusals.ts";
 import type { FrontHost } from "../sharing/front-host.ts";
 import { refusalOf } from "../sharing/result-refusals.ts";
-import { decodeAll, Writer } from "../sharing/wire.ts";
+import { decodeWith } from "../sharing/wire.ts";
 import { searchLimits } from "./engine/index.ts";
+import { readIndex } from "./scan-codec.ts";
 import { type IndexSource, schemaOf, type SearchTier } from "./search-plan.ts";
 
 type IndexSettings = SessionTierSettings["indexes"][number];
@@ -112,28 +112,15 @@ export class IndexCatalog {
       return { ok: true, value: { indexes: new Map(), version: noStamp } };
     if (result.type !== "session" || result.value === undefined)
       return refusalOf(result, revokedId);
-    const entries = decodeAll(result.value, (reader) => {
-      const name = reader.value().toString();
-      const database = reader.byte();
-      return [name, { database, definition: reader.list(() => reader.value()) }] as const;
-    });
+    const entries = decodeWith(catalogCodec, result.value, ({ indexes }) =>
+      indexes.map((it) => [it.name, readIndex(it)] as const),
+    );
     return { ok: true, value: { indexes: new Map(entries), version: result.version } };
   }
 }
 
 function encode(indexes: Indexes): Uint8Array {
-  let sizeBytes = 0;
-  for (const [name, { definition }] of indexes) {
-    sizeBytes += definition.reduce((sum, it) => sum + 4 + it.length, 9 + name.length);
-  }
-  const writer = new Writer(sizeBytes);
-  for (const [name, { database, definition }] of indexes) {
-    writer.value(Buffer.from(name));
-    writer.byte(database);
-    writer.word(definition.length);
-    for (const value of definition) writer.value(value);
-  }
-  return writer.written;
+  return catalogCodec.encode({ indexes: Array.from(indexes, ([name, it]) => ({ name, ...it })) });
 }
 
 function sourceOf({ database, prefixes, fields }: IndexSettings): IndexSource {

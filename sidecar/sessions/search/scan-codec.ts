@@ -1,20 +1,11 @@
-/**
- * The bytes of a `scan` call and of its page, in the fields of sharing/wire.ts.
- *
- *     call   epoch age [after] count(32) partition(16)… isAggregate database(8)
- *            count(32) value…(the definition) count(32) value…(the command)
- *     page   isComplete [after] count(32) (value(member) generation)…
- *            count(32) (key term version count(8) cell…)…
- *     cell   0 | 1 double | 2 value(UTF-16)
- *
- * A front sends the arguments as it got them. The owner parses them itself, under the same limits.
- */
-import { keyBytes } from "../../store/record-bytes.ts";
+/** Encodes, decodes and validates a `scan` call and its page (search.proto). */
+import { scanPageCodec, scanRequestCodec } from "../../../proto/gen/codecs/sessions-search.ts";
+import type * as wire from "../../../proto/gen/spillway/sessions/v1/search_pb.ts";
+import type { Init } from "../../../runtime/protobuf/codec.ts";
 import type { SessionRecord } from "../../store/records/index.ts";
-import { toLatin1 } from "../session-keys.ts";
-import { decodeAll, malformed, type Reader, Writer } from "../sharing/wire.ts";
-import type { Assignment, Cell, Match, ScanPage } from "./engine/index.ts";
-import type { SearchSource } from "./search-plan.ts";
+import { decodeWith, malformed, valid } from "../sharing/wire.ts";
+import type { Assignment, Cell, ScanPage } from "./engine/index.ts";
+import type { IndexSource, SearchSource } from "./search-plan.ts";
 
 /** A request for the next page of one owner. */
 export interface ScanRequest extends Omit<Assignment, "pod"> {
@@ -26,15 +17,16 @@ export interface ScanRequest extends Omit<Assignment, "pod"> {
 }
 
 const versionBytes = 16;
-/** More than the fixed fields of a call, of a page, or of a match. */
-const fixedBytes = 64;
+const maxCells = 255;
+const maxDatabase = 255;
 
 /** The term and the version of a record, which are only ever compared. */
 export function versionOf({ term = 0, version }: SessionRecord): string {
-  const writer = new Writer(versionBytes);
-  writer.double(term);
-  writer.version(version);
-  return toLatin1(writer.written);
+  const bytes = Buffer.allocUnsafe(versionBytes);
+  bytes.writeDoubleLE(term);
+  bytes.writeInt32LE(version.low | 0, 8);
+  bytes.writeInt32LE(version.high | 0, 12);
+  return bytes.toString("latin1");
 }
 
 /** The size of a match's cells in a page, and about that in memory. */
@@ -45,85 +37,70 @@ export function cellBytesOf(cells: readonly Cell[]): number {
   );
 }
 
-export function encodeScanRequest(request: ScanRequest): Uint8Array {
-  const { source, partitions } = request;
-  const lists = [source.index.definition, source.args];
-  const listBytes = lists.flat().reduce((sum, it) => sum + 4 + it.length, 0);
-  const writer = new Writer(fixedBytes + 2 * partitions.length + listBytes);
-  writer.double(request.epoch);
-  writer.double(request.ageMs);
-  writer.optionalLatin1(request.after, keyBytes);
-  writer.partitions(partitions);
-  writer.flag(source.type === "aggregate");
-  writer.byte(source.index.database);
-  for (const list of lists) {
-    writer.word(list.length);
-    for (const value of list) writer.value(value);
-  }
-  return writer.written;
+export function encodeScanRequest({ source, ...request }: ScanRequest): Uint8Array {
+  return scanRequestCodec.encode({
+    ...request,
+    ...source,
+    isAggregate: source.type === "aggregate",
+  });
 }
 
 /** @returns undefined if it is malformed. The arguments are views of `bytes`. */
 export function decodeScanRequest(bytes: Uint8Array): ScanRequest | undefined {
-  return decodeAll(bytes, (reader): ScanRequest => {
-    const values = () => reader.list(() => reader.value());
-    return {
-      epoch: reader.integer(),
-      ageMs: reader.double(),
-      after: reader.optionalLatin1(keyBytes),
-      partitions: reader.partitions(),
-      source: {
-        type: reader.flag() ? "aggregate" : "search",
-        index: { database: reader.byte(), definition: values() },
-        args: values(),
-      },
-    };
-  })?.[0];
+  return decodeWith(scanRequestCodec, bytes, (it) => ({
+    epoch: valid.integer(it.epoch),
+    ageMs: valid.number(it.ageMs),
+    after: valid.key(it.after),
+    partitions: it.partitions.map(valid.partition),
+    source: {
+      type: it.isAggregate ? "aggregate" : "search",
+      index: readIndex(it.index ?? malformed()),
+      args: it.args.map((arg) => valid.value(arg)),
+    },
+  }));
+}
+
+/** @throws {RangeError} if it is out of bounds. */
+export function readIndex({ database, definition }: wire.Index): IndexSource {
+  return {
+    database: valid.integer(database, maxDatabase),
+    definition: definition.map((arg) => valid.value(arg)),
+  };
 }
 
 export function encodeScanPage({ isComplete, after, generations, matches }: ScanPage): Uint8Array {
-  let maxBytes = fixedBytes;
-  for (const member of generations.keys()) maxBytes += fixedBytes + Buffer.byteLength(member);
-  for (const { cells } of matches) maxBytes += fixedBytes + cellBytesOf(cells);
-  const writer = new Writer(maxBytes);
-  writer.flag(isComplete);
-  writer.optionalLatin1(after, keyBytes);
-  writer.word(generations.size);
-  for (const [member, generation] of generations) {
-    writer.value(Buffer.from(member));
-    writer.double(generation);
-  }
-  writer.word(matches.length);
-  for (const { key, version, cells } of matches) {
-    writer.latin1(key + version, keyBytes + versionBytes);
-    writer.byte(cells.length);
-    for (const cell of cells) {
-      writer.byte(cell === null ? 0 : typeof cell === "number" ? 1 : 2);
-      if (typeof cell === "number") writer.double(cell);
-      else if (cell !== null) writer.value(Buffer.from(cell, "utf16le"));
-    }
-  }
-  return writer.written;
+  return scanPageCodec.encode({
+    isComplete,
+    after,
+    generations: Array.from(generations, ([nodeId, generation]) => ({ nodeId, generation })),
+    matches: matches.map(({ key, version, cells }) => ({
+      key,
+      version,
+      cells: cells.map(cellToWire),
+    })),
+  });
 }
 
 /** @returns undefined if it is malformed. */
 export function decodeScanPage(bytes: Uint8Array): ScanPage | undefined {
-  return decodeAll(bytes, (reader) => ({
-    isComplete: reader.flag(),
-    after: reader.optionalLatin1(keyBytes),
-    generations: new Map(reader.list(() => [reader.value().toString(), reader.double()] as const)),
-    matches: reader.list(() => readMatch(reader)),
-  }))?.[0];
+  return decodeWith(scanPageCodec, bytes, ({ isComplete, after, generations, matches }) => ({
+    isComplete,
+    after: valid.key(after),
+    generations: new Map(generations.map((it) => [it.nodeId, valid.number(it.generation)])),
+    matches: matches.map(({ key, version, cells }) => ({
+      key: valid.key(key),
+      version: valid.latin1(version, versionBytes),
+      cells: cells.length > maxCells ? malformed() : cells.map(readCell),
+    })),
+  }));
 }
 
-function readMatch(reader: Reader): Match {
-  const key = reader.latin1(keyBytes);
-  const version = reader.latin1(versionBytes);
-  const cells: Cell[] = [];
-  for (let count = reader.byte(); count > 0; count -= 1) {
-    const type = reader.byte();
-    if (type === 2) cells.push(reader.value(Infinity).toString("utf16le"));
-    else cells.push(type === 0 ? null : type === 1 ? reader.double() : malformed());
-  }
-  return { key, version, cells };
+function cellToWire(cell: Cell): Init<wire.Cell> {
+  if (typeof cell === "number") return { kind: { case: "number", value: cell } };
+  return cell === null ? {} : { kind: { case: "text", value: Buffer.from(cell, "utf16le") } };
+}
+
+function readCell({ kind }: wire.Cell): Cell {
+  if (kind.case === "number") return valid.number(kind.value);
+  return kind.case === "text" ? Buffer.from(kind.value).toString("utf16le") : null;
 }

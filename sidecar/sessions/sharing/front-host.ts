@@ -362,6 +362,8 @@ export class FrontHost {
   }
 }
 
+/** Operations are not free, so that a batch stays within the codec's limit of values. */
 function estimateSize(message: FrontMessage): number {
-  return 64 + valueBytesOf(message.type === "request" ? message.call : undefined);
+  const call = message.type === "request" ? message.call : undefined;
+  return 64 + valueBytesOf(call) + (call?.type === "change" ? 32 * call.operations.length : 0);
 }

@@ -21,7 +21,7 @@ import {
   decodePeerMessages,
   encodePeerMessages,
   type WireMessage,
-  maxBytesOf,
+  estimatePeerBytes,
   peerService,
   type Pong,
 } from "./peer-codec.ts";
@@ -56,7 +56,7 @@ export class PeerChannels {
   readonly #components: ReconnectingChannelComponents & { readonly clock: Clock };
   readonly #peers = new Map<NodeId, Peer>();
   readonly #outbox = new Outbox<PeerChannel, WireMessage>({
-    estimateSize: maxBytesOf,
+    estimateSize: estimatePeerBytes,
     encode: (messages) => encodePeerMessages(messages, this.#client.layout()),
     send: (channel, bytes) => void channel.send(bytes),
   });

@@ -40,7 +40,7 @@ import type { PrimaryListener } from "../session-service.ts";
 import { tagAt } from "../engine/value-paths.ts";
 import { parseHex64 } from "../table/index.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";
-import { decodeFrontMessages, encodeReliefMessages, variableBytesOf } from "./channel-codec.ts";
+import { decodeFrontMessages, encodeReliefMessages, estimateReliefBytes } from "./channel-codec.ts";
 import { LayoutNegotiation } from "./layout-negotiation.ts";
 import { EventListeners } from "./event-listeners.ts";
 import { ExternalStore } from "./external-store.ts";
@@ -163,7 +163,7 @@ export class ReliefHost {
       { ...components, channels: this.#memberChannels },
     );
     this.#toFronts = new Outbox({
-      estimateSize: variableBytesOf,
+      estimateSize: estimateReliefBytes,
       encode: encodeReliefMessages,
       send: (channel, bytes) => channels.send(channel, bytes),
     });

@@ -15,12 +15,12 @@ export const sessionsMethod: StreamMethod<SessionCommand, SessionEvent> = {
   path: methodPath(SessionService.method.sessions),
   commands: batchCodec(
     sessionsRequestCodec,
-    (commands) => ({ $typeName: "spillway.app.v1.SessionsRequest", commands }) as const,
+    (commands) => ({ commands }),
     ({ commands }) => commands,
   ),
   events: batchCodec(
     sessionsResponseCodec,
-    (events) => ({ $typeName: "spillway.app.v1.SessionsResponse", events }) as const,
+    (events) => ({ events }),
     ({ events }) => events,
   ),
 };

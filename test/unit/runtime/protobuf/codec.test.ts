@@ -14,6 +14,9 @@ import * as appSessions from "../../../../proto/gen/codecs/app-sessions.ts";
 import * as appWork from "../../../../proto/gen/codecs/app-work.ts";
 import * as queues from "../../../../proto/gen/codecs/queues-queues.ts";
 import * as replication from "../../../../proto/gen/codecs/queues-replication.ts";
+import * as channel from "../../../../proto/gen/codecs/sessions-channel.ts";
+import * as peers from "../../../../proto/gen/codecs/sessions-peers.ts";
+import * as search from "../../../../proto/gen/codecs/sessions-search.ts";
 import * as work from "../../../../proto/gen/codecs/work-work.ts";
 import { file_spillway_app_v1_sessions } from "../../../../proto/gen/spillway/app/v1/sessions_pb.ts";
 import {
@@ -23,6 +26,9 @@ import {
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { file_spillway_queues_v1_queues } from "../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { file_spillway_queues_v1_replication } from "../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { file_spillway_sessions_v1_channel } from "../../../../proto/gen/spillway/sessions/v1/channel_pb.ts";
+import { file_spillway_sessions_v1_peers } from "../../../../proto/gen/spillway/sessions/v1/peers_pb.ts";
+import { file_spillway_sessions_v1_search } from "../../../../proto/gen/spillway/sessions/v1/search_pb.ts";
 import { file_spillway_work_v1_work } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Codec } from "../../../../runtime/protobuf/codec.ts";
 import { SlabAllocator } from "../../../../runtime/pure/slab-allocator.ts";
@@ -32,6 +38,9 @@ const files = [
   [file_spillway_app_v1_work, appWork],
   [file_spillway_queues_v1_queues, queues],
   [file_spillway_queues_v1_replication, replication],
+  [file_spillway_sessions_v1_channel, channel],
+  [file_spillway_sessions_v1_peers, peers],
+  [file_spillway_sessions_v1_search, search],
   [file_spillway_work_v1_work, work],
 ] as const;
 
@@ -48,6 +57,7 @@ const sizes = fc.constantFrom(0, 1, 120, 127, 128, 2_048, 2_049, 16_384, 70_000)
 const scalars: Partial<Record<ScalarType, fc.Arbitrary<unknown>>> = {
   [ScalarType.UINT32]: uint32,
   [ScalarType.UINT64]: fc.oneof(uint32.map(BigInt), fc.bigInt(0n, 2n ** 64n - 1n)),
+  [ScalarType.SFIXED32]: fc.integer(),
   [ScalarType.BOOL]: fc.boolean(),
   [ScalarType.DOUBLE]: fc.double().filter((it) => !Object.is(it, -0)),
   [ScalarType.STRING]: fc.oneof(

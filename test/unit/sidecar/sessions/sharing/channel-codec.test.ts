@@ -7,6 +7,7 @@ import type {
   ReliefMessage,
 } from "../../../../../sidecar/sessions/engine/messages.ts";
 import {
+  changeLimits,
   conditions,
   failures,
   operationTypes,
@@ -16,7 +17,9 @@ import {
   decodeReliefMessages,
   encodeFrontMessages,
   encodeReliefMessages,
+  estimateReliefBytes,
 } from "../../../../../sidecar/sessions/sharing/channel-codec.ts";
+import { Outbox } from "../../../../../sidecar/sessions/sharing/outbox.ts";
 import { tableLimits } from "../../../../../sidecar/sessions/table/index.ts";
 
 const text = (length: number) =>
@@ -30,7 +33,7 @@ const [key, tag] = [text(24), text(8)];
 const id = fc.maxSafeNat();
 const duration = fc.double({ min: 0, noNaN: true });
 const version = fc.record({ low: fc.integer(), high: fc.integer() });
-const value = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
+const value = fc.uint8Array({ maxLength: 300 });
 
 const prefixes = fc.array(tag, { minLength: 1, maxLength: 5 });
 const operation = fc.record({
@@ -46,7 +49,7 @@ const operation = fc.record({
 const outcome = fc.oneof(
   fc.constantFrom(undefined, ...failures),
   duration,
-  fc.record({ value, isHash: fc.boolean() }),
+  fc.record({ value: value.map((it) => Buffer.from(it)), isHash: fc.boolean() }),
 );
 const outcomes = optional(fc.array(outcome));
 
@@ -141,14 +144,14 @@ function describeCodec<T>(
       );
     });
 
-    it("are rejected when corrupted, unless they re-encode to exactly the same bytes", () => {
+    it("are rejected when corrupted, or read as messages that can be passed on", () => {
       const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1 });
       fc.assert(
         fc.property(fc.array(message, { minLength: 1 }), damage, (messages, changes) => {
           const bytes = encode(messages);
           for (const [at, byte] of changes) bytes[at % bytes.length] = byte;
           const decoded = decode(bytes);
-          if (decoded !== undefined) expect(encode(decoded)).toEqual(bytes);
+          if (decoded !== undefined) expect(decode(encode(decoded))).toEqual(decoded);
         }),
         { numRuns: 300 },
       );
@@ -159,15 +162,72 @@ function describeCodec<T>(
 describeCodec("a front's messages", frontMessage, encodeFrontMessages, decodeFrontMessages);
 describeCodec("a relief pod's messages", reliefMessage, encodeReliefMessages, decodeReliefMessages);
 
+const [aKey, aTag] = ["k".repeat(24), "12345678"];
+const aStamp = { low: 1, high: 2 };
+const write = (fields: object) => ({
+  type: "write",
+  key: aKey,
+  session: { value: new Uint8Array(1), ...fields },
+});
+const change = (fields: object) => ({
+  type: "change",
+  key: aKey,
+  operations: [],
+  prefixes: [],
+  maxValueBytes: 1,
+  ...fields,
+});
+const read = { type: "read" };
+
+function isCallAccepted(call: object): boolean {
+  const request = { type: "request", id: 1, call } as FrontMessage;
+  return decodeFrontMessages(encodeFrontMessages([request])) !== undefined;
+}
+
 it.each([
-  ["a value that no table takes", { value: new Uint8Array(tableLimits.maxEntrySizeBytes + 1) }],
-  ["too many tags", { tags: Array.from({ length: tableLimits.maxTags + 1 }, () => "12345678") }],
-  ["a negative time to live", { ttlMs: -2 }],
-  ["a maximum age that is not a number", { maxAgeMs: NaN }],
-])("a write with %s is rejected", (_name, fields) => {
-  const session = { value: new Uint8Array(1), ...fields };
-  const call = { type: "write", key: "k".repeat(24), session } as const;
-  expect(decodeFrontMessages(encodeFrontMessages([{ type: "request", id: 1, call }]))).toBe(
-    undefined,
-  );
+  [
+    "a value that no table takes",
+    write({ value: new Uint8Array(tableLimits.maxEntrySizeBytes + 1) }),
+  ],
+  ["too many tags", write({ tags: Array<string>(tableLimits.maxTags + 1).fill(aTag) })],
+  ["too many prefixes", write({ prefixes: Array<string>(6).fill(aTag) })],
+  ["a short tag", write({ tags: ["1234567"] })],
+  ["a negative time to live", write({ ttlMs: -1 })],
+  ["a maximum age that is not a number", write({ maxAgeMs: NaN })],
+  ["a long key", { type: "read", key: `${aKey}k` }],
+  ["a key whose characters are no bytes", { type: "read", key: "\u0100".repeat(24) }],
+  ["an unknown type", { type: "newer" }],
+  ["an unknown operation", change({ operations: [{ type: "newer" }] })],
+  ["an unknown condition", change({ operations: [{ ...read, conditions: ["newer"] }] })],
+  ["too many operations", change({ operations: Array(changeLimits.operations + 1).fill(read) })],
+  ["a limit that no table has", change({ maxValueBytes: tableLimits.maxEntrySizeBytes + 1 })],
+])("a call with %s is rejected", (_name, call) => {
+  expect([write({}), change({ operations: [read] })].map(isCallAccepted)).toEqual([true, true]);
+  expect(isCallAccepted(call)).toBe(false);
+});
+
+it.each([
+  ["a session without a version", { type: "response", result: { type: "session" } }],
+  [
+    "an age that is not a number",
+    { type: "response", result: { type: "session", version: aStamp, ageMs: NaN } },
+  ],
+  ["an unknown reason", { type: "response", result: { type: "refused", reason: "newer" } }],
+  ["a short key", { type: "invalidate", keys: ["k"] }],
+  ["a partition that does not exist", { type: "recall", partitions: [1_024] }],
+])("a relief pod's message with %s is rejected", (_name, message) => {
+  expect(decodeReliefMessages(encodeReliefMessages([message as ReliefMessage]))).toBeUndefined();
+});
+
+it("no batch of an outbox has more values than its receiver accepts", () => {
+  let received = 0;
+  const outbox = new Outbox<string, ReliefMessage>({
+    estimateSize: estimateReliefBytes,
+    encode: encodeReliefMessages,
+    send: (_front, bytes) => void (received += decodeReliefMessages(bytes)?.length ?? 0),
+  });
+  const result = { type: "ended", wasAlive: true } as const;
+  for (let id = 0; id < 150_000; id++) outbox.add("front", { type: "response", id, result });
+  outbox.flush();
+  expect(received).toBe(150_000);
 });

@@ -38,9 +38,12 @@ const session = record({
 });
 const entry = fc.tuple(key, session);
 const cursor = record({ partition, after: optional(key) });
-const status = record({ highestTerm: number, flags: bytes(0, 1_024) });
+const status = record({ highestTerm: number, flags: fc.uint8Array({ maxLength: 1_024 }) });
 const claims = fc.array(record({ partition, term: number, isWon: flag }));
-const digests = record({ cutoffMs: number, bytes: fc.oneof(bytes(0), bytes(digestBytes)) });
+const digests = record({
+  cutoffMs: number,
+  bytes: is(0, digestBytes).map((it) => new Uint8Array(it).fill(7)),
+});
 const terms = fc.array(fc.tuple(partition, number)).map((it) => new Map(it));
 const [call, inSync, entries] = [number, flag, fc.array(entry, { maxLength: 3 })];
 const by = is("owner", "coordinator");
