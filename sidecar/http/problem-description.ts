@@ -101,7 +101,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning:
       "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the item or its outcome. The work may have been done. A pod that was deleted while its node was unreachable may even still run.",
     remedy:
-      "Add the item again if you still need it. To survive this, set `queue.durability` of the Demand.",
+      "Add the item again if you still need it. docs/queues.md says what each kind of queue survives.",
   },
   OUTCOME_DROPPED: {
     title: "Outcome dropped",
