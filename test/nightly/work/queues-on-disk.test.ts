@@ -162,10 +162,11 @@ test("items from before a project was named are unavailable, and up explains the
   expect(moved.output()).not.toContain(earlier);
 });
 
-test("without Disk, Ctrl-C reports how many items are lost and how to keep them", async () => {
+test("with Memory, Ctrl-C reports how many items are lost and how to keep them", async () => {
   const port = await reservePort();
   const files = { "program.mjs": program };
-  const folder = writeFolder(temporaryFolder(), { apps: [app("web", port)], files });
+  const demand = demandManifest((it) => (it.spec.queue = { durability: "Memory" }));
+  const folder = writeFolder(temporaryFolder(), { demand, apps: [app("web", port)], files });
   const running = await startFolder(folder, port);
   onTestFinished(() => running.remove());
   await addTen(socketOf(running));
