@@ -248,3 +248,15 @@ test("concurrent adds cannot exceed the disk quota", async () => {
   const added = await Promise.all(Array.from({ length: 40 }, (_, at) => add(`${at}`)));
   expect(added.filter(({ ok }) => ok)).toHaveLength(24);
 });
+
+test("a Demand that comes back with other message types inherits no items from the disk", async () => {
+  const pod = await podWith();
+  const ticket = await pod.add();
+  pod.web.configure({});
+  pod.web.configure({ demands: [{ name: "echo", durability: "disk", request: "echo.v1.Answer" }] });
+  expect(pod.lookUp(ticket)).not.toBe("ready");
+  await pod.cluster.time.elapse(10);
+  expect([...pod.disk.list("echo/0"), ...pod.disk.list("echo/1")].map((it) => it.key)).toEqual([
+    "header",
+  ]);
+});
