@@ -180,3 +180,11 @@ describe.each(["primary", "backup"])("the %s", (role) => {
     120_000,
   );
 });
+
+test("status shows the loss of primary and backup, and none of the earlier faults", async () => {
+  expect(running.status().problemCodes).not.toContain("ITEMS_LOST");
+  // Frozen, neither can ask for a term between the two kills.
+  for (const { pid } of [primary, backup]) process.kill(pid, "SIGSTOP");
+  await Promise.all([restart(primary, "SIGKILL"), restart(backup, "SIGKILL")]);
+  await eventually(() => running.status().problemCodes.includes("ITEMS_LOST"));
+});
