@@ -24,9 +24,9 @@ const progress = notAbove(
 
 const lease = z
   .strictObject({
-    // A lease is renewed after a third of this time, so it outlasts a pause of 30 s. A failover that
-    // needs a new leading operator takes up to 26 s: 20 s for the election, 4 s until the backup has
-    // found the leader, and 2 s until the workers have found the backup.
+    // A lease is renewed after a third of this time, so it outlasts a pause of 30 s. A failover
+    // that needs a new leading operator takes up to 26 s: 20 s for the election, 4 s until the
+    // backup has found the leader, and 2 s until the workers have found the backup.
     duration: durationField("A lease ends after this time without a heartbeat.", {
       min: "1s",
       max: "1h",

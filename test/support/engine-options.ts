@@ -40,7 +40,10 @@ export type PartialDemandOptions = DeepPartial<DemandOptions>;
 
 /** Options of a queue. Its leases last only 15 s, so that more of them expire in a simulation. */
 export function queueOptions(overrides: PartialDemandOptions = {}): DemandOptions {
-  return merged(demandOptions(settingsOf<DemandSettings>(demandSettings, { lease: { durationMs: 15_000 } })), overrides);
+  return merged(
+    demandOptions(settingsOf<DemandSettings>(demandSettings, { lease: { durationMs: 15_000 } })),
+    overrides,
+  );
 }
 
 /** Options of a pool. */

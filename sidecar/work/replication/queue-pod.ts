@@ -61,8 +61,8 @@
  * **Failures.**
  * - A pod is silent: its partner asks for a term without it. A pod that hears no third pod waits
  *   longer (witnesses.ts), or one that reaches only the authority would take the queue from all.
- * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits, and
- *   the pods that notice it try to reach the authority every second (`waitsForTerm`).
+ * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
+ *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
  *   The queue gets a new id, and what that replica lacks is lost.
  *
