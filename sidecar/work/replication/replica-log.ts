@@ -19,10 +19,10 @@
  * continues without it. A primary refuses adds and changes places with its backup. If it has none,
  * the queue waits.
  *
- * **A group of one** (`Disk`) may split a large change, because it never continues a lease. It syncs
- * its writes a second later, so a power cut can lose acknowledged items. Each writer notes the last
- * sequence that it found, which tells these items from finished ones. While its disk fails, the
- * queue refuses adds, and works off its items without the disk.
+ * **A group of one** (`Disk`) syncs its writes a second later, so a power cut can lose acknowledged
+ * items. Each writer notes the last sequence that it found, which tells these items from finished
+ * ones. A crash can tear a change of more than 1 MiB, of which nothing was acknowledged yet. While
+ * its disk fails, the queue refuses adds, and works off its items without the disk.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";

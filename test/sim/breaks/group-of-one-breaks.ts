@@ -20,11 +20,11 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     to: "this.#isGroupOfOne",
   },
   {
-    name: "failed-write-is-not-repeated",
-    checker: "item-lost",
-    file: `${folder}replica-log.ts`,
-    from: "[batch, ...this.#waiting.splice(0)]",
-    to: "[{ ...batch, records: new Map() }]",
+    name: "changes-during-a-failure-are-not-written",
+    checker: "every-ticket",
+    file: `${folder}primary.ts`,
+    from: 'this.#log.write("change", records, state);',
+    to: 'this.#log.write("change", this.#log.hasFailed ? [] : records, state);',
   },
   {
     name: "ended-is-not-on-the-disk",
@@ -99,9 +99,12 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "leases-outlive-the-process",
     checker: "own-result",
+    firstSeed: 800,
     file: `${engine}capability-state.ts`,
-    from: '    this.leases.setPhase(lease, "ended");\n',
-    to: 'if (end.reason.endsWith("_LOST")) return; this.leases.setPhase(lease, "ended");',
+    from: 'if (lease.phase !== "running") return;\n    this.leases.setPhase(lease, "ended");',
+    to: `if (lease.phase !== "running") return;
+      if (end.reason.endsWith("_LOST") && nowMs < lease.dueMs) return;
+      this.leases.setPhase(lease, "ended");`,
   },
   {
     name: "power-cut-is-not-noted",

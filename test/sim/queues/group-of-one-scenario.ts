@@ -19,6 +19,8 @@ import { Alone, DiskSpace, idleMs } from "./resource-checkers.ts";
 
 /** Faults come for so long. */
 const faultsMs = 30_000;
+/** A sidecar starts again within this time. */
+const maxDownMs = 3_000;
 /** Every item must have ended by then. */
 const endAtMs = 600_000;
 /** A power cut loses the writes of this time at most. */
@@ -47,12 +49,12 @@ export function runGroupOfOneSimulation(seed: number): SimResult<Facts> {
   const random = new SeededRandom(seed);
   const world = new World();
   const tickets = new EveryTicket(world);
-  const atEnd = [tickets, new Alone(), new DiskSpace()];
+  const alone = new Alone();
   const cluster = new Cluster({
     world,
     random: random.fork(),
     log: { began: () => undefined, ended: () => undefined },
-    watchers: [...atEnd, new KeyOrder()],
+    watchers: [tickets, alone, new DiskSpace(), new KeyOrder()],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs: 3_000 },
   });
@@ -77,7 +79,11 @@ export function runGroupOfOneSimulation(seed: number): SimResult<Facts> {
     const problem = missing();
     if (problem !== undefined) throw new Violation("liveness", problem);
     world.run(world.nowMs + idleMs, () => false);
-    for (const watcher of atEnd) watcher.end(world.nowMs);
+    alone.end(world.nowMs);
+    tickets.end();
+    // A last restart shows what the disk has.
+    pod.end(0);
+    world.run(world.nowMs + 2 * maxDownMs, () => false);
   } catch (error) {
     violation = violationOf(error, world);
   }
@@ -89,6 +95,8 @@ class FaultyPod {
   readonly #run: Run;
   readonly #place: Place;
   readonly #disks: readonly SimDisk[];
+  /** Long gaps between faults let a disk that has failed catch up. */
+  readonly #maxGapMs: number;
   #state: "running" | "stopping" | "down" = "down";
   /** While the disk fails, the queue works without it, so what it says then is not safe. */
   #failure = { sinceMs: 0, untilMs: -Infinity };
@@ -100,6 +108,7 @@ class FaultyPod {
       return { name, options: optionsOf(random, durability), disk };
     });
     this.#run = run;
+    this.#maxGapMs = random.pick([4_000, 4_000, 12_000]);
     this.#place = { nodeId: "web", workers: [], spec: { demands, capability: undefined }, mixture };
     this.#disks = demands.flatMap(({ disk }) => disk ?? []);
     this.#start();
@@ -113,6 +122,26 @@ class FaultyPod {
     return this.#state === "running" && !isRecovering;
   }
 
+  /**
+   * The sidecar ends, and starts again later.
+   * @param lostMs the writes of this last time are lost.
+   */
+  end(lostMs: number): void {
+    const { world, random, cluster, tickets } = this.#run;
+    if (this.#state === "down") return;
+    const { nodeId } = this.#place;
+    const cutMs = lostMs === 0 ? Infinity : world.nowMs - lostMs;
+    const { sinceMs, untilMs } = this.#failure;
+    const isBehind = world.nowMs - lostMs < untilMs + catchUpMs;
+    const safeUntilMs = isBehind ? Math.min(sinceMs, cutMs) : cutMs;
+    if (lostMs > 0) world.note(() => `a power cut loses the last ${String(lostMs)} ms`);
+    this.#state = "down";
+    cluster.kill(nodeId);
+    for (const disk of this.#disks) disk.loseSince(cutMs);
+    tickets.ended(nodeId, this.#disks.length === 0 ? -Infinity : safeUntilMs);
+    world.after(random.integer(20, random.pick([200, maxDownMs])), () => this.#start());
+  }
+
   #start(): void {
     this.#state = "running";
     this.#run.cluster.start(this.#place);
@@ -120,7 +149,7 @@ class FaultyPod {
 
   #planFault(): void {
     const { world, random, untilMs } = this.#run;
-    world.after(random.integer(1, random.pick([300, 4_000])), () => {
+    world.after(random.integer(1, random.pick([300, this.#maxGapMs])), () => {
       if (world.nowMs >= untilMs) return;
       if (this.#state !== "down") random.pick(this.#faults())();
       this.#planFault();
@@ -131,17 +160,18 @@ class FaultyPod {
     const { cluster, counts, random } = this.#run;
     const crash = (): void => {
       counts.crashes += 1;
-      this.#end(0);
+      this.end(0);
     };
     const cutPower = (): void => {
       counts.powerCuts += 1;
-      this.#end(random.integer(1, syncDelayMs));
+      this.end(random.integer(1, syncDelayMs));
     };
     const disturb = (): void =>
       random.chance(0.5) ? cluster.breakSession() : cluster.crashWorker();
+    const damage = (): void => this.#damageDisks();
     const others = [crash, crash, disturb, () => this.#stop(), () => this.#probe()];
     if (this.#disks.length === 0) return others;
-    return [...others, cutPower, cutPower, () => this.#damageDisks()];
+    return [...others, cutPower, cutPower, damage, damage];
   }
 
   /** No grace period ends the drain, so the queues must get to its end. */
@@ -151,7 +181,7 @@ class FaultyPod {
     counts.stops += 1;
     this.#state = "stopping";
     cluster.stop(this.#place.nodeId, () => {
-      world.after(0, () => this.#end(0));
+      world.after(0, () => this.end(0));
     });
     cluster.breakSession();
   }
@@ -181,23 +211,6 @@ class FaultyPod {
     const sinceMs = nowMs - syncDelayMs < last.untilMs + catchUpMs ? last.sinceMs : nowMs;
     this.#failure = { sinceMs, untilMs: Math.max(untilMs, last.untilMs) };
     for (const disk of this.#disks) disk.failsUntilMs = this.#failure.untilMs;
-  }
-
-  /** @param lostMs the writes of this last time are lost. */
-  #end(lostMs: number): void {
-    const { world, random, cluster, tickets } = this.#run;
-    if (this.#state === "down") return;
-    const { nodeId } = this.#place;
-    const cutMs = lostMs === 0 ? Infinity : world.nowMs - lostMs;
-    const { sinceMs, untilMs } = this.#failure;
-    const isBehind = world.nowMs - lostMs < untilMs + catchUpMs;
-    const safeUntilMs = isBehind ? Math.min(sinceMs, cutMs) : cutMs;
-    if (lostMs > 0) world.note(() => `a power cut loses the last ${String(lostMs)} ms`);
-    this.#state = "down";
-    cluster.kill(nodeId);
-    for (const disk of this.#disks) disk.loseSince(cutMs);
-    tickets.ended(nodeId, this.#disks.length === 0 ? -Infinity : safeUntilMs);
-    world.after(random.integer(20, random.pick([200, 3_000])), () => this.#start());
   }
 }
 

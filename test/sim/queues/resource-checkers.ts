@@ -41,12 +41,16 @@ export class DiskSpace implements Watcher {
   /** The calls that came while the disk was full. */
   readonly #unreserved = new Map<ObservedDemand, Set<number>>();
 
+  /** The pods that have a write which has not succeeded yet. */
+  readonly #writing = new Set<ObservedDemand>();
+
   started(demand: ObservedDemand): void {
     this.#unreserved.set(demand, new Set());
   }
 
   beforeTake(demand: ObservedDemand, input: QueuePodInput): void {
     if (input.type === "add" && demand.disk?.isFull) this.#unreserved.get(demand)?.add(input.call);
+    if (input.type === "replicaWritten" && !input.hasFailed) this.#writing.delete(demand);
   }
 
   decided(demand: ObservedDemand, effect: DemandEffect): void {
@@ -55,11 +59,10 @@ export class DiskSpace implements Watcher {
     throw new Violation(this.name, `${demand.id} has accepted an add for which it has no space`);
   }
 
-  end(): void {
-    for (const { id, disk } of this.#unreserved.keys()) {
-      if (disk === undefined || disk.reservedBytes === 0 || disk.failsUntilMs === Infinity)
-        continue;
-      throw new Violation(this.name, `${id} still reserves ${String(disk.reservedBytes)} bytes`);
-    }
+  afterDemand(demand: ObservedDemand, { effects }: DemandTurn): void {
+    if (effects.some(({ type }) => type === "writeReplica")) this.#writing.add(demand);
+    const { reservedBytes = 0 } = demand.disk ?? {};
+    if (reservedBytes === 0 || this.#writing.has(demand)) return;
+    throw new Violation(this.name, `${demand.id} still reserves ${String(reservedBytes)} bytes`);
   }
 }
