@@ -25,7 +25,7 @@
  *
  * **Capacity.** The log may use its volume except for 64 MiB. An add reserves its size first, and
  * is refused if live entries would exceed a share of the capacity. The rest is for garbage and for
- * changes of existing items. A frame that only deletes is never refused.
+ * changes of existing items. A frame that deletes, and adds at most a header, is never refused.
  *
  * **Invariants.**
  * - Replaying all segments in order gives the last written state of each item.
@@ -72,6 +72,8 @@ const headroomBytes = 64 * 1_048_576;
 const maxSegmentBytes = 16 * 1_048_576;
 /** A frame is closed at this size. Writes and compaction can alternate between frames. */
 const frameBytes = 1_048_576;
+/** Each change of a queue comes with the queue's header, which is at most this large. */
+const maxHeaderBytes = 4_096;
 /** The delay between a write and its sync. */
 const syncDelayMs = 1_000;
 
@@ -252,7 +254,9 @@ export class WriteAheadLog {
 
   async #writeFrame(frame: Frame, isSynced = false): Promise<void> {
     const bytes = encodeFrame(frame);
-    const addsData = frame.items.some((item) => item.bytes !== undefined);
+    const deletes = frame.items.some((item) => item.bytes === undefined);
+    const dataBytes = frame.items.reduce((sum, item) => sum + (item.bytes?.length ?? 0), 0);
+    const addsData = dataBytes > (deletes ? maxHeaderBytes : 0);
     const isFull = (): boolean => addsData && this.#totalBytes + bytes.length > this.#capacityBytes;
     if (isFull()) await this.#compaction;
     if (isFull()) throw new Error("the volume is full");

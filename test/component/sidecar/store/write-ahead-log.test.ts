@@ -211,6 +211,20 @@ describe("a volume of 96 MiB", () => {
     expect(log.tryReserve(mebibyte, 3 / 4)).toBe(true);
   });
 
+  test("takes a deletion with its header when it is completely full", async () => {
+    const log = opened(temporaryFolder(), volumeBytes);
+    const write = (...items: Parameters<typeof log.write>[1]["items"]) =>
+      log.write("thumbs", { items, isSnapshot: false }, 0);
+    for (const text of [1_000_000, 30_000, 1_000].map((length) => "a".repeat(length))) {
+      for (let at = 0, isFull = false; !isFull; at += 1) {
+        await write(item(`${text.length} ${at}`, text)).catch(() => (isFull = true));
+      }
+    }
+    const header = item("header", "h".repeat(2_000));
+    await expect(write(header)).rejects.toThrow("full");
+    await write({ key: "1000000 0", bytes: undefined }, header);
+  });
+
   test("does not overflow when items change size", async () => {
     const folder = temporaryFolder();
     const log = opened(folder, volumeBytes);
