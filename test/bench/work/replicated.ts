@@ -32,7 +32,7 @@ const plans = {
     faultRounds: 3,
     items: 10_000,
     demands: 50,
-    spreadMs: 130_000,
+    spreadMs: 180_000,
     idleMs: 60_000,
   },
 } as const;
