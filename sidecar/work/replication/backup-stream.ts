@@ -1,11 +1,32 @@
-/** The primary's stream of changes to one pod. replica.ts is the other end. */
-import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+/**
+ * The primary's stream to one pod, which fills its replica and then keeps it up to date. replica.ts
+ * is the other end.
+ *
+ * Each changed item is sent as a complete record, as it is when its message leaves. So an item that
+ * changes again while it waits is sent once.
+ */
+import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, QueueVersion } from "../../../runtime/pure/queue-term.ts";
-import { Backup, type DemandQueue } from "../engine/index.ts";
+import { countErrorChars, type DemandQueue } from "../engine/index.ts";
+import { recordAt } from "./replica-log.ts";
 
-/** A tick without changes is confirmed by an empty message, while fewer than this are in flight. */
+/** The limits of one message. A single larger record gets a message of its own. */
+const messageLimits = { records: 500, bytes: 262_144 } as const;
+
+/** No further message is sent while this many bytes are in flight. */
+const maxInFlightBytes = 2_097_152;
+
+/**
+ * While this many messages are in flight, changes are batched until they fill a message, and a tick
+ * without changes is not confirmed by an empty one.
+ */
 const maxInFlightMessages = 2;
+
+/** The size of a record without its payloads and error strings. */
+const recordOverheadBytes = 200;
+/** The maximum UTF-8 size of one UTF-16 code unit. */
+const maxBytesPerChar = 3;
 
 export type StreamPhase =
   /** The queue's records are being sent, and nothing waits for this pod. */
@@ -31,10 +52,16 @@ export class BackupStream {
   phase: StreamPhase = { name: "filling" };
   /** The replica is the queue as it was after this tick. */
   confirmedTick = -1;
-  readonly #backup: Backup;
+  /** The changed items that are not sent yet, in the order of their first change. */
+  readonly #unsent: Set<number>;
+  /** How many of the records that the queue had at the start are not sent yet. */
+  #unfilled: number;
   readonly #base: Version | undefined;
-  /** Retained, because a new connection must carry them again. `Backup` bounds their size. */
+  /** Retained, because a new connection must carry them again. */
   readonly #inFlight: Changes[] = [];
+  /** The messages in flight that have records, by index. `isFilling`: some are from the start. */
+  readonly #batches = new Map<number, { readonly bytes: number; readonly isFilling: boolean }>();
+  #inFlightBytes = 0;
   #lastIndex = 0;
   #lastTick: number;
   #sentTick = -1;
@@ -52,8 +79,8 @@ export class BackupStream {
     this.number = number;
     this.#lastTick = tick;
     this.#base = base && versionMessage(base);
-    const sequences = base === undefined ? queue.sequences() : [];
-    this.#backup = new Backup({ nodeId: peer.nodeId, number }, sequences);
+    this.#unsent = new Set(base === undefined ? queue.sequences() : []);
+    this.#unfilled = this.#unsent.size;
   }
 
   /** Whether the pod may take over, so that only a new term lets the primary do without it. */
@@ -77,7 +104,7 @@ export class BackupStream {
 
   changed(sequences: Iterable<number>, tick: number): void {
     this.#lastTick = tick;
-    this.#backup.changed(sequences);
+    for (const sequence of sequences) this.#unsent.add(sequence);
   }
 
   propose(inTerm: number): void {
@@ -94,11 +121,18 @@ export class BackupStream {
     { nowMs, heartbeat }: { readonly nowMs: number; readonly heartbeat: Heartbeat | undefined },
   ): Changes[] {
     const first = this.#inFlight.length;
-    this.#backup.flush(queue, (records) => this.#add(records, queue, version), nowMs);
+    while (this.#unsent.size > 0 && this.#inFlightBytes < maxInFlightBytes) {
+      const isFull = this.#unsent.size >= messageLimits.records;
+      if (this.#batches.size >= maxInFlightMessages && !isFull) break;
+      const { records, bytes } = this.#takeBatch(queue, nowMs);
+      this.#add(records, queue, version);
+      this.#batches.set(this.#lastIndex, { bytes, isFilling: this.#unfilled > 0 });
+      this.#inFlightBytes += bytes;
+      this.#unfilled -= records.length;
+    }
     const isDue = this.#sentTick < version.tick || (heartbeat && this.#inFlight.length === 0);
-    if (isDue && this.#backup.unsentItems === 0 && this.#inFlight.length < maxInFlightMessages) {
-      const empty = { $typeName: "spillway.queues.v1.Records", copy: this.number } as const;
-      this.#add({ ...empty, records: [], isCaughtUp: true }, queue, version, heartbeat);
+    if (isDue && this.#unsent.size === 0 && this.#inFlight.length < maxInFlightMessages) {
+      this.#add([], queue, version, heartbeat);
     }
     if (first === 0 && this.#inFlight.length > 0) this.#silentSinceMs = nowMs;
     return this.#inFlight.slice(first);
@@ -108,13 +142,16 @@ export class BackupStream {
   confirm(index: number, nowMs: number): void {
     const count = index - (this.#lastIndex - this.#inFlight.length);
     if (!(count > 0)) return;
-    for (const { index: call, records, version } of this.#inFlight.splice(0, count)) {
-      this.#backup.acknowledge(call);
+    for (const { index: sent, records, version } of this.#inFlight.splice(0, count)) {
+      this.#inFlightBytes -= this.#batches.get(sent)?.bytes ?? 0;
+      this.#batches.delete(sent);
       if (records?.isCaughtUp === true && version !== undefined) this.confirmedTick = version.tick;
     }
     this.#silentSinceMs = this.#inFlight.length === 0 ? Infinity : nowMs;
-    // Only now, so that a pod that never responds holds nothing up.
-    if (this.phase.name === "filling" && this.#backup.isFilled) {
+    const [oldest] = this.#batches.values();
+    const isFilled = this.#unfilled <= 0 && oldest?.isFilling !== true;
+    // Effects wait only from now on, so that a pod that never responds holds nothing up.
+    if (this.phase.name === "filling" && isFilled) {
       this.phase = { name: "catchingUp", tick: this.#lastTick };
     }
     if (this.phase.name === "catchingUp" && this.confirmedTick >= this.phase.tick) {
@@ -122,14 +159,44 @@ export class BackupStream {
     }
   }
 
-  /** @returns the index of the new message. */
-  #add(records: Records, queue: DemandQueue, version: QueueVersion, heartbeat?: Heartbeat): number {
+  /** Takes the records for one message, in the order of their changes. */
+  #takeBatch(
+    queue: DemandQueue,
+    nowMs: number,
+  ): { readonly records: QueueRecord[]; readonly bytes: number } {
+    const records: QueueRecord[] = [];
+    let bytes = 0;
+    for (const sequence of this.#unsent) {
+      if (records.length >= messageLimits.records || bytes >= messageLimits.bytes) break;
+      const record = recordAt(queue, sequence, nowMs);
+      const { item } = record;
+      const result = item?.outcome?.kind;
+      const sizeBytes =
+        recordOverheadBytes +
+        (item === undefined ? 0 : item.request.length + maxBytesPerChar * countErrorChars(item)) +
+        (result?.case === "result" ? result.value.length : 0);
+      // A large record is sent alone, or the message could exceed the size limit.
+      if (records.length > 0 && bytes + sizeBytes > messageLimits.bytes) break;
+      records.push(record);
+      this.#unsent.delete(sequence);
+      bytes += sizeBytes;
+    }
+    return { records, bytes };
+  }
+
+  #add(
+    records: QueueRecord[],
+    queue: DemandQueue,
+    version: QueueVersion,
+    heartbeat?: Heartbeat,
+  ): void {
+    const isCaughtUp = this.#unsent.size === 0;
     this.#hasQuiesced = heartbeat?.isQuiescent === true;
-    if (records.isCaughtUp) this.#sentTick = version.tick;
+    if (isCaughtUp) this.#sentTick = version.tick;
     this.#lastIndex += 1;
     this.#inFlight.push({
       $typeName: "spillway.queues.v1.Changes",
-      records,
+      records: { $typeName: "spillway.queues.v1.Records", copy: this.number, records, isCaughtUp },
       index: this.#lastIndex,
       version: versionMessage(version),
       base: this.#lastIndex === 1 ? this.#base : undefined,
@@ -137,7 +204,6 @@ export class BackupStream {
       isQuiescent: this.#hasQuiesced,
       ...queue.numbers,
     });
-    return this.#lastIndex;
   }
 }
 

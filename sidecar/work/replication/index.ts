@@ -1,4 +1,10 @@
 /** One queue for a whole Demand. queue-pod.ts explains the protocol. */
 export type { PrimaryInput, QueuePodEffect, QueuePodInput } from "./pod-events.ts";
 export { QueuePod, type QueuePodComponents } from "./queue-pod.ts";
-export type { ReplicaHeader, ReplicaWrite, ReplicaWritten, StoredReplica } from "./replica-log.ts";
+export type {
+  ReplicaHeader,
+  ReplicaWrite,
+  ReplicaWritten,
+  StoredReplica,
+  TimedRecord,
+} from "./replica-log.ts";

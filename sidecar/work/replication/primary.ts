@@ -9,16 +9,11 @@ import {
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
 import { memberOf } from "../../../runtime/pure/term-messages.ts";
-import {
-  type DemandEffect,
-  type DemandQueue,
-  recordAt,
-  UncommittedEffects,
-} from "../engine/index.ts";
+import { type DemandEffect, type DemandQueue, UncommittedEffects } from "../engine/index.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";
-import type { ReplicaLog } from "./replica-log.ts";
+import { recordAt, type ReplicaLog } from "./replica-log.ts";
 import type { Move } from "./spread.ts";
 import { patience, replacementWaitMs, type Witnesses } from "./witnesses.ts";
 

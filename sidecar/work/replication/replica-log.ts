@@ -24,7 +24,10 @@
  * ones. A crash can tear a change of more than 1 MiB, of which nothing was acknowledged yet. While
  * its disk fails, the queue refuses adds, and works off its items without the disk.
  */
-import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type {
+  Item,
+  Record as QueueRecord,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import {
   isSameMember,
@@ -33,8 +36,8 @@ import {
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
 import {
+  type DemandQueue,
   type QueueNumbers,
-  type ReplicatedItem,
   type TicketParts,
   volumeRefusals,
   type WorkRefusal,
@@ -44,6 +47,18 @@ import {
 const retryMs = 5_000;
 /** Only a pod that is restarted this often without a new term loses its claim to the queue. */
 const maxWriters = 32;
+
+/** The current record for a sequence. Without an item, it is a deletion. */
+export function recordAt(queue: DemandQueue, sequence: number, nowMs: number): QueueRecord {
+  const item = queue.record(sequence, nowMs);
+  return { $typeName: "spillway.queues.v1.Record", sequence: BigInt(sequence), item };
+}
+
+/** An item as a replica has it. The durations in its record count from `recordedAtMs`. */
+export interface TimedRecord {
+  readonly record: Item;
+  readonly recordedAtMs: number;
+}
 
 /** Which state of which queue a replica has. */
 export interface ReplicaState {
@@ -66,7 +81,7 @@ export interface ReplicaHeader {
 
 /** What a pod finds on its disk when it starts. */
 export interface StoredReplica extends ReplicaHeader {
-  readonly items: Map<number, ReplicatedItem>;
+  readonly items: Map<number, TimedRecord>;
   readonly space: DiskSpace;
 }
 

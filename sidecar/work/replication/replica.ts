@@ -2,8 +2,14 @@
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../../runtime/pure/queue-term.ts";
-import { type DemandQueue, recordAt, type ReplicatedItem, storeRecords } from "../engine/index.ts";
-import type { ReplicaLog, ReplicaState, StoredReplica } from "./replica-log.ts";
+import type { DemandQueue } from "../engine/index.ts";
+import {
+  recordAt,
+  type ReplicaLog,
+  type ReplicaState,
+  type StoredReplica,
+  type TimedRecord,
+} from "./replica-log.ts";
 
 /**
  * Delivery numbers jump by this much when a queue continues without its leases. So a grant that the
@@ -13,14 +19,14 @@ const deliveryGap = 1_000;
 
 /** The queue as it was after one tick. */
 interface Snapshot extends ReplicaState {
-  readonly items: Map<number, ReplicatedItem>;
+  readonly items: Map<number, TimedRecord>;
 }
 
 interface Stream {
   readonly primarySince: number;
   readonly number: number;
   /** Those of the snapshot, or a new map while the stream fills one. */
-  readonly items: Map<number, ReplicatedItem>;
+  readonly items: Map<number, TimedRecord>;
   index: number;
   /** Messages with a part of a tick's changes. They must not reach the snapshot on their own. */
   readonly staged: { readonly records: Records["records"]; readonly atMs: number }[];
@@ -86,7 +92,7 @@ export class Replica {
 
   /** Turns the queue of a pod that is no longer the primary into its replica. */
   copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
-    const items = new Map<number, ReplicatedItem>();
+    const items = new Map<number, TimedRecord>();
     const records = queue.sequences().map((sequence) => recordAt(queue, sequence, nowMs));
     storeRecords(items, records, nowMs);
     this.#snapshot = { ...at, numbers: queue.numbers, items };
@@ -133,7 +139,7 @@ export class Replica {
   }
 
   /** The items that a new stream begins with. Undefined if this pod does not have them. */
-  #baseOf({ base }: Changes): Map<number, ReplicatedItem> | undefined {
+  #baseOf({ base }: Changes): Map<number, TimedRecord> | undefined {
     if (base === undefined) return new Map();
     const { version, items } = this.#snapshot ?? {};
     const isSame = version?.primarySince === base.primarySince && version.tick === base.tick;
@@ -148,4 +154,16 @@ function restore(queue: DemandQueue, snapshot: Snapshot, hasLeases: boolean, now
     return { record: released, recordedAtMs, sequence };
   });
   queue.restore(records, snapshot.numbers, nowMs);
+}
+
+/** Applies changed and deleted records to the items of a replica, which are indexed by sequence. */
+function storeRecords(
+  items: Map<number, TimedRecord>,
+  records: Records["records"],
+  nowMs: number,
+): void {
+  for (const { sequence, item: record } of records) {
+    if (record === undefined) items.delete(Number(sequence));
+    else items.set(Number(sequence), { record, recordedAtMs: nowMs });
+  }
 }

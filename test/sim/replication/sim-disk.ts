@@ -4,7 +4,7 @@ import type {
   ReplicaWritten,
   StoredReplica,
 } from "../../../sidecar/work/replication/index.ts";
-import { type Commit, ReplicaOnDisk } from "../../../sidecar/work/replica-on-disk.ts";
+import { type Commit, LogSlots } from "../../../sidecar/work/replica-on-disk.ts";
 import { silentLogger } from "../../../runtime/index.ts";
 import { demandName, type Dependencies } from "./dependencies.ts";
 
@@ -34,7 +34,7 @@ export class SimDisk {
   /** The commits since the last mount, which `#slots` does not have yet. */
   #log: { readonly commit: Commit; readonly atMs: number }[] = [];
   #isWriting = false;
-  #replica: ReplicaOnDisk;
+  #replica: LogSlots;
 
   constructor(dependencies: Pick<Dependencies, "world" | "random">, maxCommitMs: number) {
     this.#dependencies = dependencies;
@@ -102,7 +102,7 @@ export class SimDisk {
     }
   }
 
-  #open(): ReplicaOnDisk {
+  #open(): LogSlots {
     const nowMs = (): number => this.#dependencies.world.nowMs;
     const refuse = () => Promise.reject(new Error("the simulation commits by itself"));
     const store = {
@@ -118,7 +118,7 @@ export class SimDisk {
     };
     const clocks = { clock: { nowMs }, wallClock: { nowEpochMs: nowMs } };
     // `isGroupOfOne` chooses only the share of the space and the sync, which this class replaces.
-    return new ReplicaOnDisk(
+    return new LogSlots(
       { name: demandName, uid: () => "uid", isGroupOfOne: false },
       { store, ...clocks, logger: silentLogger },
     );

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { RecordSchema } from "../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { realClock, realWallClock, silentLogger } from "../../../../runtime/index.ts";
 import { WriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
-import { ReplicaOnDisk } from "../../../../sidecar/work/replica-on-disk.ts";
+import { LogSlots } from "../../../../sidecar/work/replica-on-disk.ts";
 import type { ReplicaWrite } from "../../../../sidecar/work/replication/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
@@ -24,10 +24,7 @@ function openLog(folder: string, volumeBytes?: number): WriteAheadLog {
 function open(folder: string, uid = "uid") {
   const clocks = { clock: realClock, wallClock: realWallClock };
   const components = { store: openLog(folder), ...clocks, logger: silentLogger };
-  const disk = new ReplicaOnDisk(
-    { name: "mails", uid: () => uid, isGroupOfOne: false },
-    components,
-  );
+  const disk = new LogSlots({ name: "mails", uid: () => uid, isGroupOfOne: false }, components);
   const { writers, state, items } = disk.read();
   return { disk, found: { writers, tick: state?.version.tick, items: [...items.keys()].sort() } };
 }
