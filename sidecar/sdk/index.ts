@@ -38,7 +38,7 @@ export type {
   ListedSession,
   RevokedSessions,
   SessionsToRevoke,
-} from "../sessions/session-service.ts";
+} from "../sessions/session-values.ts";
 export type { ItemRefusal, SdkErrorCode } from "./sdk-error.ts";
 export type { Ticket } from "./ticket.ts";
 export type { SdkWarning, WarningCode, WarningListener } from "./warning.ts";

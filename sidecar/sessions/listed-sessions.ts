@@ -9,7 +9,7 @@ import type {
   SessionsPage,
   SessionsToList,
   SessionsToRevoke,
-} from "./session-service.ts";
+} from "./session-values.ts";
 import type { SharedTable } from "./shm/index.ts";
 import { busy, type full, type SessionLifetime } from "./table/index.ts";
 

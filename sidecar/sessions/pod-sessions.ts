@@ -12,6 +12,7 @@ import {
 import { handleOf } from "./session-handles.ts";
 import { SessionKeys } from "./session-keys.ts";
 import { notShared } from "./session-refusals.ts";
+import type { TierSessions } from "./session-service.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -19,8 +20,7 @@ import type {
   SessionsToRevoke,
   SessionToWrite,
   SessionView,
-  TierSessions,
-} from "./session-service.ts";
+} from "./session-values.ts";
 import { Semaphore } from "../../runtime/semaphore.ts";
 import type { TierHost } from "./tier-host.ts";
 

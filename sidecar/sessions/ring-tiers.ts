@@ -18,7 +18,8 @@ import {
   ringService,
 } from "../ring/ring-host.ts";
 import { isIntact } from "../store/flushed-file.ts";
-import type { SessionService, TierSessions, TierView } from "./session-service.ts";
+import type { SessionService, TierSessions } from "./session-service.ts";
+import type { TierView } from "./session-values.ts";
 import { storePathOf } from "./store-path.ts";
 import type { TierResource } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";

@@ -15,7 +15,7 @@ import type {
   SessionsToRevoke,
   SessionToWrite,
   SessionView,
-} from "./session-service.ts";
+} from "./session-values.ts";
 import {
   anyStamp,
   busy,

@@ -6,7 +6,7 @@ import { maxDurationMs } from "../../runtime/index.ts";
 import { apiLimits } from "../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../http/refusal.ts";
 import { handlePattern } from "./session-handles.ts";
-import type { SessionsToRevoke } from "./session-service.ts";
+import type { SessionsToRevoke } from "./session-values.ts";
 
 const handleRegExp = new RegExp(handlePattern);
 

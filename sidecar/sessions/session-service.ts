@@ -1,127 +1,17 @@
 /** The interface through which the HTTP routes and the gRPC stream use sessions. */
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Result } from "../http/refusal.ts";
-import type { EventKind } from "./engine/messages.ts";
 import type { TierSearch } from "./search/tier-search.ts";
-
-/** The result of a read. */
-export interface SessionView {
-  readonly value: Uint8Array;
-  /** 16 hex digits. Each write changes it, and a touch does not. */
-  readonly version: string;
-  /** The remaining lifetime, unless the session is touched. */
-  readonly ttlMs: number;
-  /**
-   * `front`: the table of this pod. `relief`: the session's primary. `stale`: the table, after the
-   * primary could not be reached. The session may then have changed or ended.
-   */
-  readonly source: "front" | "relief" | "stale";
-}
-
-/** A session to be written. */
-export interface SessionToWrite {
-  readonly value: Uint8Array;
-  /** The idle timeout. Absent: as before, or the tier's for a new session. */
-  readonly ttlMs?: number;
-  /** The absolute timeout. Absent: as before, or the tier's for a new session. */
-  readonly maxAgeMs?: number;
-  /**
-   * The tags by which the session can be revoked, such as its user: 0 … 4, each 1 … 255 bytes of
-   * UTF-8. Absent: as before, or none for a new session.
-   */
-  readonly tags?: readonly string[];
-  /**
-   * Writes only over this version. `none`: only if there is no session. `any`: only if there is
-   * one.
-   */
-  readonly expected?: string;
-}
-
-/** The status of a tier's front in this pod. */
-export interface TierView {
-  readonly name: string;
-  /** The table's path, for programs that map it. */
-  readonly table?: string;
-  /** Replaces `table` in a shared tier. The table is then a cache, which programs only read. */
-  readonly sharedTable?: string;
-  readonly entries: number;
-  /** The guaranteed capacity, in entries. */
-  readonly capacity: number;
-  readonly entrySizeBytes: number;
-  /** The idle timeout of its sessions. `maxAgeMs` is the absolute one. */
-  readonly ttlMs: number;
-  readonly maxAgeMs: number;
-  /** Reads by this pod's programs that found a session, also at a relief pod. */
-  readonly hits: { readonly front: number };
-  readonly misses: number;
-  /** Live sessions that were evicted because the table was full. */
-  readonly evictions: number;
-  /** The evictions of the last 5 minutes. */
-  readonly recentEvictions: number;
-  /** Why the Redis listener has refused writes in the last 5 minutes. Absent without `redis`. */
-  readonly recentRefusals?: readonly ("full" | "tooLarge")[];
-  /** Why the table cannot be used, as one sentence. Absent if it can. */
-  readonly notServing?: string;
-}
-
-/** Which sessions to revoke: one, by its id or by its handle from a list, or all with a tag. */
-export type SessionsToRevoke =
-  | { readonly id: string }
-  | { readonly handle: string }
-  | { readonly tag: string };
-
-/** A request for one page of the sessions that have a tag. */
-export interface SessionsToList {
-  readonly tag: string;
-  /** The maximum page size. */
-  readonly limit: number;
-  /** `next` of the previous page. Absent for the first page. */
-  readonly cursor?: string | undefined;
-  readonly withValues: boolean;
-  /** Aborts when the client has gone. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** A session in a list. Times are in ms since 1970. */
-export interface ListedSession {
-  /** Names the session in `revoke`. It cannot be used to sign in. 32 characters. */
-  readonly handle: string;
-  readonly createdAtMs: number;
-  /** Exact to a tenth of its ttl. */
-  readonly lastUsedAtMs: number;
-  /** When the session ends without further use. */
-  readonly expiresAtMs: number;
-  /** Only if values were requested. */
-  readonly value?: Buffer | undefined;
-}
-
-/** A page of sessions. `next` is absent on the last one. */
-export interface SessionsPage {
-  readonly sessions: readonly ListedSession[];
-  readonly next?: string;
-}
-
-/** The result of a revocation. */
-export interface RevokedSessions {
-  /** In ms since 1970. */
-  readonly revokedAtMs: number;
-  /** How many sessions had the tag. Undefined if pods do not share their sessions. */
-  readonly count?: number | undefined;
-}
-
-/** A change at any pod. `missed`: events may have been lost, so read the sessions again. */
-export type TierEvent =
-  | { readonly kind: EventKind; readonly handle: string }
-  | { readonly kind: "missed" };
-
-/** It is never called synchronously. If it throws or rejects, its first error is logged. */
-export type TierListener = (event: TierEvent) => void;
-
-/**
- * Called at a session's primary, at most once for a write, after it has been stored. A write that
- * takes effect although its primary has failed gives no call. Errors are as for `TierListener`.
- */
-export type PrimaryListener = (tier: string, kind: EventKind, handle: string) => unknown;
+import type {
+  RevokedSessions,
+  SessionToWrite,
+  SessionView,
+  SessionsPage,
+  SessionsToList,
+  SessionsToRevoke,
+  TierListener,
+  TierView,
+} from "./session-values.ts";
 
 /** The dependencies of the session routes. */
 export interface SessionContext {

@@ -11,7 +11,7 @@ import {
 import type { OpenStore } from "../store/relief-store.ts";
 import type { SharingNetwork } from "./sharing/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
-import type { PrimaryListener } from "./session-service.ts";
+import type { PrimaryListener } from "./session-values.ts";
 import type { RedisAddressOf, TierResource } from "./tier-state.ts";
 import { Tiers } from "./tiers.ts";
 

@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import { type Result, refusal } from "../http/refusal.ts";
-import type { TierView } from "./session-service.ts";
+import type { TierView } from "./session-values.ts";
 import { lifetimeOf, type TierRefusal, type TierResource, type TierState } from "./tier-state.ts";
 import {
   busy,

@@ -1,16 +1,15 @@
 /** An in-memory SessionService with one tier, `web`. Tests advance its clock. */
 import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts";
+import type { SessionService, TierSessions } from "../../sidecar/sessions/session-service.ts";
 import type {
   RevokedSessions,
-  SessionService,
   SessionsPage,
   SessionsToList,
   SessionsToRevoke,
   SessionToWrite,
   SessionView,
-  TierSessions,
   TierView,
-} from "../../sidecar/sessions/session-service.ts";
+} from "../../sidecar/sessions/session-values.ts";
 
 interface Session {
   readonly value: Uint8Array;

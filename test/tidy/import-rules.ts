@@ -83,7 +83,7 @@ export function importRules(indexed: readonly string[]): readonly IForbiddenRule
       severity: "error",
       comment: "two files that need each other are one file, or need a third that both import",
       from: { path: ours },
-      to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
+      to: { circular: true },
     },
     {
       name: "nothing imports test or tools",

@@ -21,8 +21,8 @@ async function brokenArrows(baseDir: string, files: readonly string[]): Promise<
     baseDir,
     validate: true,
     ruleSet: { forbidden: [...rules] },
-    // Imports of types count too; "specify" keeps them apart so that cycles can be by value only.
-    tsPreCompilationDeps: "specify",
+    // Imports of types count too.
+    tsPreCompilationDeps: true,
     // These applications install their own packages.
     exclude: { path: "^test/frameworks/apps/" },
     doNotFollow: { path: "node_modules" },
@@ -86,8 +86,8 @@ describe("the checks of imports", () => {
     "sidecar/node/image.ts": 'import sharp from "sharp"; sharp();',
     "cli/up/fixture.ts": 'import { a } from "../../test/support/fixture.ts"; a();',
     "test/support/fixture.ts": "export function a(): void {}",
-    "sidecar/node/left.ts": 'import { b } from "./right.ts"; export const a = (): number => b();',
-    "sidecar/node/right.ts": 'import { a } from "./left.ts"; export const b = (): number => a();',
+    "sidecar/node/left.ts": 'import type { B } from "./right.ts"; export const a = (): B => 1;',
+    "sidecar/node/right.ts": 'import { a } from "./left.ts"; a(); export type B = number;',
     "sidecar/node/gone.ts": 'import { b } from "./not-there.ts"; b();',
     "sidecar/node/deep.ts": 'import { c } from "../sessions/shm/part.ts"; c();',
     "sidecar/sessions/shm/part.ts": "export function c(): void {}",
@@ -111,7 +111,7 @@ describe("the checks of imports", () => {
     ["no zod in the sidecar", "sidecar/contract/schema.ts", "packages of sidecar/contract"],
     ["no devDependency in what ships", "sidecar/node/image.ts", "only packages that ship"],
     ["nothing that ships imports test", "cli/up/fixture.ts", "nothing imports test or tools"],
-    ["no circle of two files", "sidecar/node/left.ts", "no cycles"],
+    ["no circle of files, not even by types", "sidecar/node/left.ts", "no cycles"],
     ["no file that is not there", "sidecar/node/gone.ts", "imports resolve"],
     [
       "a module is entered by its entry point",

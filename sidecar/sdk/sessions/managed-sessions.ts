@@ -7,7 +7,7 @@ import type {
   SessionsToList,
   SessionsToRevoke,
   TierListener,
-} from "../../sessions/session-service.ts";
+} from "../../sessions/session-values.ts";
 import type { SetOptions } from "./set-options.ts";
 
 /** The opaque version of a session. Each write changes it, and a touch does not. */

@@ -13,7 +13,7 @@ import type {
   ListedSession,
   RevokedSessions,
   SessionsToRevoke,
-} from "../../sessions/session-service.ts";
+} from "../../sessions/session-values.ts";
 import { SdkError } from "../sdk-error.ts";
 import { emitNodeWarning } from "../warning.ts";
 import type {

@@ -1,5 +1,5 @@
 /** Options for writing, listing and revoking sessions. They are validated for untyped programs. */
-import type { SessionsToRevoke } from "../../sessions/session-service.ts";
+import type { SessionsToRevoke } from "../../sessions/session-values.ts";
 import { handlePattern } from "../../sessions/session-handles.ts";
 import { checkDuration, checkNames, invalid } from "./session-options.ts";
 

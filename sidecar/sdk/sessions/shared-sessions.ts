@@ -30,7 +30,7 @@ import type {
   SessionsToList,
   SessionsToRevoke,
   TierListener,
-} from "../../sessions/session-service.ts";
+} from "../../sessions/session-values.ts";
 import type { RemovalListener, SharedTable } from "../../sessions/shm/index.ts";
 import { sessionsMethod } from "../../sessions/streams/method.ts";
 import { pause } from "../retry.ts";

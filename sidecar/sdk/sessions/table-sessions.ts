@@ -16,7 +16,7 @@ import type {
   SessionsPage,
   SessionsToList,
   SessionsToRevoke,
-} from "../../sessions/session-service.ts";
+} from "../../sessions/session-values.ts";
 import { SdkError } from "../sdk-error.ts";
 import { emitNodeWarning } from "../warning.ts";
 import type {

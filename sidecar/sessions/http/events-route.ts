@@ -4,7 +4,8 @@ import type { EventStream, StreamRegistry } from "../../http/event-stream.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { problemResponses, responseObject } from "../../http/response-schemas.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
-import type { SessionContext, TierEvent, TierListener } from "../session-service.ts";
+import type { SessionContext } from "../session-service.ts";
+import type { TierEvent, TierListener } from "../session-values.ts";
 
 /** The approximate memory of a queued event. */
 const eventBytes = 512;

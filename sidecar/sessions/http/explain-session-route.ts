@@ -6,7 +6,8 @@ import type { FastifyInstance } from "fastify";
 import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema } from "../../http/schemas.ts";
-import type { SessionContext, SessionView } from "../session-service.ts";
+import type { SessionContext } from "../session-service.ts";
+import type { SessionView } from "../session-values.ts";
 import { validateIdOrTag } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 

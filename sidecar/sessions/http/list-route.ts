@@ -6,7 +6,8 @@ import { apiLimits } from "../../http/limits.ts";
 import type { PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
-import type { ListedSession, SessionContext } from "../session-service.ts";
+import type { SessionContext } from "../session-service.ts";
+import type { ListedSession } from "../session-values.ts";
 import { validateIdOrTag } from "../session-checks.ts";
 import { scopeSchema } from "./session-input.ts";
 

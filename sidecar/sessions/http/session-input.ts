@@ -2,7 +2,7 @@
 import { parseDurationField } from "../../http/duration-field.ts";
 import type { Result, Refusal } from "../../http/refusal.ts";
 import { validateVersion, validateTimeout, validateTags } from "../session-checks.ts";
-import type { SessionToWrite } from "../session-service.ts";
+import type { SessionToWrite } from "../session-values.ts";
 
 const ttl = {
   type: "string",

@@ -7,7 +7,8 @@ import {
   problemResponses,
   responseObject,
 } from "../../http/response-schemas.ts";
-import type { SessionContext, SessionView, TierSessions } from "../session-service.ts";
+import type { SessionContext, TierSessions } from "../session-service.ts";
+import type { SessionView } from "../session-values.ts";
 import { errorToRefusal } from "../../http/error-refusal.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { bytesMediaType } from "../../http/media-type.ts";

@@ -2,7 +2,8 @@
 import type { FastifyInstance } from "fastify";
 import { formatDuration } from "../../../runtime/index.ts";
 import { responseObject, jsonResponse, problemResponses } from "../../http/response-schemas.ts";
-import type { SessionContext, TierView } from "../session-service.ts";
+import type { SessionContext } from "../session-service.ts";
+import type { TierView } from "../session-values.ts";
 import { paginate, type PageQuery } from "../../http/page.ts";
 import { sendProblem } from "../../http/problem.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";

@@ -1,6 +1,7 @@
 /** The kinds of commands. commands.ts has the table of all of them. */
 import { type Operation, type Outcome, parseInteger } from "../engine/operations.ts";
 import type { SharedTier } from "../sharing/shared-tier.ts";
+import { CommandError } from "./command-error.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Protocol, Reply } from "./resp.ts";
 
@@ -43,9 +44,6 @@ export type Command = {
 
 /** Commands by their names in upper case. */
 export type Commands = Readonly<Record<string, Command>>;
-
-/** A command may throw this in place of returning an error reply. The message is the reply's. */
-export class CommandError extends Error {}
 
 /** The texts of Redis for the failures of operations, and for wrong arguments. */
 export const errorTexts = {

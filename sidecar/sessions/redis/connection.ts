@@ -1,6 +1,7 @@
 /** One connection of the Redis listener: its socket, the order of its replies, and its memory. */
 import type { Socket } from "node:net";
-import { type Client, CommandError } from "./command.ts";
+import type { Client } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import { Dispatcher, Running, sizeOf } from "./dispatcher.ts";
 import { ReadFailure } from "./keyspace.ts";
 import { type ParseFailure, requestLimits, RequestParser } from "./request-parser.ts";

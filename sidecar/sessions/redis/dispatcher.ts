@@ -3,13 +3,13 @@ import type { Operation, Outcome } from "../engine/operations.ts";
 import {
   type Client,
   type Command,
-  CommandError,
   type KeyPlan,
   printable,
   replyOf,
   wordOf,
   wrongArity,
 } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import { commands, unknownCommand } from "./commands.ts";
 import { type Key, plainRead, ReadFailure } from "./keyspace.ts";
 import { ok, type Reply } from "./resp.ts";

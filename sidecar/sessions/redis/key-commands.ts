@@ -10,7 +10,6 @@ import {
 import { fromLatin1, toLatin1 } from "../session-keys.ts";
 import {
   type Command,
-  CommandError,
   type Commands,
   errorTexts,
   integerOf,
@@ -20,6 +19,7 @@ import {
   wordOf,
   wrongArity,
 } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import { plainDelete, plainRead } from "./keyspace.ts";
 import { ok, type Reply } from "./resp.ts";
 

@@ -15,7 +15,7 @@ import type { RouterResult } from "../engine/router.ts";
 import { handlePattern } from "../session-handles.ts";
 import type { SharedTier } from "../sharing/shared-tier.ts";
 import { maxKeyBytes, slotHeaderBytes } from "../table/index.ts";
-import { CommandError } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 
 /** A key in a database. */
 export interface Key {

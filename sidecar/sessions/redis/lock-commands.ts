@@ -6,7 +6,6 @@ import { hash } from "node:crypto";
 import type { Operation } from "../engine/operations.ts";
 import {
   type Client,
-  CommandError,
   type Commands,
   errorTexts,
   integerOf,
@@ -15,6 +14,7 @@ import {
   wordOf,
   wrongArity,
 } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import { ok, type Reply } from "./resp.ts";
 
 interface Script {

@@ -2,8 +2,9 @@
 import { isUtf8 } from "node:buffer";
 import type { Result } from "../../http/refusal.ts";
 import { validateIdOrTag } from "../session-checks.ts";
-import type { ListedSession } from "../session-service.ts";
-import { type Client, CommandError, type Commands, noBytes } from "./command.ts";
+import type { ListedSession } from "../session-values.ts";
+import { type Client, type Commands, noBytes } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import { handlePrefix } from "./keyspace.ts";
 import type { Reply } from "./resp.ts";
 

@@ -1,6 +1,7 @@
 /** The commands between MULTI and EXEC. They must all have one key, and become one change. */
 import { changeLimits, type Outcome } from "../engine/operations.ts";
-import { CommandError, type KeyPlan, replyOf } from "./command.ts";
+import { type KeyPlan, replyOf } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 import type { ErrorReply, Reply } from "./resp.ts";
 
 /** What EXEC has to do. */

@@ -3,7 +3,7 @@ import type { Logger } from "../../../runtime/index.ts";
 import type { KeyEvent } from "../engine/messages.ts";
 import { handleOf } from "../session-handles.ts";
 import { fromLatin1 } from "../session-keys.ts";
-import type { TierEvent, TierListener } from "../session-service.ts";
+import type { TierEvent, TierListener } from "../session-values.ts";
 
 interface Entry {
   readonly listener: TierListener;

@@ -23,7 +23,7 @@ import {
   type RouterResult,
 } from "../engine/router.ts";
 import { hashOfKey } from "../session-keys.ts";
-import type { TierListener } from "../session-service.ts";
+import type { TierListener } from "../session-values.ts";
 import type { SharedTable } from "../shm/index.ts";
 import { cacheWords } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";

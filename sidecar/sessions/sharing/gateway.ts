@@ -11,7 +11,7 @@ import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { parseWriteHeaders, type WriteHeaders } from "../http/session-input.ts";
 import { unknownSession } from "../session-refusals.ts";
-import type { SessionToWrite, SessionView } from "../session-service.ts";
+import type { SessionToWrite, SessionView } from "../session-values.ts";
 
 /** Calls in flight. Further ones wait, so that invented ids do not flood the gateway. */
 const maxCalls = 64;

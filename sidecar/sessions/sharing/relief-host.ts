@@ -36,7 +36,7 @@ import {
 } from "../engine/relief-engine.ts";
 import { Scanner } from "../search/scanner.ts";
 import { SessionKeys, toLatin1 } from "../session-keys.ts";
-import type { PrimaryListener } from "../session-service.ts";
+import type { PrimaryListener } from "../session-values.ts";
 import { tagAt } from "../engine/value-paths.ts";
 import { parseHex64 } from "../table/index.ts";
 import { lifetimeOf, memberAt, reliefNodesOf, type SharedTierResource } from "../tier-state.ts";

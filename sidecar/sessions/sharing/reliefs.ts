@@ -8,7 +8,7 @@ import type { Health, Logger, Timers, WallClock } from "../../../runtime/index.t
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import type { OpenStore } from "../../store/relief-store.ts";
-import type { PrimaryListener } from "../session-service.ts";
+import type { PrimaryListener } from "../session-values.ts";
 import {
   relaysFor,
   reliefNodesOf,

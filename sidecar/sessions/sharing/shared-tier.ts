@@ -19,6 +19,7 @@ import {
   unknownSession,
   invalidCursor,
 } from "../session-refusals.ts";
+import type { TierSessions } from "../session-service.ts";
 import type {
   RevokedSessions,
   SessionsPage,
@@ -27,8 +28,7 @@ import type {
   SessionToWrite,
   SessionView,
   TierListener,
-  TierSessions,
-} from "../session-service.ts";
+} from "../session-values.ts";
 import { formatHex64, resolveLifetime, parseHex64 } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
 import { type FrontComponents, FrontHost, type FrontOptions } from "./front-host.ts";

@@ -8,7 +8,7 @@ import type { SessionResult } from "../engine/messages.ts";
 import { lastUsedAtMs, maxPageBytes } from "../listed-sessions.ts";
 import { handleOf } from "../session-handles.ts";
 import { fromLatin1 } from "../session-keys.ts";
-import type { ListedSession, SessionsPage, SessionsToList } from "../session-service.ts";
+import type { ListedSession, SessionsPage, SessionsToList } from "../session-values.ts";
 import type { FrontHost } from "./front-host.ts";
 import { sessionsUnavailable } from "./result-refusals.ts";
 

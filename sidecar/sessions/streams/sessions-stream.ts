@@ -40,7 +40,8 @@ import {
   validateTags,
   validateIdOrTag,
 } from "../session-checks.ts";
-import type { SessionService, SessionToWrite, TierSessions } from "../session-service.ts";
+import type { SessionService, TierSessions } from "../session-service.ts";
+import type { SessionToWrite } from "../session-values.ts";
 
 /** The dependencies of a `Sessions` stream's handler. */
 export interface SessionsContext {

@@ -1,6 +1,6 @@
 import { test } from "vitest";
 import { Cluster } from "./cluster.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 
 /** @returns `test` whose tests get a cluster of their own as `c`; it is closed after the test. */
 export function clusterTest(create: HarnessFactory) {

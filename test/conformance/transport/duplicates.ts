@@ -1,5 +1,5 @@
 import { describe, expect } from "vitest";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 import { record } from "./cluster.ts";
 import { clusterTest } from "./cluster-test.ts";
 

@@ -44,3 +44,6 @@ export interface TransportHarness {
   /** Frees everything. */
   close(): Promise<void>;
 }
+
+/** Makes a fresh implementation for one test. */
+export type HarnessFactory = () => Promise<TransportHarness> | TransportHarness;

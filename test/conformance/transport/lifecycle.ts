@@ -1,6 +1,6 @@
 import { describe, expect } from "vitest";
 import { record } from "./cluster.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeLife(create: HarnessFactory): void {

@@ -5,7 +5,7 @@ import { encodeHello } from "../../../sidecar/peers/transport/frames/control-mes
 import { FeatureOffer } from "../../../sidecar/peers/transport/frames/feature-offer.ts";
 import type { ByteStream, RawConnection } from "../../../sidecar/peers/transport/index.ts";
 import type { Cluster, TestNode } from "./cluster.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 /** Writes as the contract of a byte stream asks: with room before the view. */

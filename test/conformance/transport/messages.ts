@@ -1,7 +1,7 @@
 import { describe, expect } from "vitest";
 import { wireLimits } from "../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { patterned, record } from "./cluster.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 import { clusterTest } from "./cluster-test.ts";
 
 export function describeMessages(create: HarnessFactory): void {

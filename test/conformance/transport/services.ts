@@ -4,7 +4,7 @@ import { type ChannelHandler, Channels } from "../../../sidecar/peers/channels.t
 import type { PeerConnection } from "../../../sidecar/peers/transport/index.ts";
 import { clusterTest } from "./cluster-test.ts";
 import type { Cluster, TestNode } from "./cluster.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 
 /** One side of a service: what came, and whether its channel was lost. */
 class Recorder implements ChannelHandler {

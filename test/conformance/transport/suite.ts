@@ -1,5 +1,5 @@
 import { describe } from "vitest";
-import type { TransportHarness } from "./harness.ts";
+import type { HarnessFactory } from "./harness.ts";
 import { describeCredit } from "./credit.ts";
 import { describeLife } from "./lifecycle.ts";
 import { describeMalformed } from "./malformed.ts";
@@ -8,9 +8,6 @@ import { describeDuplicates } from "./duplicates.ts";
 import { describeOpening } from "./handshake.ts";
 import { describeServices } from "./services.ts";
 import { describeSilence } from "./timeouts.ts";
-
-/** Makes a fresh implementation for one test. */
-export type HarnessFactory = () => Promise<TransportHarness> | TransportHarness;
 
 /** Everything a PeerTransport promises, whatever carries it. */
 export function describeTransport(name: string, create: HarnessFactory): void {

@@ -1,7 +1,7 @@
 import { describe, expect } from "vitest";
 import { clusterTest } from "./cluster-test.ts";
 import { watch } from "./malformed.ts";
-import type { HarnessFactory } from "./suite.ts";
+import type { HarnessFactory } from "./harness.ts";
 
 /** What shows only when seconds have passed, all at once: over a real network they are real. */
 export function describeSilence(create: HarnessFactory): void {

@@ -6,7 +6,8 @@ import type {
 } from "../../../sidecar/work/replication/index.ts";
 import { type Commit, LogSlots } from "../../../sidecar/work/replica-on-disk.ts";
 import { silentLogger } from "../../../runtime/index.ts";
-import { demandName, type Dependencies } from "./dependencies.ts";
+import type { SeededRandom } from "../../support/seeded-random.ts";
+import type { World } from "../world.ts";
 
 type Entry = { readonly key: string; readonly bytes: Uint8Array; readonly writtenAtMs: number };
 
@@ -28,7 +29,7 @@ export class SimDisk {
   torn = 0;
   /** Called when a write has several commits, or belongs to a fill. */
   onFill: (() => void) | undefined;
-  readonly #dependencies: Pick<Dependencies, "world" | "random">;
+  readonly #dependencies: { readonly world: World; readonly random: SeededRandom };
   readonly #maxCommitMs: number;
   readonly #slots = new Map<string, Map<string, Entry>>();
   /** The commits since the last mount, which `#slots` does not have yet. */
@@ -36,7 +37,10 @@ export class SimDisk {
   #isWriting = false;
   #replica: LogSlots;
 
-  constructor(dependencies: Pick<Dependencies, "world" | "random">, maxCommitMs: number) {
+  constructor(
+    dependencies: { readonly world: World; readonly random: SeededRandom },
+    maxCommitMs: number,
+  ) {
     this.#dependencies = dependencies;
     this.#maxCommitMs = maxCommitMs;
     this.#replica = this.#open();
@@ -119,7 +123,7 @@ export class SimDisk {
     const clocks = { clock: { nowMs }, wallClock: { nowEpochMs: nowMs } };
     // `isGroupOfOne` chooses only the share of the space and the sync, which this class replaces.
     return new LogSlots(
-      { name: demandName, uid: () => "uid", isGroupOfOne: false },
+      { name: "queue", uid: () => "uid", isGroupOfOne: false },
       { store, ...clocks, logger: silentLogger },
     );
   }
