@@ -9,7 +9,7 @@ import { digestOf, type Part } from "./snapshot.ts";
 export type ConfigPart =
   | { readonly type: "resource"; readonly resource: Resource }
   /** The sidecar retains whatever it has cached for this uid. */
-  | { readonly type: "kept"; readonly uid: string }
+  | { readonly type: "retained"; readonly uid: string }
   | { readonly type: "trust"; readonly bundlePem: string }
   /** 32 bytes. Never log it. */
   | { readonly type: "announcementKey"; readonly key: Uint8Array };
@@ -25,5 +25,5 @@ export function resourcePart(resource: Resource): Part<ConfigPart> {
  */
 export function retainedPart(uid: string, digestSuffix = ""): Part<ConfigPart> {
   const digest = digestOf(Buffer.from(`kept ${uid} ${digestSuffix}`));
-  return { key: uid, digest, value: { type: "kept", uid } };
+  return { key: uid, digest, value: { type: "retained", uid } };
 }

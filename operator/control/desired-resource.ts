@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import {
   ResourceSchema,
-  type Sharing,
+  type Participants,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { routeHash } from "../../sidecar/peers/signed-announcement.ts";
 import {
@@ -117,18 +117,18 @@ export function desiredTier(resource: ResolvedResource<SessionTier>): DesiredTie
 /** The last result of `sharedTier` for each tier. Thousands of pods may need the same one. */
 const lastShared = new WeakMap<
   DesiredTier,
-  { readonly of: Sharing; readonly result: DesiredTier }
+  { readonly of: Participants; readonly result: DesiredTier }
 >();
 
 /** Adds the membership to a SessionTier whose pods share their sessions. */
-export function sharedTier(tier: DesiredTier, sharing: Sharing): DesiredTier {
+export function sharedTier(tier: DesiredTier, participants: Participants): DesiredTier {
   const { value } = tier.part;
   if (value.type !== "resource") return tier;
   const last = lastShared.get(tier);
-  if (last?.of === sharing) return last.result;
-  const resource = create(ResourceSchema, { ...value.resource, sharing });
+  if (last?.of === participants) return last.result;
+  const resource = create(ResourceSchema, { ...value.resource, participants });
   const result = { ...tier, part: resourcePart(resource) };
-  lastShared.set(tier, { of: sharing, result });
+  lastShared.set(tier, { of: participants, result });
   return result;
 }
 

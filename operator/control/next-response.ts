@@ -124,7 +124,7 @@ function configDelta({ base, version, changed, removed }: Delta<ConfigPart>) {
   if (base !== undefined) delta.base = base;
   for (const part of changed) {
     if (part.type === "resource") delta.resources.push(part.resource);
-    else if (part.type === "kept") delta.kept.push(part.uid);
+    else if (part.type === "retained") delta.retained.push(part.uid);
     else if (part.type === "announcementKey") delta.announcementKey = part.key;
     else delta.trustBundle = create(TrustBundleSchema, { pem: part.bundlePem });
   }

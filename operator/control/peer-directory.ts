@@ -1,7 +1,7 @@
 /**
  * Decides which peers each pod is sent. A pod with capabilities or queues gets the pods that have a
  * queue with the same route. A pod that shares sessions gets the relief pods and relay pods of its
- * tier, and `Sharing` says to which of them it connects. Pods with the same routes form a group
+ * tier, and `Participants` says to whom it connects. Pods with the same routes form a group
  * that shares one peer set, one history and one delta.
  */
 import { create, toBinary } from "@bufbuild/protobuf";

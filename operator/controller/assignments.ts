@@ -29,7 +29,7 @@ import { assignedPod, servedTierOf } from "./pod-view.ts";
 import type { Sidecars } from "./ports.ts";
 import type { NamespaceQuota } from "./quota/namespace-quota.ts";
 import { byUid } from "./reported.ts";
-import { sharingOf } from "./sharing.ts";
+import { participantsOf } from "./sharing.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
 
 export interface AssignmentsComponents {
@@ -91,7 +91,7 @@ export class Assignments {
       pod: assignedPod(pod),
       demands: demands.desired,
       capabilities: capabilities.desired,
-      tiers: this.#withSharing(tiers.desired, selecting.tiers, pod),
+      tiers: this.#withParticipants(tiers.desired, selecting.tiers, pod),
       ...(servedTier === undefined ? {} : { servedTierUid: servedTier.metadata.uid }),
       unreadUids,
     };
@@ -132,7 +132,7 @@ export class Assignments {
   }
 
   /** Adds the participants to the tiers whose pods share their sessions. */
-  #withSharing(
+  #withParticipants(
     desired: readonly DesiredTier[],
     selecting: readonly CachedTier[],
     pod: CachedPod,
@@ -142,8 +142,8 @@ export class Assignments {
     return firstByName(desired).flatMap((tier) => {
       const cached = known.get(tier.uid);
       if (cached === undefined || tier.route === undefined) return [tier];
-      const sharing = sharingOf(cached, this.#components.cluster, pod);
-      return sharing === undefined ? [] : [sharedTier(tier, sharing)];
+      const participants = participantsOf(cached, this.#components.cluster, pod);
+      return participants === undefined ? [] : [sharedTier(tier, participants)];
     });
   }
 }

@@ -94,12 +94,12 @@ export function servedTiers(
     podsOf: (object) => cluster.frontsOf(object),
     decide: (read, observed, nowMs) => {
       const isShared = read.ok && read.resource.spec.relief !== undefined;
-      const sharing = isShared ? ringMembersOf(cluster, read.resource.metadata) : {};
+      const participants = isShared ? ringMembersOf(cluster, read.resource.metadata) : {};
       const usesValkey = read.ok && read.resource.spec.relief?.valkey !== undefined;
       const cached = isShared ? cluster.tiers.get(keyOfStored(read.resource)) : undefined;
       const stuck = cached && stuckPodsOf(cluster, cached, nowMs);
       const relays = cached && relaysOf(cluster, cached);
-      const ofTier = { ...sharing, stuck, usesValkey, relays };
+      const ofTier = { ...participants, stuck, usesValkey, relays };
       const outcome = reconcileTier(read, { ...observed, ...ofTier }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
       return outcome;

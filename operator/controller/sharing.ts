@@ -1,5 +1,5 @@
 /**
- * Builds the `Sharing` message, which tells sidecars who takes part in a shared SessionTier.
+ * Builds the `Participants` message, which tells sidecars who takes part in a shared SessionTier.
  *
  * Relief pods accept forwarded channels only from the relays in their list, so their list contains
  * that of the fronts. They and the relays get a relay from the creation of its pod until its
@@ -8,7 +8,10 @@
  */
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { type Sharing, SharingSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import {
+  type Participants,
+  ParticipantsSchema,
+} from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { CachedTier } from "./cached-resource.ts";
 import { type CachedPod, reliefTierOf } from "./cluster-objects.ts";
 import { servedTierOf } from "./pod-view.ts";
@@ -21,7 +24,7 @@ interface Memo {
   readonly relayPods: RelayPods;
   /** Undefined for fronts, which are not told about the other fronts. */
   readonly selected: readonly CachedPod[] | undefined;
-  readonly sharing: Sharing;
+  readonly participants: Participants;
 }
 
 /** Memoizes the last message of each tier, because thousands of pods may use hundreds of tiers. */
@@ -35,34 +38,34 @@ const memos = {
  *   through the other pods.
  * @returns undefined for a relief pod that is neither a member of the ring nor joining it.
  */
-export function sharingOf(
+export function participantsOf(
   tier: CachedTier,
   cluster: Pick<ClusterCache, "reliefSlotsOf" | "relayPodsOf" | "podsSelectedBy" | "ringOf">,
   to: CachedPod,
-): Sharing | undefined {
+): Participants | undefined {
   const ring = cluster.ringOf(tier.metadata);
   const reliefPods = cluster.reliefSlotsOf(tier.metadata);
   const relayPods = cluster.relayPodsOf(tier.metadata);
   const isFront = servedTierOf(to) === undefined;
-  const participants = reliefPods.slice(0, Math.max(ring?.members ?? 0, ring?.next ?? 0));
-  const isMember = participants.some(({ pod }) => pod === to.metadata.name);
+  const owners = reliefPods.slice(0, Math.max(ring?.members ?? 0, ring?.next ?? 0));
+  const isMember = owners.some(({ pod }) => pod === to.metadata.name);
   if (reliefTierOf(to) !== undefined && !isMember) return undefined;
   const selected = isFront ? undefined : cluster.podsSelectedBy(tier);
   const last = isFront ? memos.fronts : memos.servers;
   const known = last.get(tier);
   const hasSamePods = known?.reliefPods === reliefPods && known.relayPods === relayPods;
-  if (hasSamePods && known.ring === ring && known.selected === selected) return known.sharing;
+  if (hasSamePods && known.ring === ring && known.selected === selected) return known.participants;
   const pods = reliefPods.map(({ pod, uid }) => ({ name: pod, nodeId: uid }));
   const fronts = (selected ?? []).filter((pod) => servedTierOf(pod) === undefined);
   const hasRelay = tier.cachedSpec?.summary?.relief?.relayReplicas !== undefined;
   const offered = hasRelay ? relayPods.ready : [];
   const relays = isFront ? offered : relayPods.running;
-  const sharing = buildSharing(tier, { ring: ring ?? initialRing, pods, fronts, relays });
-  last.set(tier, { ring, reliefPods, relayPods, selected, sharing });
-  return sharing;
+  const participants = buildParticipants(tier, { ring: ring ?? initialRing, pods, fronts, relays });
+  last.set(tier, { ring, reliefPods, relayPods, selected, participants });
+  return participants;
 }
 
-function buildSharing(
+function buildParticipants(
   { metadata, cachedSpec }: CachedTier,
   {
     ring,
@@ -75,12 +78,12 @@ function buildSharing(
     readonly fronts: readonly CachedPod[];
     readonly relays: readonly string[];
   },
-): Sharing {
+): Participants {
   const { epoch, members, next } = ring;
   const ownersOf = (count: number, zones: Ring["zones"]) =>
     pods.slice(0, count).map((pod, at) => ({ ...pod, zone: zones?.[at] ?? "" }));
   const isChanging = next !== members || isChangingZone(ring);
-  return create(SharingSchema, {
+  return create(ParticipantsSchema, {
     fronts: fronts.map((pod) => pod.metadata.uid ?? ""),
     relays: [...relays],
     owners: ownersOf(members, ring.zones),

@@ -101,14 +101,14 @@ function queueOf(report: DemandReport, desiredProviders: number): QueueReport {
 }
 
 function frontOf(report: TierReport): FrontReport {
-  const { entries, capacity, hits, misses, evictions, wholeEpoch } = report;
+  const { entries, capacity, hits, misses, evictions, syncedEpoch } = report;
   return {
     entries: Number(entries),
     capacity: Number(capacity),
     hits: Number(hits),
     misses: Number(misses),
     evictions: Number(evictions),
-    wholeEpoch: Number(wholeEpoch),
+    syncedEpoch: Number(syncedEpoch),
   };
 }
 
@@ -153,7 +153,7 @@ const blockers: ReadonlyMap<Applied, NonNullable<Acknowledged["blocker"]>> = new
 ]);
 
 function refusalOf({ applied, message }: AcknowledgedResource): string | undefined {
-  if (applied === Applied.IN_FORCE) return undefined;
+  if (applied === Applied.ACTIVE) return undefined;
   if (message !== "") return message;
   return applied === Applied.RESTART_NEEDED
     ? "this needs a restart of the sidecar"

@@ -36,7 +36,7 @@ export const replicationFactor = 3;
 export const initialRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
 
 /** What a relief pod reports about its sessions. */
-export type StoredSessions = Pick<FrontReport, "entries" | "capacity" | "wholeEpoch">;
+export type StoredSessions = Pick<FrontReport, "entries" | "capacity" | "syncedEpoch">;
 
 /** A pod that stores the sessions of a tier, or is about to. */
 export interface ReliefPod {
@@ -87,7 +87,7 @@ export function nextRing(ring: Ring | undefined, observed: ObservedRing): Ring {
   const { epoch, members, next } = ring;
   const participants = observed.reliefPods.slice(0, Math.max(members, next));
   // Kubernetes restarts a pod that is leaving, so the operator can wait for those too.
-  const areInSync = participants.every(({ stored }) => stored?.wholeEpoch === epoch);
+  const areInSync = participants.every(({ stored }) => stored?.syncedEpoch === epoch);
   if (next !== members) return stepTowards(next, ring, { ...observed, areInSync });
   if (!areInSync) return ring;
   if (isChangingZone(ring)) return { ...ring, epoch: epoch + 1, zones: ring.nextZones };

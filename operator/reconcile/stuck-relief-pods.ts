@@ -81,5 +81,5 @@ export function stuckReliefPods(observed: ObservedReliefPods, nowMs: number): St
  * @returns the epoch in which a relief pod is in sync; 0 if it is not, or does not report.
  */
 export function syncedEpochOf({ start, stored }: ReliefPod): number {
-  return start === undefined ? 0 : (stored?.wholeEpoch ?? 0);
+  return start === undefined ? 0 : (stored?.syncedEpoch ?? 0);
 }

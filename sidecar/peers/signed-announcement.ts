@@ -1,5 +1,5 @@
 /**
- * Signs and verifies announcements. The MAC (the field `mark`) is HMAC-SHA256, truncated to 16
+ * Signs and verifies announcements. The MAC is HMAC-SHA256, truncated to 16
  * bytes, which is the half that RFC 2104 §5 recommends. Its key is derived for each namespace, so a
  * pod that is given only that key cannot sign for another namespace.
  */
@@ -53,7 +53,7 @@ export function signAnnouncement(announcement: Announcement, key: AnnouncementKe
     create(SignedAnnouncementSchema, {
       version: announcementVersion,
       announcement: bytes,
-      mark: computeMac(bytes, key),
+      mac: computeMac(bytes, key),
     }),
   );
 }
@@ -69,8 +69,8 @@ export function verifyAnnouncement(bytes: Uint8Array, key: AnnouncementKey): Ver
   if (signed === undefined) return refused("MALFORMED");
   if (signed.version !== announcementVersion) return refused("UNKNOWN_VERSION");
   const isAuthentic =
-    signed.mark.length === macBytes &&
-    timingSafeEqual(signed.mark, computeMac(signed.announcement, key));
+    signed.mac.length === macBytes &&
+    timingSafeEqual(signed.mac, computeMac(signed.announcement, key));
   const announcement = isAuthentic ? decodeAnnouncement(signed.announcement) : undefined;
   const origin = isAuthentic ? announcement : originOf(signed.announcement);
   if (origin === undefined) return refused("MALFORMED");
@@ -107,10 +107,10 @@ function computeMac(bytes: Uint8Array, key: AnnouncementKey): Uint8Array {
 
 function signedParts(
   bytes: Uint8Array,
-): Pick<SignedAnnouncement, "version" | "announcement" | "mark"> | undefined {
-  const [version = 0, announcement = noBytes, mark = noBytes] = firstFields(bytes, 3) ?? [noBytes];
+): Pick<SignedAnnouncement, "version" | "announcement" | "mac"> | undefined {
+  const [version = 0, announcement = noBytes, mac = noBytes] = firstFields(bytes, 3) ?? [noBytes];
   const isWellFormed = typeof version === "number" && typeof announcement === "object";
-  return isWellFormed && typeof mark === "object" ? { version, announcement, mark } : undefined;
+  return isWellFormed && typeof mac === "object" ? { version, announcement, mac } : undefined;
 }
 
 function originOf(announcement: Uint8Array): Origin | undefined {

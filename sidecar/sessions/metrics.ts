@@ -149,11 +149,11 @@ export function collectTierMetrics(tiers: Tiers, metrics: Metrics): void {
     for (const { name, forwardedChannels = 0 } of tiers.relayStates) {
       handles.relayChannels.set({ tier: name }, forwardedChannels);
     }
-    for (const { name, entries, capacity, wholeEpoch, stats } of tiers.reliefStates) {
+    for (const { name, entries, capacity, syncedEpoch, stats } of tiers.reliefStates) {
       handles.reliefSessions.set({ tier: name }, entries);
       handles.reliefCapacity.set({ tier: name }, capacity);
-      handles.reliefWhole.set({ tier: name }, wholeEpoch === undefined ? 0 : 1);
-      handles.reliefEpoch.set({ tier: name }, wholeEpoch ?? 0);
+      handles.reliefWhole.set({ tier: name }, syncedEpoch === undefined ? 0 : 1);
+      handles.reliefEpoch.set({ tier: name }, syncedEpoch ?? 0);
       if (stats === undefined) continue;
       primaryPartitions.set({ tier: name }, stats.primaryPartitions);
       partitionsWithoutPrimary.set({ tier: name }, stats.partitionsWithoutPrimary);

@@ -125,7 +125,7 @@ export class RingTiers implements SessionService {
     }
     const stores = this.#tiers.reliefStates;
     for (const ring of rings) {
-      ring.host.refresh(stores.find(({ name }) => name === ring.tier.name)?.wholeEpoch ?? 0);
+      ring.host.refresh(stores.find(({ name }) => name === ring.tier.name)?.syncedEpoch ?? 0);
       this.#report(ring);
     }
     const applied = JSON.stringify(
@@ -165,14 +165,14 @@ export class RingTiers implements SessionService {
     const running = [...membersOf(epoch)].filter((it) =>
       it === self ? isStoring : host.mayBe("relief", it),
     );
-    const sharing = {
+    const participants = {
       epoch,
       relays,
       nodes: new Map(running.map((it) => [it, it])),
       fronts: { has: (it: string) => (it === self ? isFront : host.mayBe("fronts", it)) },
       hashSeed: settings.table.hashSeed ?? hash("sha256", epoch.ringId).slice(0, 16),
     };
-    return { name: tier.name, settings, sharing };
+    return { name: tier.name, settings, participants };
   }
 
   #storeOf(tier: string): string {

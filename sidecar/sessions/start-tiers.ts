@@ -9,7 +9,7 @@ import {
   type RootLogger,
 } from "../../runtime/index.ts";
 import type { OpenStore } from "../store/relief-store.ts";
-import type { SharingNetwork } from "./sharing/reliefs.ts";
+import type { TierNetwork } from "./sharing/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
 import type { PrimaryListener } from "./session-values.ts";
 import type { RedisAddressOf, TierResource } from "./tier-state.ts";
@@ -30,7 +30,7 @@ export interface StartTiersComponents {
 /** The folder of a node's tables, and its access to other nodes. */
 export interface TiersLocation {
   readonly folder: string;
-  readonly network: Omit<SharingNetwork, "clock" | "wallClock" | "random">;
+  readonly network: Omit<TierNetwork, "clock" | "wallClock" | "random">;
 }
 
 /** Resolves when each tier has a table, or a reason why it has none. */

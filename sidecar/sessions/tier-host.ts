@@ -106,8 +106,8 @@ export class TierHost {
   /** Applies a configuration. Resolves when the table exists or has been refused. */
   async configure(tier: TierResource): Promise<void> {
     this.#lifetime = lifetimeOf(tier);
-    this.#isCache = tier.sharing !== undefined;
-    const { hashSeed } = tier.sharing ?? tier.settings.table;
+    this.#isCache = tier.participants !== undefined;
+    const { hashSeed } = tier.participants ?? tier.settings.table;
     const desired = desiredTableOf({ ...tier.settings.table, hashSeed });
     if (!isDeepStrictEqual(desired, this.#desired)) this.#desired = desired;
     if (this.#applied !== this.#desired) await this.#open();
@@ -318,8 +318,10 @@ export class TierHost {
  * Programs follow a table to its next generation. They must not follow it into a tier of the same
  * name that is shared while theirs was not, or that has other keys. So that one has another file.
  */
-function fileNameOf({ name, sharing }: TierResource): string {
-  return sharing === undefined ? name : `${name}@${hash("sha256", sharing.hashSeed).slice(0, 8)}`;
+function fileNameOf({ name, participants }: TierResource): string {
+  return participants === undefined
+    ? name
+    : `${name}@${hash("sha256", participants.hashSeed).slice(0, 8)}`;
 }
 
 function desiredTableOf({

@@ -33,7 +33,7 @@ export interface TierState {
   /** Sessions that were evicted because the table was full. */
   readonly evictions: number;
   /** Only for a relief pod: the epoch in which it is fully in sync, if there is one. */
-  readonly wholeEpoch?: number | undefined;
+  readonly syncedEpoch?: number | undefined;
   /** Only a relief pod has them. */
   readonly stats?: ReliefStats | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */
@@ -41,7 +41,7 @@ export interface TierState {
 }
 
 /** The participants of a shared tier. */
-export interface Sharing {
+export interface Participants {
   /** The nodes whose programs use the tier. Only relief pods and relays know them. */
   readonly fronts: NodeFilter;
   /** The nodes that run as relays. If there are any, fronts connect only to them. */
@@ -59,8 +59,8 @@ export interface TierResource {
   readonly name: string;
   readonly settings: SessionTierSettings;
   /** Absent if each pod has its own sessions. */
-  readonly sharing?: Sharing | undefined;
-  /** Present if there is no operator, so that `sharing` must come from the ring itself. */
+  readonly participants?: Participants | undefined;
+  /** Present if there is no operator, so that `participants` must come from the ring itself. */
   readonly ring?: RingOptions | undefined;
 }
 
@@ -78,14 +78,14 @@ export type RedisAddressOf = (tier: TierResource) => RedisAddress | undefined;
 
 /** A SessionTier whose pods share their sessions. */
 export interface SharedTierResource extends TierResource {
-  readonly sharing: Sharing;
+  readonly participants: Participants;
 }
 
 /** The nodes of a tier's relief pods, with those that are joining. */
 export function reliefNodesOf({
   epoch: { members, next = [] },
   nodes,
-}: Sharing): ReadonlySet<string> {
+}: Participants): ReadonlySet<string> {
   return new Set([...members, ...next].flatMap(({ nodeId }) => nodes.get(nodeId) ?? []));
 }
 
@@ -93,17 +93,17 @@ export function reliefNodesOf({
  * The relays through which a node reaches the relief pods. A relay and a relief pod use none, even
  * if they are fronts too, because they are connected to the relief pods anyway.
  */
-export function relaysFor(node: string, sharing: Sharing): readonly string[] {
-  return isServer(node, sharing) ? [] : sharing.relays;
+export function relaysFor(node: string, participants: Participants): readonly string[] {
+  return isServer(node, participants) ? [] : participants.relays;
 }
 
 /** Whether a node is a relay or a relief pod of a tier. */
-export function isServer(node: string, sharing: Sharing): boolean {
-  return sharing.relays.includes(node) || reliefNodesOf(sharing).has(node);
+export function isServer(node: string, participants: Participants): boolean {
+  return participants.relays.includes(node) || reliefNodesOf(participants).has(node);
 }
 
 /** The name of the member that runs on a node. */
-export function memberAt(node: string, { nodes }: Sharing): string {
+export function memberAt(node: string, { nodes }: Participants): string {
   for (const [member, nodeId] of nodes) if (nodeId === node) return member;
   throw new Error(`no member of the ring runs on ${node}`);
 }

@@ -7,7 +7,7 @@ import { RedisListener } from "./redis/listener.ts";
 import type { SessionService, TierSessions } from "./session-service.ts";
 import type { PrimaryListener, TierView } from "./session-values.ts";
 import { Relays } from "./sharing/relays.ts";
-import { Reliefs, type SharingNetwork } from "./sharing/reliefs.ts";
+import { Reliefs, type TierNetwork } from "./sharing/reliefs.ts";
 import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
 import { type TierComponents, TierHost } from "./tier-host.ts";
 import {
@@ -22,7 +22,7 @@ import {
 /** The dependencies of the tiers. */
 export interface TiersComponents extends TierComponents {
   /** Connects to the other pods of shared tiers. */
-  readonly network: SharingNetwork;
+  readonly network: TierNetwork;
   /** Gets the events of the sessions whose primary this node is. */
   readonly onSessionEvent?: PrimaryListener | undefined;
   /** Opens the database that stores a tier's sessions in place of this relief node. */
@@ -76,12 +76,14 @@ export class Tiers implements SessionService {
    */
   async configure(tiers: readonly TierResource[]): Promise<void> {
     const { nodeId } = this.#components.network;
-    const own = tiers.filter(({ sharing }) => {
+    const own = tiers.filter(({ participants }) => {
       // A node that is only a front does not get the list of fronts.
-      return sharing?.fronts.has(nodeId) !== false || !isServer(nodeId, sharing);
+      return participants?.fronts.has(nodeId) !== false || !isServer(nodeId, participants);
     });
     const sharedTiers = tiers.filter(isShared);
-    this.#relays.configure(sharedTiers.filter(({ sharing }) => sharing.relays.includes(nodeId)));
+    this.#relays.configure(
+      sharedTiers.filter(({ participants }) => participants.relays.includes(nodeId)),
+    );
     const wanted = new Map(own.map((tier) => [tier.name, tier]));
     const removed = [...this.#fronts].filter(([name, front]) => {
       const tier = wanted.get(name);
@@ -177,21 +179,21 @@ export class Tiers implements SessionService {
 }
 
 function isShared(tier: TierResource): tier is SharedTierResource {
-  return tier.sharing !== undefined;
+  return tier.participants !== undefined;
 }
 
 function sharedOptionsOf(
-  { settings, sharing }: SharedTierResource,
+  { settings, participants }: SharedTierResource,
   nodeId: string,
 ): SharedTierOptions {
   const { maxStalenessMs, relief, table } = settings;
-  const { hashSeed, epoch, nodes } = sharing;
+  const { hashSeed, epoch, nodes } = participants;
   const { entrySizeBytes } = table;
   return {
     hashSeed,
     epoch,
     nodes,
-    relays: relaysFor(nodeId, sharing),
+    relays: relaysFor(nodeId, participants),
     entrySizeBytes,
     maxStalenessMs,
     gatewayUrl: relief?.gateway?.url,

@@ -192,12 +192,12 @@ export class RigDemand {
     return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
 
-  admit(kept: readonly Lease[] = [], incarnation = 1): CapabilityEffect[] {
+  admit(renewed: readonly Lease[] = [], incarnation = 1): CapabilityEffect[] {
     const value = {
       incarnation: BigInt(incarnation),
       leaseDurationMs: 15_000,
       maxRuntimeMs: 600_000,
-      kept: [...kept],
+      renewed: [...renewed],
       providers: { desired: 1, max: 10, connected: 1 },
     };
     return this.send({ case: "admit", value });

@@ -118,7 +118,7 @@ export class ControlEngineRig {
       name,
     }));
     const acknowledged = appliedResources.map(({ resource }) =>
-      create(AcknowledgedResourceSchema, { resource, applied: Applied.IN_FORCE }),
+      create(AcknowledgedResourceSchema, { resource, applied: Applied.ACTIVE }),
     );
     const outcome = { version: config.version, acknowledged, appliedResources, tiers };
     this.handle({ type: "configured", outcome });

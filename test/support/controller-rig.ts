@@ -72,20 +72,20 @@ export class RecordingSidecars implements Sidecars {
   /** Simulates a report from a connected sidecar that has applied generation 1 of a resource. */
   reports(podUid: string, uid: string, report: Report, more: Partial<SidecarState> = {}): void {
     const resource = { uid, generation: 1n };
-    const it = create(AcknowledgedResourceSchema, { resource, applied: Applied.IN_FORCE });
+    const it = create(AcknowledgedResourceSchema, { resource, applied: Applied.ACTIVE });
     const times = { attached: true, sinceMs: 0, reportedAtMs: 0 };
     const acknowledged = new Map([[uid, it]]);
     this.states.set(podUid, { ...times, report, acknowledged, quiesced: new Map(), ...more });
     for (const handler of this.#handlers) handler(podUid);
   }
 
-  /** The resources last assigned to a pod: `name`, `name (kept)` if left as it is, or a uid. */
+  /** The resources last assigned to a pod: `name`, `name (retained)` if left as it is, or a uid. */
   assignedResources(pod: string): string[] | undefined {
     const found = this.assigned.get(pod);
     if (found === undefined) return undefined;
     const { demands, capabilities, tiers, unreadUids = [] } = found;
     const resources = [...demands, ...capabilities, ...tiers].map(({ name, part }) =>
-      part.value.type === "kept" ? `${name} (kept)` : name,
+      part.value.type === "retained" ? `${name} (retained)` : name,
     );
     return [...resources, ...unreadUids].toSorted();
   }

@@ -9,7 +9,7 @@ import type { Channels } from "../../sidecar/peers/channels.ts";
 import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import type { PrimaryListener } from "../../sidecar/sessions/session-values.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
-import type { SharedTierResource, Sharing } from "../../sidecar/sessions/tier-state.ts";
+import type { SharedTierResource, Participants } from "../../sidecar/sessions/tier-state.ts";
 import type { OpenStore } from "../../sidecar/store/relief-store.ts";
 import { type ClusterNode, NodeCluster, port } from "./node-cluster.ts";
 import { shmTable } from "./shm-folder.ts";
@@ -47,7 +47,7 @@ export class SharedSessionsRig {
   readonly #folder: string;
   readonly #memory = dirname(shmTable());
   readonly #pods = new Map<string, Pod>();
-  readonly #sharing: Sharing & { readonly fronts: ReadonlySet<string> };
+  readonly #participants: Participants & { readonly fronts: ReadonlySet<string> };
   readonly #aheadMs: Readonly<Record<string, number>>;
   readonly #maxStalenessMs: number;
   readonly #redis: { readonly port: 0; readonly tags: readonly string[] } | undefined;
@@ -63,7 +63,7 @@ export class SharedSessionsRig {
     const members = Array.from({ length: reliefs }, (_, index) => ({
       nodeId: `relief-${String(index)}`,
     }));
-    this.#sharing = {
+    this.#participants = {
       fronts: new Set(Array.from({ length: fronts }, (_, index) => `web-${String(index)}`)),
       relays: Array.from({ length: relays }, (_, index) => `relay-${String(index)}`),
       epoch: { number: 1, members },
@@ -89,9 +89,9 @@ export class SharedSessionsRig {
       date.mockRestore();
       await Promise.all([...rig.#pods.values()].map(({ tiers }) => tiers.close()));
     });
-    for (const { nodeId } of rig.#sharing.epoch.members) await rig.startPod(nodeId);
-    for (const nodeId of rig.#sharing.relays) await rig.startPod(nodeId);
-    for (const nodeId of rig.#sharing.fronts) await rig.startPod(nodeId);
+    for (const { nodeId } of rig.#participants.epoch.members) await rig.startPod(nodeId);
+    for (const nodeId of rig.#participants.relays) await rig.startPod(nodeId);
+    for (const nodeId of rig.#participants.fronts) await rig.startPod(nodeId);
     // A relief pod votes one vote time after it has caught up.
     await rig.cluster.time.elapse(5_000);
     return rig;
@@ -101,9 +101,13 @@ export class SharedSessionsRig {
    * Starts a pod, also one that was killed.
    * @param state name of the folder that outlives it. @default its own
    */
-  async startPod(nodeId: string, state = nodeId, sharing: Partial<Sharing> = {}): Promise<void> {
+  async startPod(
+    nodeId: string,
+    state = nodeId,
+    participants: Partial<Participants> = {},
+  ): Promise<void> {
     const { time, random } = this.cluster;
-    const { epoch, relays, fronts } = this.#sharing;
+    const { epoch, relays, fronts } = this.#participants;
     const peers = [...epoch.members.map((it) => it.nodeId), ...relays, ...fronts];
     const node = await this.cluster.start(nodeId, {});
     this.#introduce(node, peers);
@@ -121,24 +125,25 @@ export class SharedSessionsRig {
     const onSessionEvent: PrimaryListener = (...event) => this.onSessionEvent(...event);
     const components = { folder, timers: time, machineClock: time, logger, health, network };
     const tiers = new Tiers({ ...components, onSessionEvent, openStore: this.#openStore });
-    await tiers.configure([this.#tier(sharing)]);
+    await tiers.configure([this.#tier(participants)]);
     this.#pods.set(nodeId, { node, tiers, health });
   }
 
   /** Reconfigures every pod with the members of the tier and an optional gateway. */
-  async configureAll(sharing: Partial<Sharing>, gatewayUrl?: string): Promise<void> {
-    for (const nodeId of this.#pods.keys()) await this.configurePod(nodeId, sharing, gatewayUrl);
+  async configureAll(participants: Partial<Participants>, gatewayUrl?: string): Promise<void> {
+    for (const nodeId of this.#pods.keys())
+      await this.configurePod(nodeId, participants, gatewayUrl);
   }
 
-  /** Reconfigures one pod. Without `sharing`, the tier is removed from the pod. */
+  /** Reconfigures one pod. Without `participants`, the tier is removed from the pod. */
   async configurePod(
     nodeId: string,
-    sharing?: Partial<Sharing>,
+    participants?: Partial<Participants>,
     gatewayUrl?: string,
   ): Promise<void> {
     const { node, tiers } = this.#podOf(nodeId);
     this.#introduce(node, [...this.#pods.keys()]);
-    await tiers.configure(sharing === undefined ? [] : [this.#tier(sharing, gatewayUrl)]);
+    await tiers.configure(participants === undefined ? [] : [this.#tier(participants, gatewayUrl)]);
   }
 
   /** Gives a pod the addresses of others. It dials only those that its tiers want. */
@@ -153,13 +158,13 @@ export class SharedSessionsRig {
     return connections.map(({ peer }) => peer.nodeId).toSorted();
   }
 
-  #tier(sharing: Partial<Sharing>, gatewayUrl?: string): SharedTierResource {
+  #tier(participants: Partial<Participants>, gatewayUrl?: string): SharedTierResource {
     const { name, settings } = tierResource();
     const relief = gatewayUrl === undefined ? settings.relief : { gateway: { url: gatewayUrl } };
     return {
       name,
       settings: { ...settings, relief, redis: this.#redis, maxStalenessMs: this.#maxStalenessMs },
-      sharing: { ...this.#sharing, ...sharing },
+      participants: { ...this.#participants, ...participants },
     };
   }
 

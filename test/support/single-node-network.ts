@@ -1,6 +1,6 @@
 /** The network of a node that has no neighbours. Its channels connect only to itself. */
 import { Channels } from "../../sidecar/peers/channels.ts";
-import type { SharingNetwork } from "../../sidecar/sessions/sharing/reliefs.ts";
+import type { TierNetwork } from "../../sidecar/sessions/sharing/reliefs.ts";
 import {
   type Logger,
   realClock,
@@ -15,7 +15,7 @@ export function singleNodeNetwork(
   stateFolder: string,
   timers: Timers,
   logger: Logger = silentLogger,
-): SharingNetwork {
+): TierNetwork {
   const self = { nodeId: "lone", incarnation: Date.now() };
   const ignore = (): void => undefined;
   const clock = realClock;

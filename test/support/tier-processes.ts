@@ -382,7 +382,7 @@ export class TierProcesses {
     const takesPart = [...this.fronts, ...this.relays, ...this.reliefs].includes(name);
     const shared = this.#resourceOf(name);
     const unsharedName = this.fronts.includes(name) ? this.#plan.unsharedTier : undefined;
-    const unshared = { ...shared, name: unsharedName, sharing: undefined };
+    const unshared = { ...shared, name: unsharedName, participants: undefined };
     return {
       clusterId: "test",
       namespace: "test",
@@ -425,7 +425,7 @@ export class TierProcesses {
       kind,
       name: tier,
       spec: sidecarResource({ kind, spec }, { name: tier }).spec,
-      sharing: {
+      participants: {
         fronts: this.fronts,
         relays: this.relays,
         owners: owners(members),

@@ -34,12 +34,12 @@ export function tierResource(spec: TierSpec = {}): TierResource {
   if (spec.isShared !== true) return { name, settings };
   const epoch = { number: 1, members: [{ nodeId: "lone" }] };
   const nodes = new Map([["lone", "lone"]]);
-  const sharing = {
+  const participants = {
     fronts: new Set(["lone"]),
     relays: [],
     epoch,
     nodes,
     hashSeed: hashSeed ?? "0123456789abcdef",
   };
-  return { name, settings, sharing };
+  return { name, settings, participants };
 }

@@ -48,15 +48,15 @@ export function writeRecords(to: WireWriter, it: Init<pb.Records>): number {
   const end = to.size;
   if (it.isCaughtUp !== undefined && it.isCaughtUp !== false) to.bool(24, it.isCaughtUp);
   for (let at = it.records?.length ?? 0; at-- > 0; ) to.uint32(18, writeRecord(to, it.records![at]!));
-  if (it.copy !== undefined && it.copy !== 0) to.uint32(8, it.copy);
+  if (it.stream !== undefined && it.stream !== 0) to.uint32(8, it.stream);
   return to.size - end;
 }
 
 export function readRecords(from: WireReader, end: number): pb.Records {
   from.count(3);
-  const it: pb.Records = { $typeName: "spillway.queues.v1.Records", copy: 0, records: [], isCaughtUp: false };
+  const it: pb.Records = { $typeName: "spillway.queues.v1.Records", stream: 0, records: [], isCaughtUp: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 8: it.copy = from.uint32(); break;
+    case 8: it.stream = from.uint32(); break;
     case 18: it.records.push(readRecord(from, from.end())); break;
     case 24: it.isCaughtUp = from.bool(); break;
     default: from.skip(tag);
@@ -266,17 +266,17 @@ export function readItem(from: WireReader, end: number): pb.Item {
 
 export function writeProgress(to: WireWriter, it: Init<pb.Progress>): number {
   const end = to.size;
-  if (it.saidMsAgo !== undefined && it.saidMsAgo !== 0) to.double(17, it.saidMsAgo);
+  if (it.reportedMsAgo !== undefined && it.reportedMsAgo !== 0) to.double(17, it.reportedMsAgo);
   if (it.text !== undefined && it.text !== "") to.string(10, it.text);
   return to.size - end;
 }
 
 export function readProgress(from: WireReader, end: number): pb.Progress {
   from.count(2);
-  const it: pb.Progress = { $typeName: "spillway.queues.v1.Progress", text: "", saidMsAgo: 0 };
+  const it: pb.Progress = { $typeName: "spillway.queues.v1.Progress", text: "", reportedMsAgo: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.text = from.string(); break;
-    case 17: it.saidMsAgo = from.double(); break;
+    case 17: it.reportedMsAgo = from.double(); break;
     default: from.skip(tag);
   }
   return it;

@@ -296,7 +296,7 @@ export function readAddResult(from: WireReader, end: number): pb.AddResult {
 
 export function writeAddRefusal(to: WireWriter, it: Init<pb.AddRefusal>): number {
   const end = to.size;
-  if (it.valueText !== undefined) to.string(50, it.valueText);
+  if (it.valueString !== undefined) to.string(50, it.valueString);
   if (it.valueNumber !== undefined) to.double(41, it.valueNumber);
   if (it.bound !== undefined) to.double(33, it.bound);
   if (it.retryAfterMs !== undefined) to.double(25, it.retryAfterMs);
@@ -307,14 +307,14 @@ export function writeAddRefusal(to: WireWriter, it: Init<pb.AddRefusal>): number
 
 export function readAddRefusal(from: WireReader, end: number): pb.AddRefusal {
   from.count(6);
-  const it: pb.AddRefusal = { $typeName: "spillway.queues.v1.AddRefusal", code: "", detail: "", retryAfterMs: undefined, bound: undefined, valueNumber: undefined, valueText: undefined };
+  const it: pb.AddRefusal = { $typeName: "spillway.queues.v1.AddRefusal", code: "", detail: "", retryAfterMs: undefined, bound: undefined, valueNumber: undefined, valueString: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.detail = from.string(); break;
     case 25: it.retryAfterMs = from.double(); break;
     case 33: it.bound = from.double(); break;
     case 41: it.valueNumber = from.double(); break;
-    case 50: it.valueText = from.string(); break;
+    case 50: it.valueString = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -8,7 +8,7 @@ export const toProviderCodec = new Codec(writeToProvider, readToProvider);
 
 export function writeToDemand(to: WireWriter, it: Init<pb.ToDemand>): number {
   const end = to.size;
-  if (it.kind?.case === "obstacle") to.uint32(82, writeObstacle(to, it.kind.value));
+  if (it.kind?.case === "notReady") to.uint32(82, writeNotReady(to, it.kind.value));
   if (it.kind?.case === "leave") to.uint32(74, writeLeave(to, it.kind.value));
   if (it.kind?.case === "renew") to.uint32(66, writeRenew(to, it.kind.value));
   if (it.kind?.case === "release") to.uint32(58, writeRelease(to, it.kind.value));
@@ -34,7 +34,7 @@ export function readToDemand(from: WireReader, end: number): pb.ToDemand {
     case 58: it.kind = { case: "release", value: readRelease(from, from.end()) }; break;
     case 66: it.kind = { case: "renew", value: readRenew(from, from.end()) }; break;
     case 74: it.kind = { case: "leave", value: readLeave(from, from.end()) }; break;
-    case 82: it.kind = { case: "obstacle", value: readObstacle(from, from.end()) }; break;
+    case 82: it.kind = { case: "notReady", value: readNotReady(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -294,7 +294,7 @@ export function readLeave(from: WireReader, end: number): pb.Leave {
   return it;
 }
 
-export function writeObstacle(to: WireWriter, it: Init<pb.Obstacle>): number {
+export function writeNotReady(to: WireWriter, it: Init<pb.NotReady>): number {
   const end = to.size;
   if (it.detail !== undefined && it.detail !== "") to.string(26, it.detail);
   if (it.port !== undefined && it.port !== 0) to.uint32(16, it.port);
@@ -302,9 +302,9 @@ export function writeObstacle(to: WireWriter, it: Init<pb.Obstacle>): number {
   return to.size - end;
 }
 
-export function readObstacle(from: WireReader, end: number): pb.Obstacle {
+export function readNotReady(from: WireReader, end: number): pb.NotReady {
   from.count(3);
-  const it: pb.Obstacle = { $typeName: "spillway.work.v1.Obstacle", kind: 0, port: 0, detail: "" };
+  const it: pb.NotReady = { $typeName: "spillway.work.v1.NotReady", kind: 0, port: 0, detail: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.kind = from.uint32() as never; break;
     case 16: it.port = from.uint32(); break;
@@ -339,7 +339,7 @@ export function readApplicationError(from: WireReader, end: number): pb.Applicat
 export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
   const end = to.size;
   if (it.providers !== undefined) to.uint32(42, writeProviders(to, it.providers));
-  for (let at = it.kept?.length ?? 0; at-- > 0; ) to.uint32(34, writeLease(to, it.kept![at]!));
+  for (let at = it.renewed?.length ?? 0; at-- > 0; ) to.uint32(34, writeLease(to, it.renewed![at]!));
   if (it.maxRuntimeMs !== undefined && it.maxRuntimeMs !== 0) to.uint32(24, it.maxRuntimeMs);
   if (it.leaseDurationMs !== undefined && it.leaseDurationMs !== 0) to.uint32(16, it.leaseDurationMs);
   if (it.incarnation !== undefined && it.incarnation !== 0n) to.uint64(8, it.incarnation);
@@ -348,12 +348,12 @@ export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
 
 export function readAdmit(from: WireReader, end: number): pb.Admit {
   from.count(5);
-  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, kept: [], providers: undefined };
+  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, renewed: [], providers: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.incarnation = from.uint64(); break;
     case 16: it.leaseDurationMs = from.uint32(); break;
     case 24: it.maxRuntimeMs = from.uint32(); break;
-    case 34: it.kept.push(readLease(from, from.end())); break;
+    case 34: it.renewed.push(readLease(from, from.end())); break;
     case 42: it.providers = readProviders(from, from.end()); break;
     default: from.skip(tag);
   }

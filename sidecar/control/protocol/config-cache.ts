@@ -95,9 +95,9 @@ export class ConfigCache {
     const result = checkDelta(delta, this.#configVersion);
     if (result !== "applied") return result;
     if (delta.base === undefined) {
-      const kept = new Set(delta.kept);
+      const retained = new Set(delta.retained);
       for (const uid of [...this.#resources.keys()]) {
-        if (!kept.has(uid)) this.#resources.delete(uid);
+        if (!retained.has(uid)) this.#resources.delete(uid);
       }
     }
     for (const uid of delta.removed) this.#resources.delete(uid);

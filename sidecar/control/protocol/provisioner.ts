@@ -207,7 +207,7 @@ export function acknowledgeWithTiers(
   return acknowledged.flatMap((it) => {
     const name = names.get(it.resource?.uid ?? "");
     // A tier whose settings were refused has not requested a table.
-    if (name === undefined || it.applied !== Applied.IN_FORCE) return [it];
+    if (name === undefined || it.applied !== Applied.ACTIVE) return [it];
     const state = tiers.find((tier) => tier.name === name);
     if (state === undefined) return [];
     if (state.refused === undefined) return [it];

@@ -27,14 +27,14 @@ import type { TierListener } from "../session-values.ts";
 import type { SharedTable } from "../shm/index.ts";
 import { cacheWords } from "../table/index.ts";
 import type { TierHost } from "../tier-host.ts";
-import type { Sharing } from "../tier-state.ts";
+import type { Participants } from "../tier-state.ts";
 import { channelService, decodeReliefMessages, encodeFrontMessages } from "./channel-codec.ts";
 import { EventListeners } from "./event-listeners.ts";
 import { FrontRoutes, type RouteComponents } from "./front-routes.ts";
 import { Outbox } from "./outbox.ts";
 
 /** The relief pods of a tier, and the size of its sessions. */
-export interface FrontOptions extends Pick<Sharing, "epoch" | "nodes"> {
+export interface FrontOptions extends Pick<Participants, "epoch" | "nodes"> {
   /** The relays through which it reaches them. Empty: it connects to them itself. */
   readonly relays: readonly string[];
   /** The largest session of the tier. */

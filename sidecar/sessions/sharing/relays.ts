@@ -84,15 +84,15 @@ export class Relays {
     const before = this.#tiers;
     this.#tiers = new Map(tiers.map((tier) => [tier.name, tier]));
     for (const name of before.keys()) if (!this.#tiers.has(name)) this.#remove(name);
-    for (const { name, sharing } of tiers) {
+    for (const { name, participants } of tiers) {
       this.#cancelRemovals.get(name)?.();
       this.#served.serve(name, {
-        from: sharing.fronts,
+        from: participants.fronts,
         accept: (channel, front, member) => this.#forward(channel, name, front.nodeId, member),
       });
     }
     for (const [channel, { tier, member, nodeId }] of this.#upstreams) {
-      const nodes = this.#tiers.get(tier)?.sharing.nodes;
+      const nodes = this.#tiers.get(tier)?.participants.nodes;
       if (nodes !== undefined && nodes.get(member) !== nodeId) this.#closeBoth(channel);
     }
     this.#check();
@@ -128,7 +128,7 @@ export class Relays {
     member: string,
   ): ChannelHandler | undefined {
     const { channels } = this.#components;
-    const nodeId = this.#tiers.get(tier)?.sharing.nodes.get(member);
+    const nodeId = this.#tiers.get(tier)?.participants.nodes.get(member);
     if (nodeId === undefined || this.#drained !== undefined) return undefined;
     const copyTo = (target: ChannelId): ChannelHandler => ({
       // A received message is valid only during the call, and `send` takes ownership.
@@ -175,8 +175,8 @@ export class Relays {
   #check(): void {
     const { channels, health, timers } = this.#components;
     this.#cancelCheck?.();
-    for (const { name, sharing } of this.#tiers.values()) {
-      const isConnected = [...reliefNodesOf(sharing)].some((it) => channels.reaches(it));
+    for (const { name, participants } of this.#tiers.values()) {
+      const isConnected = [...reliefNodesOf(participants)].some((it) => channels.reaches(it));
       const problem =
         `SessionTier ${name}: this relay reaches no relief pod. ` +
         "Check that they run, and that no network policy blocks them";

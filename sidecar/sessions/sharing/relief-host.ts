@@ -137,7 +137,7 @@ export class ReliefHost {
         partitions,
         maxHeldKeys,
         ...settingsOf(tier),
-        epoch: tier.sharing.epoch,
+        epoch: tier.participants.epoch,
         store: file,
         terms: file.terms,
         state: file.state,
@@ -149,7 +149,7 @@ export class ReliefHost {
       },
       clock.nowMs(),
     );
-    this.#memberChannels = new MemberChannels(channels, tier.sharing.nodes);
+    this.#memberChannels = new MemberChannels(channels, tier.participants.nodes);
     this.#peers = new PeerChannels(
       tier.name,
       {
@@ -204,7 +204,7 @@ export class ReliefHost {
    * The epoch in which this pod has all of its records and no others. Undefined if there is none
    * yet.
    */
-  get wholeEpoch(): number | undefined {
+  get syncedEpoch(): number | undefined {
     const engine = this.#engine;
     const isInSync = engine.isReady(this.#components.clock.nowMs()) && !engine.owner.hasDisowned;
     return isInSync && this.serverProblem === undefined ? engine.epoch.number : undefined;
@@ -215,19 +215,19 @@ export class ReliefHost {
   }
 
   configure(tier: SharedTierResource): void {
-    const { name, sharing } = tier;
+    const { name, participants } = tier;
     const { served } = this.#components;
-    this.#memberChannels.configure(sharing.nodes);
+    this.#memberChannels.configure(participants.nodes);
     this.#pump.handle({ type: "settings", settings: settingsOf(tier) });
-    this.#pump.handle({ type: "epoch", epoch: sharing.epoch });
+    this.#pump.handle({ type: "epoch", epoch: participants.epoch });
     if (this.#isClosed) return;
     served.peers.serve(name, {
-      from: reliefNodesOf(sharing),
+      from: reliefNodesOf(participants),
       accept: (replyChannel, { nodeId }) =>
-        this.#peers.accept(replyChannel, memberAt(nodeId, sharing)),
+        this.#peers.accept(replyChannel, memberAt(nodeId, participants)),
     });
     served.fronts.serve(name, {
-      from: sharing.fronts,
+      from: participants.fronts,
       accept: (channel) => this.#acceptFront(channel, false),
     });
     this.#cancelTimers.get("relays")?.();
@@ -263,20 +263,20 @@ export class ReliefHost {
   }
 
   #openServer(): ExternalStore | undefined {
-    const { name: tier, sharing } = this.#options.tier;
+    const { name: tier, participants } = this.#options.tier;
     const store = this.#components.openStore(tier);
     const onStatus = ({ runId, problem }: StoreStatus): void => {
       this.#serverProblem = problem ?? (runId === undefined ? "its store is unusable" : undefined);
       this.#pump.later({ type: "server", runId });
     };
-    const options = { tier, hashSeed: sharing.hashSeed, onStatus };
+    const options = { tier, hashSeed: participants.hashSeed, onStatus };
     return store && new ExternalStore(store, options, this.#components);
   }
 
   #newScanner(): Scanner {
     const { self, file, tier } = this.#options;
     const { clock, timers, logger } = this.#components;
-    const keys = new SessionKeys(parseHex64(tier.sharing.hashSeed));
+    const keys = new SessionKeys(parseHex64(tier.participants.hashSeed));
     return new Scanner({
       self,
       clock,
@@ -369,17 +369,17 @@ export class ReliefHost {
   }
 
   /** Admits the relays, and those that were removed lately and drain. Returns the pause in ms. */
-  #serveRelays({ name, sharing }: SharedTierResource): number {
+  #serveRelays({ name, participants }: SharedTierResource): number {
     const { clock, served } = this.#components;
     const nowMs = clock.nowMs();
     for (const [relay, untilMs] of this.#relays) {
       if (untilMs <= nowMs) this.#relays.delete(relay);
       else this.#relays.set(relay, Math.min(untilMs, nowMs + relayDrainMs));
     }
-    for (const relay of sharing.relays) this.#relays.set(relay, Infinity);
+    for (const relay of participants.relays) this.#relays.set(relay, Infinity);
     served.relayed.serve(name, {
       from: this.#relays,
-      arguments: sharing.fronts,
+      arguments: participants.fronts,
       accept: (channel) => this.#acceptFront(channel, true),
     });
     return periodMs;
@@ -496,10 +496,10 @@ function settingsOf(tier: SharedTierResource): PrimarySettings {
   return { lifetime: lifetimeOf(tier), redis: redisOf(tier), maxInFlight };
 }
 
-function redisOf({ settings, sharing }: SharedTierResource): PrimarySettings["redis"] {
+function redisOf({ settings, participants }: SharedTierResource): PrimarySettings["redis"] {
   const paths = settings.redis?.tags;
   if (paths === undefined) return undefined;
-  const keys = new SessionKeys(parseHex64(sharing.hashSeed));
+  const keys = new SessionKeys(parseHex64(participants.hashSeed));
   return {
     tagsOf: (stored) =>
       paths.flatMap((path) => tagAt(stored, path) ?? []).map((tag) => toLatin1(keys.forTag(tag))),

@@ -60,7 +60,7 @@ export class Relief {
     const fileStats = host?.hasServer === true ? undefined : file?.stats;
     const stored = {
       ...(fileStats ?? { entries: 0, capacity: 0 }),
-      wholeEpoch: host?.wholeEpoch,
+      syncedEpoch: host?.syncedEpoch,
       stats: host?.stats,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
@@ -88,7 +88,13 @@ export class Relief {
     const file = new RecordFile<OwnerState>(path);
     // Deferred, because it may be called before the constructor has returned.
     const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
-    const options = { tier, self: memberAt(nodeId, tier.sharing), pod: nodeId, file, onFailure };
+    const options = {
+      tier,
+      self: memberAt(nodeId, tier.participants),
+      pod: nodeId,
+      file,
+      onFailure,
+    };
     try {
       this.#running = { host: new ReliefHost(options, this.#components), file };
     } catch (error) {

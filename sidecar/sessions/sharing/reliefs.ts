@@ -20,7 +20,7 @@ import { peerService } from "./peer-codec.ts";
 import type { Relief, ReliefComponents } from "./relief.ts";
 
 /** This node's identity, connections and clocks. */
-export interface SharingNetwork {
+export interface TierNetwork {
   readonly nodeId: string;
   /** A folder that outlives the process. */
   readonly stateFolder: string;
@@ -32,7 +32,7 @@ export interface SharingNetwork {
 
 /** What a node needs to store the sessions of shared tiers. */
 export interface ReliefsComponents {
-  readonly network: SharingNetwork;
+  readonly network: TierNetwork;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly health: Pick<Health, "set">;
@@ -69,12 +69,12 @@ export class Reliefs {
   configure(tiers: readonly SharedTierResource[]): Promise<void> {
     const { neighbourhood, nodeId } = this.#components.network;
     // Relief pods are dialled by each other, by relays, and by the fronts of tiers without relays.
-    const direct = tiers.filter((tier) => relaysFor(nodeId, tier.sharing).length === 0);
+    const direct = tiers.filter((tier) => relaysFor(nodeId, tier.participants).length === 0);
     neighbourhood.want(
       channelService,
-      new Set(direct.flatMap((tier) => [...reliefNodesOf(tier.sharing)])),
+      new Set(direct.flatMap((tier) => [...reliefNodesOf(tier.participants)])),
     );
-    const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.sharing).has(nodeId));
+    const ownTiers = tiers.filter((tier) => reliefNodesOf(tier.participants).has(nodeId));
     this.#configuring = this.#configuring.then(() => this.#reconcile(ownTiers));
     return this.#configuring;
   }

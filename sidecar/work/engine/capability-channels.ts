@@ -113,14 +113,19 @@ export function handleAdmit(
   recordAttempt(state, target, false, nowMs);
   updateProviderCounts(target, admit.providers);
   observeIncarnation(state, target, Number(admit.incarnation), nowMs);
-  const renewedKeys = new Set(admit.kept.map(leaseKey));
+  const renewedKeys = new Set(admit.renewed.map(leaseKey));
   for (const lease of [...target.leases.values()]) {
     if (lease.phase !== "running" || renewedKeys.has(leaseKey(lease.wire))) continue;
     const detail = "the demand gave it to others while the connection was lost";
     state.endLease(lease, { reason: "LEASE_LOST", detail }, nowMs);
   }
   if (target.term !== undefined) {
-    handleRenewed(state, channel, { leases: admit.kept, sentAtMs: channel.acknowledgedMs }, nowMs);
+    handleRenewed(
+      state,
+      channel,
+      { leases: admit.renewed, sentAtMs: channel.acknowledgedMs },
+      nowMs,
+    );
     channel.renewAtMs = channel.acknowledgedMs + target.leaseDurationMs / 3;
   }
   resendPending(state, channel, nowMs);

@@ -93,7 +93,7 @@ export function handleMessage(
     case "renew":
       handleRenew(state, from, kind.value);
       return;
-    case "obstacle":
+    case "notReady":
       // Only used in explanations. Grants depend on credit alone.
       if (channel.provider !== undefined)
         channel.provider.notReady = readNotReadyReason(kind.value);

@@ -1,6 +1,6 @@
 import {
-  type Obstacle,
-  ObstacleKind,
+  type NotReady,
+  NotReadyKind,
   type ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { toDemand } from "./messages.ts";
@@ -29,22 +29,22 @@ export function sameNotReadyReason(
 export function notReadyMessage(reason: NotReadyReason | undefined): ToDemand {
   const { port = 0, detail = "" } = reason ?? {};
   return toDemand({
-    case: "obstacle",
-    value: { $typeName: "spillway.work.v1.Obstacle", kind: kindOf(reason), port, detail },
+    case: "notReady",
+    value: { $typeName: "spillway.work.v1.NotReady", kind: kindOf(reason), port, detail },
   });
 }
 
 /** Reads the message at the demand. An unknown kind from a newer version counts as `notReady`. */
-export function readNotReadyReason({ kind, port, detail }: Obstacle): NotReadyReason | undefined {
-  if (kind === ObstacleKind.UNSPECIFIED) return undefined;
+export function readNotReadyReason({ kind, port, detail }: NotReady): NotReadyReason | undefined {
+  if (kind === NotReadyKind.UNSPECIFIED) return undefined;
   return {
-    kind: kind === ObstacleKind.NOT_LISTENING ? "notListening" : "notReady",
+    kind: kind === NotReadyKind.NOT_LISTENING ? "notListening" : "notReady",
     port,
     detail: oneLine(detail, maxDetailLength),
   };
 }
 
-function kindOf(reason: NotReadyReason | undefined): ObstacleKind {
-  if (reason === undefined) return ObstacleKind.UNSPECIFIED;
-  return reason.kind === "notListening" ? ObstacleKind.NOT_LISTENING : ObstacleKind.NOT_READY;
+function kindOf(reason: NotReadyReason | undefined): NotReadyKind {
+  if (reason === undefined) return NotReadyKind.UNSPECIFIED;
+  return reason.kind === "notListening" ? NotReadyKind.NOT_LISTENING : NotReadyKind.NOT_READY;
 }

@@ -24,7 +24,7 @@ export function itemMessageOf(item: ItemView, nowEpochMs: number): Item {
     failed: attempts.failed,
     createdMsAgo: nowEpochMs - item.createdAtMs,
     provider: item.provider,
-    progress: progress && { text: progress.text, saidMsAgo: progress.ageSeconds * 1_000 },
+    progress: progress && { text: progress.text, reportedMsAgo: progress.ageSeconds * 1_000 },
     outcome: outcome && outcomeToRecord(outcome),
     request: request ?? noBytes,
     ...attemptsToRecord(lastAttempts, nowEpochMs),
@@ -50,7 +50,7 @@ export function itemViewOfMessage(
     createdAtMs: Math.round(nowEpochMs - item.createdMsAgo),
     ...(item.provider !== undefined && { provider: item.provider }),
     ...(progress !== undefined && {
-      progress: { text: progress.text, ageSeconds: progress.saidMsAgo / 1_000 },
+      progress: { text: progress.text, ageSeconds: progress.reportedMsAgo / 1_000 },
     }),
     ...(outcome !== undefined && { outcome }),
     ...(state === "dead" && { request }),

@@ -69,8 +69,8 @@ function canBeForwarded(item: Item): boolean {
  */
 export function isValidItem(item: Item): boolean {
   const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
-  const saidMsAgo = item.progress?.saidMsAgo ?? 0;
-  const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, saidMsAgo];
+  const reportedMsAgo = item.progress?.reportedMsAgo ?? 0;
+  const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, reportedMsAgo];
   const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
   const areNumbersValid =
     times.every(isTime) &&

@@ -196,7 +196,12 @@ export class BackupStream {
     this.#lastIndex += 1;
     this.#inFlight.push({
       $typeName: "spillway.queues.v1.Changes",
-      records: { $typeName: "spillway.queues.v1.Records", copy: this.number, records, isCaughtUp },
+      records: {
+        $typeName: "spillway.queues.v1.Records",
+        stream: this.number,
+        records,
+        isCaughtUp,
+      },
       index: this.#lastIndex,
       version: versionMessage(version),
       base: this.#lastIndex === 1 ? this.#base : undefined,

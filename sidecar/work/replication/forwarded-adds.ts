@@ -248,6 +248,6 @@ function refusalMessage({ code, detail, retryAfterMs, bound, value }: WorkRefusa
     retryAfterMs,
     bound: typeof bound === "number" ? bound : undefined,
     valueNumber: typeof value === "number" ? value : undefined,
-    valueText: typeof value === "string" ? value : undefined,
+    valueString: typeof value === "string" ? value : undefined,
   };
 }

@@ -294,8 +294,8 @@ function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAd
 }
 
 function refusalOf(refusal: AddRefusal): WorkRefusal {
-  const { detail, retryAfterMs, bound, valueNumber, valueText } = refusal;
-  const value = valueNumber ?? valueText;
+  const { detail, retryAfterMs, bound, valueNumber, valueString } = refusal;
+  const value = valueNumber ?? valueString;
   return {
     code: addRefusalCodes.find((it) => it === refusal.code) ?? "INVALID_ARGUMENT",
     detail,

@@ -71,13 +71,13 @@ export class Replica {
     if (records === undefined || version === undefined) return undefined;
     const { primarySince } = version;
     const $typeName = "spillway.queues.v1.Confirmed";
-    const response = { $typeName, primarySince, stream: records.copy, index: 0 } as const;
+    const response = { $typeName, primarySince, stream: records.stream, index: 0 } as const;
     let stream = this.#stream;
-    if (stream?.primarySince !== primarySince || stream.number !== records.copy) {
+    if (stream?.primarySince !== primarySince || stream.number !== records.stream) {
       if (index !== 1 || this.isLaterThan(term)) return undefined;
       const items = this.#baseOf(changes);
       if (items === undefined) return response;
-      stream = { primarySince, number: records.copy, items, index: 0, staged: [] };
+      stream = { primarySince, number: records.stream, items, index: 0, staged: [] };
       this.#stream = stream;
     }
     if (index === stream.index + 1) {

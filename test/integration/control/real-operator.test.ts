@@ -154,7 +154,7 @@ describe("sidecars of a real operator", () => {
       },
       { what: "a report of the item" },
     );
-    expect(state.acknowledged?.get("demand-uid")?.applied).toBe(Applied.IN_FORCE);
+    expect(state.acknowledged?.get("demand-uid")?.applied).toBe(Applied.ACTIVE);
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
   });
 
@@ -184,7 +184,7 @@ describe("sidecars of a real operator", () => {
       { what: "a report of the session" },
     );
     expect(state.report?.tiers[0]?.resource?.uid).toBe(carts.uid);
-    expect(state.acknowledged?.get(carts.uid)?.applied).toBe(Applied.IN_FORCE);
+    expect(state.acknowledged?.get(carts.uid)?.applied).toBe(Applied.ACTIVE);
     const refused = state.acknowledged?.get(large.uid);
     expect(refused?.applied).toBe(Applied.VOLUME_TOO_SMALL);
     expect(refused?.message).toMatch(/needs [\d.]+ MiB .* [\d.]+ MiB are free/);

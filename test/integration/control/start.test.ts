@@ -76,7 +76,7 @@ describe("a sidecar configured by an operator", () => {
     const applied = new Map(acknowledged.resources.map((each) => [each.resource?.uid, each]));
     expect(applied.get("demand-uid")?.applied).toBe(Applied.REFUSED);
     expect(applied.get("demand-uid")?.message).toMatch(/maxProviders.*5000/);
-    expect(applied.get("capability-uid")?.applied).toBe(Applied.IN_FORCE);
+    expect(applied.get("capability-uid")?.applied).toBe(Applied.ACTIVE);
     await works(pod);
   });
 

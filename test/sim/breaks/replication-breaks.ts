@@ -21,7 +21,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     from: "    if (term === undefined || this.#primary !== undefined) return;",
     to: `if (term === undefined) return;
       if (!isSameMember(from, term.primary)) {
-        const { version: { primarySince }, records: { copy: stream }, index } = changes;
+        const { version: { primarySince }, records: { stream }, index } = changes;
         const kind = { case: "confirmed", value: { primarySince, stream, index } };
         kind.value.$typeName = "spillway.queues.v1.Confirmed";
         const $typeName = "spillway.queues.v1.PodMessage";

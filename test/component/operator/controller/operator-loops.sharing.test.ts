@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { Sharing } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import type { Participants } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import {
   type ControllerRig,
   controllerRig,
@@ -45,9 +45,9 @@ function putSet(ring = "7 3 3 3"): void {
 }
 
 /** How a pod was told that sessions are shared; undefined: not at all. */
-function sharingAt(pod: string): Sharing | undefined {
+function participantsAt(pod: string): Participants | undefined {
   const [tier] = rig.sidecars.assigned.get(pod)?.tiers ?? [];
-  return tier?.part.value.type === "resource" ? tier.part.value.resource.sharing : undefined;
+  return tier?.part.value.type === "resource" ? tier.part.value.resource.participants : undefined;
 }
 
 describe("pods of a SessionTier with relief", () => {
@@ -60,15 +60,18 @@ describe("pods of a SessionTier with relief", () => {
     const owners = [...kept, ""].map((nodeId, index) => {
       return expect.objectContaining({ name: `carts-relief-${String(index)}`, nodeId }) as unknown;
     });
-    await rig.until(() => sharingAt("web-0") !== undefined, "the web pod told");
-    expect(sharingAt("web-0")).toMatchObject({ fronts: [], owners, epoch: 7n });
-    await rig.until(() => sharingAt("carts-relief-0")?.fronts[0] === web, "the other told");
-    expect(sharingAt("carts-relief-0")?.hashSeed).toBe(sharingAt("web-0")?.hashSeed);
+    await rig.until(() => participantsAt("web-0") !== undefined, "the web pod told");
+    expect(participantsAt("web-0")).toMatchObject({ fronts: [], owners, epoch: 7n });
+    await rig.until(() => participantsAt("carts-relief-0")?.fronts[0] === web, "the other told");
+    expect(participantsAt("carts-relief-0")?.hashSeed).toBe(participantsAt("web-0")?.hashSeed);
     // One that comes is told to all, and one that goes.
     const third = put(reliefPod("carts-relief-2"));
-    await rig.until(() => sharingAt("web-0")?.owners[2]?.nodeId === third, "the third one told");
+    await rig.until(
+      () => participantsAt("web-0")?.owners[2]?.nodeId === third,
+      "the third one told",
+    );
     const second = put(shopPod("web-1"));
-    const fronts = () => sharingAt("carts-relief-0")?.fronts ?? [];
+    const fronts = () => participantsAt("carts-relief-0")?.fronts ?? [];
     await rig.until(() => fronts().includes(second), "a second web pod told");
     rig.server.remove(`${pods}/web-1`);
     await rig.until(() => !fronts().includes(second), "it is gone");
@@ -81,7 +84,7 @@ describe("pods of a SessionTier with relief", () => {
     for (const index of [0, 1, 2, 3]) put(reliefPod(`carts-relief-${String(index)}`));
     await rig.lead();
     const toldOf = (pod: string) => {
-      const { owners = [], nextOwners = [], epoch = 0n } = sharingAt(pod) ?? {};
+      const { owners = [], nextOwners = [], epoch = 0n } = participantsAt(pod) ?? {};
       return [owners.length, nextOwners.length, Number(epoch)].join(" ");
     };
     const pods = ["web-0", "carts-relief-0", "carts-relief-3"];
@@ -89,7 +92,7 @@ describe("pods of a SessionTier with relief", () => {
     putSet("8 4 4 4");
     await rig.until(() => pods.every((pod) => toldOf(pod) === "4 0 8"), "the new one told");
     putSet("10 3 3 4");
-    await rig.until(() => sharingAt("carts-relief-3") === undefined, "one that keeps none");
+    await rig.until(() => participantsAt("carts-relief-3") === undefined, "one that keeps none");
   });
 
   test("get the zones of the epoch, not the current zones of the pods", async () => {
@@ -98,8 +101,8 @@ describe("pods of a SessionTier with relief", () => {
     put(shopPod("web-0"));
     put(reliefPod("carts-relief-0", "carts", "moved"));
     await rig.lead();
-    await rig.until(() => sharingAt("web-0") !== undefined, "the web pod told");
-    const { owners = [], nextOwners = [] } = sharingAt("web-0") ?? {};
+    await rig.until(() => participantsAt("web-0") !== undefined, "the web pod told");
+    const { owners = [], nextOwners = [] } = participantsAt("web-0") ?? {};
     const zones = [owners, nextOwners].map((all) => all.map(({ zone }) => zone).join());
     expect(zones).toEqual(["a,b,,a", "a,b,c,a"]);
   });
@@ -182,8 +185,8 @@ describe("the StatefulSet of a SessionTier with relief", () => {
     for (let turn = 0; turn < 20; turn += 1) {
       for (const [index, pod] of kept.entries()) {
         const entries = index < 2 && turn % 2 === 0 ? 1_000n : 1n;
-        const wholeEpoch = BigInt(rings().at(-1)?.[1] ?? 0);
-        const tier = { resource: { uid }, entries, capacity: 100n, wholeEpoch };
+        const syncedEpoch = BigInt(rings().at(-1)?.[1] ?? 0);
+        const tier = { resource: { uid }, entries, capacity: 100n, syncedEpoch };
         rig.sidecars.reports(pod, uid, create(ReportSchema, { tiers: [tier] }));
       }
       let looks = 0;
@@ -206,7 +209,7 @@ describe("the StatefulSet of a SessionTier with relief", () => {
       return put(pod);
     });
     await rig.lead();
-    const report = create(ReportSchema, { tiers: [{ resource: { uid }, wholeEpoch: 7n }] });
+    const report = create(ReportSchema, { tiers: [{ resource: { uid }, syncedEpoch: 7n }] });
     for (const pod of members) rig.sidecars.reports(pod, uid, report);
     const isWritten = () => JSON.stringify(written()).includes('"8 4 4 4 ,,, eu-1a,,,"');
     await rig.until(isWritten, "the next epoch");
@@ -256,7 +259,10 @@ describe("the relay pods of a SessionTier", () => {
   }
 
   const relaysAt = (pod: string, ...uids: readonly string[]) =>
-    rig.until(() => sharingAt(pod)?.relays.join() === uids.toSorted().join(), `relays at ${pod}`);
+    rig.until(
+      () => participantsAt(pod)?.relays.join() === uids.toSorted().join(),
+      `relays at ${pod}`,
+    );
 
   async function lead(): Promise<string> {
     rig.server.put(tiers, relayed({}));
@@ -277,8 +283,8 @@ describe("the relay pods of a SessionTier", () => {
     await relaysAt("web-0", relay);
     putRelay("carts-relay-a", "terminating");
     await relaysAt("web-0");
-    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
-    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+    expect(participantsAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(participantsAt("carts-relay-a")?.relays).toEqual([relay]);
     putRelay("carts-relay-a", "evicted");
     await relaysAt("carts-relief-0");
   });
@@ -287,11 +293,11 @@ describe("the relay pods of a SessionTier", () => {
     const web = await lead();
     const relay = putRelay("carts-relay-a", "ready");
     await relaysAt("carts-relay-a", relay);
-    expect(sharingAt("carts-relay-a")).toMatchObject({ fronts: [web], epoch: 7n });
+    expect(participantsAt("carts-relay-a")).toMatchObject({ fronts: [web], epoch: 7n });
     const { servedTierUid, tiers: [tier] = [] } = rig.sidecars.assigned.get("carts-relay-a") ?? {};
     expect(servedTierUid).toBe(tier?.uid);
     const second = put(shopPod("web-1"));
-    await rig.until(() => sharingAt("carts-relay-a")?.fronts[1] === second, "a second front");
+    await rig.until(() => participantsAt("carts-relay-a")?.fronts[1] === second, "a second front");
   });
 
   test("are withdrawn from the fronts when `relay` is removed, and can still drain", async () => {
@@ -300,8 +306,8 @@ describe("the relay pods of a SessionTier", () => {
     await relaysAt("web-0", relay);
     rig.server.put(tiers, relayed(undefined));
     await relaysAt("web-0");
-    expect(sharingAt("carts-relief-0")?.relays).toEqual([relay]);
-    expect(sharingAt("carts-relay-a")?.relays).toEqual([relay]);
+    expect(participantsAt("carts-relief-0")?.relays).toEqual([relay]);
+    expect(participantsAt("carts-relay-a")?.relays).toEqual([relay]);
   });
 
   test("have a Deployment that is restored when it is deleted, until `relay` is removed", async () => {

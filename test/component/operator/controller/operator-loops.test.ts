@@ -103,7 +103,7 @@ describe("a Demand whose contract is gone", () => {
     rig.server.put(demands, shopDemand("second"));
     rig.server.put(pods, shopPod("web-0"));
     await rig.lead();
-    await isTold("web-0", "thumbnails (kept)", "second");
+    await isTold("web-0", "thumbnails (retained)", "second");
     rig.server.put(
       demands,
       shopDemand("thumbnails", (it) => {
@@ -123,7 +123,7 @@ describe("a Demand whose contract cannot be fetched", () => {
       rig.server.put(demands, shopDemand("second"));
       rig.server.put(pods, shopPod("web-0"));
       await rig.lead();
-      await isTold("web-0", "thumbnails (kept)", "second");
+      await isTold("web-0", "thumbnails (retained)", "second");
       if (answer !== 403) return;
       const status = () => JSON.stringify(rig.server.get(`${demands}/thumbnails`));
       await rig.until(() => status().includes("ContractUnresolved"), "the refusal");

@@ -45,7 +45,7 @@ describe("messages from a sidecar", () => {
       value: {
         resources: [mine, foreign].map(({ uid }) => ({
           resource: { uid, generation: 1n },
-          applied: Applied.IN_FORCE,
+          applied: Applied.ACTIVE,
         })),
       },
     });
@@ -70,7 +70,7 @@ describe("messages from a sidecar", () => {
     const resource = { uid: demand.uid, generation: 4n };
     rig.send(stream, {
       case: "acknowledgement",
-      value: { resources: [{ resource, applied: Applied.IN_FORCE }] },
+      value: { resources: [{ resource, applied: Applied.ACTIVE }] },
     });
     expect(kinds(rig.takeAll(stream))).toEqual(["welcome"]);
     rig.assign(pod, { demands: [demand] });

@@ -6,7 +6,7 @@ import {
   AcknowledgementSchema,
   ReportSchema,
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { SharingSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import { ParticipantsSchema } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { ConfigCache } from "../../../../sidecar/control/protocol/index.ts";
 import { testCapability, testDemand, testPod, testTier } from "../../../support/control-rig.ts";
 import { HubRig } from "../../../support/hub-rig.ts";
@@ -99,11 +99,11 @@ test("the digest of a retained Demand depends on its uid and on what peers learn
   expect(new Set(digests).size).toBe(3);
 });
 
-test("a shared tier is built once for all pods that have the same sharing", () => {
+test("a shared tier is built once for all pods that have the same participants", () => {
   const tier = testTier();
-  const sharing = create(SharingSchema, { epoch: 7n });
-  const made = sharedTier(tier, sharing);
-  expect(sharedTier(tier, sharing)).toBe(made);
-  const next = sharedTier(tier, create(SharingSchema, { epoch: 8n }));
+  const participants = create(ParticipantsSchema, { epoch: 7n });
+  const made = sharedTier(tier, participants);
+  expect(sharedTier(tier, participants)).toBe(made);
+  const next = sharedTier(tier, create(ParticipantsSchema, { epoch: 8n }));
   expect(next.part.digest).not.toBe(made.part.digest);
 });

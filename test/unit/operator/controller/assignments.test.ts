@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { Assignments } from "../../../../operator/controller/assignments.ts";
 import type { CachedTier } from "../../../../operator/controller/cached-resource.ts";
-import { sharingOf } from "../../../../operator/controller/sharing.ts";
+import { participantsOf } from "../../../../operator/controller/sharing.ts";
 import { noDescriptors, type PodAssignment } from "../../../../operator/control/index.ts";
 import { cachedCapability, cachedDemand, cachedTier } from "../../../support/cached-resources.ts";
 
@@ -36,7 +36,7 @@ function rig(tiers: CachedTier[] = []) {
 function names(told: readonly PodAssignment[]): string[][] {
   return told.map(({ demands, capabilities, tiers }) =>
     [...demands, ...capabilities, ...tiers].map(({ kind, name, part }) =>
-      part.value.type === "kept" ? `${kind} ${name}, kept` : `${kind} ${name}`,
+      part.value.type === "retained" ? `${kind} ${name}, kept` : `${kind} ${name}`,
     ),
   );
 }
@@ -73,7 +73,7 @@ test("assigning a front of a shared tier neither scans all pods nor copies the t
   assignments.tiers.update(tier, noDescriptors);
   assignments.assign(pod);
   assignments.assign({ metadata: { ...pod.metadata, name: "web-1", uid: "uid-web-1" } });
-  expect(told[0]?.tiers[0]?.part.value).toHaveProperty("resource.sharing");
+  expect(told[0]?.tiers[0]?.part.value).toHaveProperty("resource.participants");
   expect(told[1]?.tiers[0]).toBe(told[0]?.tiers[0]);
   expect(podsSelectedBy).not.toHaveBeenCalled();
 });
@@ -100,11 +100,11 @@ test("assigning a pod that thousands of tiers select takes linear time", () => {
   expect(looks).toBeLessThan(10 * count);
 });
 
-test("a tier's sharing is computed once for all its fronts", () => {
+test("a tier's participants are computed once for all its fronts", () => {
   const tier = cachedTier((it) => (it.spec.relief = {}));
   const keepers = (uid: string) => [{ pod: "carts-relief-0", uid }];
   const toldWith = (all: ReturnType<typeof keepers>) =>
-    sharingOf(
+    participantsOf(
       tier,
       {
         reliefSlotsOf: () => all,

@@ -96,7 +96,7 @@ describe("a sidecar's report", () => {
   });
 
   test.each([
-    [Applied.IN_FORCE, "", undefined],
+    [Applied.ACTIVE, "", undefined],
     [Applied.REFUSED, "No room.", "No room."],
     [Applied.RESTART_NEEDED, "", "this needs a restart of the sidecar"],
     [Applied.UNSPECIFIED, "", "the sidecar does not use it, and gave no reason"],
@@ -107,7 +107,7 @@ describe("a sidecar's report", () => {
   });
 
   test.each([
-    [Applied.IN_FORCE, undefined],
+    [Applied.ACTIVE, undefined],
     [Applied.REFUSED, undefined],
     [Applied.VOLUME_TOO_SMALL, "VolumeTooSmall"],
     [Applied.RESTART_NEEDED, "RestartNeeded"],
@@ -125,7 +125,7 @@ describe("a sidecar's report", () => {
       hits: 5,
       misses: 2,
       evictions: 1,
-      wholeEpoch: 0,
+      syncedEpoch: 0,
     });
   });
 

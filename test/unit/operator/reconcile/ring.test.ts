@@ -6,7 +6,7 @@ const bounds = { minReplicas: 3, maxReplicas: 9, nowMs: 1_000.5, grownAtMs: -Inf
 
 /** As many pods as there are, all with what they are to have. @param share of their room. */
 function whole({ epoch, pods }: Ring, share = 0.5): ReliefPod[] {
-  const stored = { entries: 100 * share, capacity: 100, wholeEpoch: epoch };
+  const stored = { entries: 100 * share, capacity: 100, syncedEpoch: epoch };
   return Array.from({ length: pods }, (_, index) => {
     return { pod: `relief-${String(index)}`, isReady: true, stored };
   });
@@ -80,7 +80,7 @@ describe("the relief pods of a ring", () => {
 
   test.each([0, 10_000_000])("do not scale when a single pod reports %i sessions", (entries) => {
     const ring = ringOf(5);
-    const stored = { entries, capacity: 100, wholeEpoch: ring.epoch };
+    const stored = { entries, capacity: 100, syncedEpoch: ring.epoch };
     const reliefPods = whole(ring).with(0, { pod: "liar", isReady: true, stored });
     expect(nextRing(ring, { ...bounds, reliefPods })).toBe(ring);
   });
@@ -92,8 +92,8 @@ describe("the relief pods of a ring", () => {
   });
 
   test.each<[what: string, at: number, change: Partial<ReliefPod>]>([
-    ["lacks something", 1, { stored: { entries: 90, capacity: 100, wholeEpoch: 0 } }],
-    ["has not received the epoch", 2, { stored: { entries: 90, capacity: 100, wholeEpoch: 6 } }],
+    ["lacks something", 1, { stored: { entries: 90, capacity: 100, syncedEpoch: 0 } }],
+    ["has not received the epoch", 2, { stored: { entries: 90, capacity: 100, syncedEpoch: 6 } }],
   ])("do not change while one of them %s", (_, at, change) => {
     for (const ring of [ringOf(3), ringOf(3, 4), ringOf(4, 3), ringOf(3, 3, 4)]) {
       const reliefPods = whole(ring, 0.9).map((it, index) =>
@@ -200,7 +200,7 @@ describe("the zones of relief pods", () => {
 
   test("make the ring grow when the only pod of a zone is full", () => {
     const ring = zoned("abcab");
-    const full = { entries: 81, capacity: 100, wholeEpoch: ring.epoch };
+    const full = { entries: 81, capacity: 100, syncedEpoch: ring.epoch };
     const reliefPods = inZones(ring, "abcab", 0.41).map((it) =>
       it.zone === "c" ? { ...it, stored: full } : it,
     );

@@ -15,7 +15,7 @@ const table: FrontReport = {
   hits: 5,
   misses: 2,
   evictions: 1,
-  wholeEpoch: 0,
+  syncedEpoch: 0,
 };
 
 function decide(pods: Observed<FrontReport>["pods"], change?: (it: Json) => void) {
@@ -79,7 +79,7 @@ describe("a tier whose pods share their sessions", () => {
   ) => {
     const reliefPods = ["r-0", "r-1", "r-2"].map((name) => ({
       pod: name,
-      stored: { ...stored, wholeEpoch: 1 },
+      stored: { ...stored, syncedEpoch: 1 },
       isReady: !missing.includes(name),
     }));
     const pods = [reporting("a", table), reporting("b", table)];
@@ -122,7 +122,7 @@ describe("a tier whose pods share their sessions", () => {
 
   test("is not full just because one relief pod reports that it is", () => {
     const reliefPods = [10, 1, 1].map((entries, at) => {
-      return { pod: `r-${at}`, isReady: true, stored: { entries, capacity: 10, wholeEpoch: 1 } };
+      return { pod: `r-${at}`, isReady: true, stored: { entries, capacity: 10, syncedEpoch: 1 } };
     });
     const pods = [reporting("a", table)];
     const observed = { pods, contract: undefined, leaderSinceMs: startMs, reconcilePaused: false };
@@ -180,7 +180,7 @@ describe("a tier whose pods share their sessions", () => {
   });
 
   test("warns when it loses its primaries, even if relief pods are in sync or seem ready", () => {
-    const stored = { entries: 7, capacity: 10, wholeEpoch: 1 };
+    const stored = { entries: 7, capacity: 10, syncedEpoch: 1 };
     const reliefPods = [
       { pod: "r-0", isReady: true, stored, deletion: { uid: "0", graceEndsAtMs: nowMs } },
       { pod: "r-1", isReady: false, stored, start: "1" },
@@ -259,7 +259,7 @@ test.each([
 });
 
 test("the smallest zone limits a tier's capacity, and a zone change shows as Progressing", () => {
-  const stored = { entries: 3, capacity: 30, wholeEpoch: 1 };
+  const stored = { entries: 3, capacity: 30, syncedEpoch: 1 };
   const zones = ["a", "b", "c", "a", "b"];
   const reliefPods = zones.map((_, at) => ({ pod: `r-${at}`, isReady: true, stored }));
   const ring = { epoch: 1, members: 5, next: 5, pods: 5, zones, nextZones: zones.with(0, "c") };

@@ -3,7 +3,7 @@ import { type ReliefPod, stuckReliefPods } from "../../../../operator/reconcile/
 
 const epoch = 7;
 const nowMs = 1_000_000;
-const stored = { entries: 1, capacity: 10, wholeEpoch: epoch };
+const stored = { entries: 1, capacity: 10, syncedEpoch: epoch };
 
 const deletedAgo = (agoMs: number): Partial<ReliefPod> => ({
   deletion: { uid: "old", graceEndsAtMs: nowMs - agoMs },
@@ -39,8 +39,8 @@ test("a relief pod that has not been deleted is never replaced", () => {
 });
 
 test.each<[string, Partial<ReliefPod>]>([
-  ["is still copying", { stored: { ...stored, wholeEpoch: 0 } }],
-  ["is in sync in an older epoch", { stored: { ...stored, wholeEpoch: epoch - 1 } }],
+  ["is still copying", { stored: { ...stored, syncedEpoch: 0 } }],
+  ["is in sync in an older epoch", { stored: { ...stored, syncedEpoch: epoch - 1 } }],
   ["is still called ready, but does not report", { start: undefined }],
   ["does not exist", { isReady: false, start: undefined, stored: undefined }],
   ["is in sync, but was just deleted", deletedAgo(-30_000)],

@@ -21,15 +21,15 @@ const packet = signAnnouncement(announcement({ demands: [demand("x")] }), key);
 
 const refused = (reason: string): object => ({ ok: false, reason });
 
-function signedWith(fields: { version?: number; mark?: Uint8Array; inner?: Uint8Array }) {
+function signedWith(fields: { version?: number; mac?: Uint8Array; inner?: Uint8Array }) {
   const inner = fields.inner ?? toBinary(AnnouncementSchema, announcement());
-  const mark = createHmac("sha256", key.key).update(inner).digest().subarray(0, 16);
+  const mac = createHmac("sha256", key.key).update(inner).digest().subarray(0, 16);
   return toBinary(
     SignedAnnouncementSchema,
     create(SignedAnnouncementSchema, {
       version: fields.version ?? 1,
       announcement: inner,
-      mark: fields.mark ?? mark,
+      mac: fields.mac ?? mac,
     }),
   );
 }
@@ -57,17 +57,17 @@ describe("the MAC of an announcement", () => {
   });
 
   test.each([0, 15, 17, 32])("of %i bytes is BAD_MARK", (length) => {
-    const bytes = signedWith({ mark: new Uint8Array(length) });
+    const bytes = signedWith({ mac: new Uint8Array(length) });
     expect(verifyAnnouncement(bytes, key)).toEqual(refused("BAD_MARK"));
   });
 
   test("covers the received bytes, so a modified announcement is BAD_MARK", () => {
-    const mark = createHmac("sha256", key.key)
+    const mac = createHmac("sha256", key.key)
       .update(toBinary(AnnouncementSchema, announcement()))
       .digest()
       .subarray(0, 16);
     const inner = toBinary(AnnouncementSchema, announcement({ sessionPort: 7001 }));
-    expect(verifyAnnouncement(signedWith({ inner, mark }), key)).toEqual(refused("BAD_MARK"));
+    expect(verifyAnnouncement(signedWith({ inner, mac }), key)).toEqual(refused("BAD_MARK"));
   });
 });
 

@@ -48,7 +48,7 @@ describe("resources of a sidecar", () => {
       { uid: "b", ...bounded(5_000) },
     ]);
     expect(taken.names).toEqual(["a"]);
-    expect(taken.applied).toEqual([Applied.IN_FORCE, Applied.REFUSED]);
+    expect(taken.applied).toEqual([Applied.ACTIVE, Applied.REFUSED]);
     expect(taken.messages[1]).toMatch(/maxProviders.*5000/);
     expect(taken.refusals).toEqual([`Demand b: ${taken.messages[1] ?? ""}`]);
   });
@@ -106,12 +106,12 @@ describe("resources of a sidecar", () => {
       { uid: "a", name: "x" },
       { uid: "b", name: "x" },
     ]);
-    expect(twice.applied).toEqual([Applied.IN_FORCE, Applied.REFUSED]);
+    expect(twice.applied).toEqual([Applied.ACTIVE, Applied.REFUSED]);
     const both = take(new Resources("/dev/shm/spillway"), [
       { uid: "a", name: "x" },
       { uid: "c", name: "x", kind: "Capability" },
     ]);
-    expect(both.applied).toEqual([Applied.IN_FORCE, Applied.IN_FORCE]);
+    expect(both.applied).toEqual([Applied.ACTIVE, Applied.ACTIVE]);
   });
 
   it("are refused if they deliver items to a port of the sidecar, naming its purpose", () => {
@@ -123,7 +123,7 @@ describe("resources of a sidecar", () => {
     const told = [deliveringTo("own", 17_080), deliveringTo("application", 8_080)];
     const { names, applied, messages } = take(resources, told);
     expect(names).toEqual(["application"]);
-    expect(applied).toEqual([Applied.REFUSED, Applied.IN_FORCE]);
+    expect(applied).toEqual([Applied.REFUSED, Applied.ACTIVE]);
     expect(messages[0]).toMatch(/^deliver\.port is 17080, .* for operations\./);
   });
 
@@ -152,8 +152,8 @@ describe("resources of a sidecar", () => {
       resources,
       hosts.map((host, index) => asking(`tier-${index}`, host)),
     );
-    const { REFUSED, IN_FORCE } = Applied;
-    expect(applied).toEqual([REFUSED, REFUSED, REFUSED, REFUSED, IN_FORCE, IN_FORCE]);
+    const { REFUSED, ACTIVE } = Applied;
+    expect(applied).toEqual([REFUSED, REFUSED, REFUSED, REFUSED, ACTIVE, ACTIVE]);
     expect(messages[0]).toMatch(/relief\.gateway\.url is 17080, .* for operations\./);
   });
 
@@ -167,7 +167,7 @@ describe("resources of a sidecar", () => {
   it("from a newer operator are applied without unknown fields, which are reported", () => {
     const later = { uid: "a", spec: { maxProviders: 3, colour: "red" } };
     const taken = take(new Resources("/dev/shm/spillway"), [later]);
-    expect([taken.bounds, taken.applied]).toEqual([[3], [Applied.IN_FORCE]]);
+    expect([taken.bounds, taken.applied]).toEqual([[3], [Applied.ACTIVE]]);
     expect(taken.messages[0]).toMatch(/too old to know colour/);
     expect(taken.refusals).toEqual([]);
   });
@@ -177,28 +177,28 @@ describe("resources of a sidecar", () => {
       { uid: "a", kind: "Later" },
       { uid: "b" },
     ]);
-    expect([taken.names, taken.applied]).toEqual([["b"], [Applied.REFUSED, Applied.IN_FORCE]]);
+    expect([taken.names, taken.applied]).toEqual([["b"], [Applied.REFUSED, Applied.ACTIVE]]);
   });
 
   it("with an unchanged spec are acknowledged with their new generation", () => {
     const resources = new Resources("/dev/shm/spillway");
     take(resources, [{ uid: "a" }]);
     const again = take(resources, [{ uid: "a", generation: 2 }]);
-    expect([again.applied, again.inForce]).toEqual([[Applied.IN_FORCE], [2]]);
+    expect([again.applied, again.inForce]).toEqual([[Applied.ACTIVE], [2]]);
   });
 
   it("from a file are identified by kind and name, and the first duplicate always wins", () => {
     const resources = new Resources("/dev/shm/spillway");
     const echo = (maxProviders: number) => ({ name: "echo", ...bounded(maxProviders) });
     const other = { name: "echo", kind: "Capability" };
-    const refused = [Applied.IN_FORCE, Applied.REFUSED, Applied.IN_FORCE];
+    const refused = [Applied.ACTIVE, Applied.REFUSED, Applied.ACTIVE];
     const first = take(resources, [echo(3), echo(3), other]);
     expect([first.names, first.bounds, first.applied]).toEqual([["echo", "echo"], [3], refused]);
     const changed = take(resources, [echo(4), echo(3), other]);
     expect([changed.bounds, changed.applied]).toEqual([[4], refused]);
     expect(changed.refusals).toEqual(["Demand echo: there is another Demand with the name echo"]);
     const bad = take(resources, [echo(5_000), other]);
-    expect([bad.bounds, bad.applied]).toEqual([[4], [Applied.REFUSED, Applied.IN_FORCE]]);
+    expect([bad.bounds, bad.applied]).toEqual([[4], [Applied.REFUSED, Applied.ACTIVE]]);
   });
 });
 
@@ -221,7 +221,7 @@ describe("a SessionTier", () => {
   it("is applied like other resources, and needs no descriptors", () => {
     expect(takeTier(new Resources("/dev/shm/spillway"))).toEqual({
       entryCounts: [100],
-      told: [[Applied.IN_FORCE, ""]],
+      told: [[Applied.ACTIVE, ""]],
       inForce: [["SessionTier", 1]],
     });
   });

@@ -97,8 +97,8 @@ describe("an explanation", () => {
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const detail = "application not listening on port 8080";
     // As push delivery tells it, also before the first link.
-    const obstacle = { kind: "notListening", port: 8_080, detail } as const;
-    provider.node.capabilities.reportNotReady("echo", obstacle);
+    const reason = { kind: "notListening", port: 8_080, detail } as const;
+    provider.node.capabilities.reportNotReady("echo", reason);
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(1_000);
     expect(sentences(producer, ticket)).toEqual([

@@ -341,7 +341,7 @@ describe("the memory budget", () => {
   });
 });
 
-function obstacleOf(node: MemoryNode): string | undefined {
+function notReadyReasonOf(node: MemoryNode): string | undefined {
   return node.notReadyReasons.at(-1)?.detail;
 }
 
@@ -370,7 +370,7 @@ describe("the application's readiness", () => {
     });
     const { node } = deliverTo(app.port, { readyPath: "/ready" });
     await node.add("pictures", job, {});
-    await eventually(() => obstacleOf(node)?.includes("/ready answers 503"));
+    await eventually(() => notReadyReasonOf(node)?.includes("/ready answers 503"));
     expect(node.demands()[0]?.counts.ready).toBe(1);
     ready = true;
     await eventually(() => node.demands()[0]?.counts.done === 1);
@@ -382,7 +382,7 @@ describe("the application's readiness", () => {
     await eventually(() => node.waitingPulls === 1);
     await app.stop();
     await node.add("pictures", job, {});
-    await eventually(() => obstacleOf(node) !== undefined);
+    await eventually(() => notReadyReasonOf(node) !== undefined);
     expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
     await eventually(() => node.waitingPulls === 0);
     await application((_request, response) => void response.end(), app.port);
@@ -403,7 +403,7 @@ describe("a path that the application does not have", () => {
       const { node } = deliverTo(app.port, { concurrency: 4 });
       for (let added = 0; added < 20; added++) await node.add("pictures", job, {});
       const told = `POST /work on port ${String(app.port)} answers ${String(status)}`;
-      await eventually(() => obstacleOf(node)?.includes(told));
+      await eventually(() => notReadyReasonOf(node)?.includes(told));
       await eventually(() => calls > 5);
       expect(node.settled.every(({ verb }) => verb.kind === "release")).toBe(true);
       routed = true;
@@ -448,7 +448,9 @@ test("nothing is posted to another user's program, and the not-ready reason expl
   });
   const { node } = deliverTo(app.port, { isTrusted: async () => false });
   await node.add("pictures", job, {});
-  await eventually(() => obstacleOf(node)?.includes("a program of another user listens on port"));
+  await eventually(() =>
+    notReadyReasonOf(node)?.includes("a program of another user listens on port"),
+  );
   expect(node.demands()[0]?.counts.ready).toBe(1);
   expect(bodies).toEqual([]);
 });
@@ -456,10 +458,10 @@ test("nothing is posted to another user's program, and the not-ready reason expl
 describe("closing push delivery", () => {
   test("clears the not-ready reason at once", () => {
     const { node, delivery } = deliverTo(1);
-    expect(obstacleOf(node)).toBeDefined();
+    expect(notReadyReasonOf(node)).toBeDefined();
     void delivery.close(0);
     expect(node.notReadyReasons).toHaveLength(2);
-    expect(obstacleOf(node)).toBeUndefined();
+    expect(notReadyReasonOf(node)).toBeUndefined();
   });
 
   test("lets items finish within the grace period, stops pulling, and closes the presence", async () => {

@@ -63,7 +63,7 @@ describe("the cache of the operator's configuration", () => {
     held.applyConfig(deltaOf({ version: version(1), resources }));
     expect(held.resources()).toEqual(resources);
     held.applyConfig(deltaOf({ base: version(1), version: version(2), removed: ["a"] }));
-    held.applyConfig(deltaOf({ version: version(3), kept: ["b"] }));
+    held.applyConfig(deltaOf({ version: version(3), retained: ["b"] }));
     expect(uids(held)).toEqual(["b"]);
     expect(held.configSnapshot()?.resources).toEqual(resources.slice(1, 2));
   });

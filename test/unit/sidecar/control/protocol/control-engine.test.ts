@@ -175,7 +175,7 @@ describe("a running control stream", () => {
     expect(told()).toHaveLength(2);
     rig.status = nodeStatus({ ...rig.status, tiers: [tierState()] });
     rig.elapse(250);
-    expect(told().slice(2)).toEqual([[Applied.IN_FORCE]]);
+    expect(told().slice(2)).toEqual([[Applied.ACTIVE]]);
   });
 
   it("ignores a stale configuration", () => {

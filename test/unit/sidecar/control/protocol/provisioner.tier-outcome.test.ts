@@ -16,13 +16,13 @@ const resourceOf = (uid: string): ResourceVersion =>
 /** A Demand and the SessionTier `carts`, taken over. @returns what is told of each, by uid. */
 function told(
   tiers: readonly TierState[],
-  applied: Applied = Applied.IN_FORCE,
+  applied: Applied = Applied.ACTIVE,
 ): Record<string, unknown> {
   const [demand, tier] = [resourceOf("d"), resourceOf("t")];
   const acknowledged = acknowledgeWithTiers(
     {
       acknowledged: [
-        create(AcknowledgedResourceSchema, { resource: demand, applied: Applied.IN_FORCE }),
+        create(AcknowledgedResourceSchema, { resource: demand, applied: Applied.ACTIVE }),
         create(AcknowledgedResourceSchema, { resource: tier, applied, message: "its own" }),
       ],
       appliedResources: [
@@ -39,7 +39,7 @@ function told(
 
 it("a tier is not acknowledged until its table is created, but other resources are", () => {
   expect(Object.keys(told([]))).toEqual(["d"]);
-  expect(told([tierState()])).toMatchObject({ t: [Applied.IN_FORCE, "its own"] });
+  expect(told([tierState()])).toMatchObject({ t: [Applied.ACTIVE, "its own"] });
 });
 
 it.each([
@@ -51,7 +51,7 @@ it.each([
   (code, applied) => {
     const refused = { code, message: "80 MiB are needed, 56 MiB are free" };
     expect(told([tierState({ refused })])).toEqual({
-      d: [Applied.IN_FORCE, ""],
+      d: [Applied.ACTIVE, ""],
       t: [applied, refused.message],
     });
   },

@@ -130,8 +130,8 @@ describe("a tier with relays", () => {
 
   test("serves a node that is a front, a relay and a relief pod at once", async () => {
     const rig = await start({ relays: 0 });
-    const sharing = { relays: ["relief-0"], fronts: new Set(["web-0", "web-1", "relief-0"]) };
-    await rig.configureAll(sharing);
+    const participants = { relays: ["relief-0"], fronts: new Set(["web-0", "web-1", "relief-0"]) };
+    await rig.configureAll(participants);
     await rig.write("web-0", "ann", "a");
     expect(await rig.read("relief-0", "ann")).toBe("a from relief");
     expect(channelsAt(rig, "relief-0")).toBe(2);
@@ -175,12 +175,12 @@ describe("a change of relays", () => {
 
   test("fails no call when a tier gets its first relay, even one that is slow to start", async () => {
     const rig = await start({ relays: 0 });
-    const sharing = { relays: ["relay-0"] };
-    await rig.configureAll(sharing);
+    const participants = { relays: ["relay-0"] };
+    await rig.configureAll(participants);
     await rig.cluster.time.elapse(8_000);
     const { failures } = await underLoad(rig, async () => {
-      await rig.startPod("relay-0", "relay-0", sharing);
-      await rig.configureAll(sharing);
+      await rig.startPod("relay-0", "relay-0", participants);
+      await rig.configureAll(participants);
       await rig.cluster.time.until(() => channelsAt(rig, "relay-0") === 2, 5_000, "the move");
     });
     expect(failures).toEqual([]);
@@ -238,11 +238,11 @@ describe("a relay", () => {
 
   test("that is added takes over some fronts", async () => {
     const rig = await start({ fronts: 8, relays: 1 });
-    const sharing = { relays: ["relay-0", "relay-1"] };
-    await rig.startPod("relay-1", "relay-1", sharing);
-    await rig.configureAll(sharing);
+    const participants = { relays: ["relay-0", "relay-1"] };
+    await rig.startPod("relay-1", "relay-1", participants);
+    await rig.configureAll(participants);
     await rig.cluster.time.elapse(3_000);
-    for (const relay of sharing.relays) expect(channelsAt(rig, relay)).toBeGreaterThan(0);
+    for (const relay of participants.relays) expect(channelsAt(rig, relay)).toBeGreaterThan(0);
   });
 
   test("serves other fronts while one does not read", async () => {

@@ -1,6 +1,6 @@
 /** Presence, renewal, reconnects, drain, at the provider. */
 import { describe, expect, test } from "vitest";
-import { ObstacleKind, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { NotReadyKind, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import {
   CapabilityRig,
   firstDelivery,
@@ -224,31 +224,31 @@ describe("the pool's snapshot", () => {
 });
 
 describe("the application's not-ready reason", () => {
-  const obstacle = { kind: "notListening", port: 8_080, detail: "not listening" } as const;
-  const tell = (rig: CapabilityRig, of: typeof obstacle | undefined): void => {
+  const notReady = { kind: "notListening", port: 8_080, detail: "not listening" } as const;
+  const tell = (rig: CapabilityRig, of: typeof notReady | undefined): void => {
     rig.handle({ type: "notReady", notReady: of });
   };
 
   test("is sent to joined demands once per change", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
-    tell(rig, obstacle);
-    tell(rig, { ...obstacle });
+    tell(rig, notReady);
+    tell(rig, { ...notReady });
     tell(rig, undefined);
-    expect(demand.received("obstacle").map(({ kind, port }) => [kind, port])).toEqual([
-      [ObstacleKind.NOT_LISTENING, 8_080],
-      [ObstacleKind.UNSPECIFIED, 0],
+    expect(demand.received("notReady").map(({ kind, port }) => [kind, port])).toEqual([
+      [NotReadyKind.NOT_LISTENING, 8_080],
+      [NotReadyKind.UNSPECIFIED, 0],
     ]);
   });
 
   test("is sent to a demand that admits the provider later, only if there is one", () => {
     const rig = new CapabilityRig();
-    expect(rig.join("web-0").received("obstacle")).toEqual([]);
-    tell(rig, obstacle);
+    expect(rig.join("web-0").received("notReady")).toEqual([]);
+    tell(rig, notReady);
     const asked = rig.connect("web-1");
-    expect(asked.received("obstacle")).toEqual([]);
+    expect(asked.received("notReady")).toEqual([]);
     asked.admit();
-    expect(asked.received("obstacle")).toHaveLength(1);
+    expect(asked.received("notReady")).toHaveLength(1);
     expect(rig.snapshot().notDelivering).toBe("not listening");
   });
 });

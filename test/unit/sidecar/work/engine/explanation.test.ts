@@ -1,6 +1,6 @@
 /** Each reason, when it is told and when it is not. */
 import { describe, expect, test } from "vitest";
-import { ObstacleKind } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { NotReadyKind } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Reason } from "../../../../../sidecar/work/engine/index.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
@@ -83,8 +83,8 @@ describe("providers in an explanation", () => {
     rig.provider("worker-1");
     const sequence = rig.add();
     const detail = "application not listening on port 8080";
-    const obstacle = { kind: ObstacleKind.NOT_LISTENING, port: 8_080, detail };
-    pushing.send({ case: "obstacle", value: obstacle });
+    const notReady = { kind: NotReadyKind.NOT_LISTENING, port: 8_080, detail };
+    pushing.send({ case: "notReady", value: notReady });
     expect(why(rig, sequence)).toEqual([
       { code: "NO_CREDIT", connected: 1, slots: 4, leased: 0 },
       {
@@ -95,13 +95,13 @@ describe("providers in an explanation", () => {
         detail,
       },
     ]);
-    pushing.send({ case: "obstacle", value: { ...obstacle, detail: "not\u001b[2J\nlistening" } });
+    pushing.send({ case: "notReady", value: { ...notReady, detail: "not\u001b[2J\nlistening" } });
     expect(why(rig, sequence)).toContainEqual(
       expect.objectContaining({ detail: "not [2J listening" }),
     );
-    pushing.send({ case: "obstacle", value: { ...obstacle, kind: ObstacleKind.NOT_READY } });
+    pushing.send({ case: "notReady", value: { ...notReady, kind: NotReadyKind.NOT_READY } });
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT", "APPLICATION_NOT_READY"]);
-    pushing.send({ case: "obstacle", value: {} });
+    pushing.send({ case: "notReady", value: {} });
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
@@ -109,8 +109,8 @@ describe("providers in an explanation", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
-    const value = { kind: ObstacleKind.NOT_LISTENING, port: 80, detail: "x".repeat(4_000) };
-    worker.send({ case: "obstacle", value });
+    const value = { kind: NotReadyKind.NOT_LISTENING, port: 80, detail: "x".repeat(4_000) };
+    worker.send({ case: "notReady", value });
     const [reason] = why(rig, sequence);
     expect(reason?.code === "APPLICATION_NOT_LISTENING" && reason.detail).toHaveLength(257);
     rig.provider("worker-0");
@@ -119,7 +119,7 @@ describe("providers in an explanation", () => {
 
   test("lose their channel if they send a not-ready reason before Hello", () => {
     const rig = new DemandRig();
-    rig.open("worker-0").send({ case: "obstacle", value: {} });
+    rig.open("worker-0").send({ case: "notReady", value: {} });
     expect(rig.queue.snapshot(rig.nowMs).totals.malformed).toBe(1);
   });
 });

@@ -73,7 +73,7 @@ test("every message from a provider round-trips through the wire format", () => 
     "fail",
     "hello",
     "leave",
-    "obstacle",
+    "notReady",
     "reject",
     "release",
     "renew",

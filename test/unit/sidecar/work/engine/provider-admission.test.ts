@@ -20,7 +20,7 @@ describe("the response to Hello", () => {
         incarnation: 7n,
         leaseDurationMs: 15_000,
         maxRuntimeMs: 600_000,
-        kept: [],
+        renewed: [],
         providers: { desired: 2, max: 3, connected: 1 },
       },
     });

@@ -106,7 +106,7 @@ describe("counting failed attempts", () => {
     const answer = back.hello({ held: [lease] });
     expect(answer).toMatchObject({
       case: "admit",
-      value: { kept: [{ sequence: 1n, delivery: 1 }] },
+      value: { renewed: [{ sequence: 1n, delivery: 1 }] },
     });
     rig.elapse(10_000);
     expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 1 });
@@ -125,7 +125,7 @@ describe("counting failed attempts", () => {
     const lease = worker.lease();
     worker.lost();
     const answer = rig.open("worker-0").hello({ held: [lease], heldOfIncarnation: 6 });
-    expect(answer).toMatchObject({ case: "admit", value: { kept: [] } });
+    expect(answer).toMatchObject({ case: "admit", value: { renewed: [] } });
     expect(rig.item(sequence).state).toBe("ready");
   });
 

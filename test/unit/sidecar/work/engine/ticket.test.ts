@@ -113,8 +113,8 @@ describe("a forged ticket", () => {
   test.each<[string, Partial<TicketMessage>]>([
     ["by counting down", { sequence: 9n }],
     ["by counting up", { sequence: 11n }],
-    ["without a MAC", { sequence: 9n, mark: 0n }],
-    ["with a MAC that is off by one bit", { mark: own.mark ^ 1n }],
+    ["without a MAC", { sequence: 9n, mac: 0n }],
+    ["with a MAC that is off by one bit", { mac: own.mac ^ 1n }],
   ])("is refused if made from a valid one %s", (_how, change) => {
     expect(answerTo(textOf(own))).toBe(10);
     expect(answerTo(textOf({ ...own, ...change }))).toBe("UNKNOWN_TICKET");

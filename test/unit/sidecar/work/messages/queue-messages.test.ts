@@ -33,7 +33,7 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { createdMsAgo: Infinity },
   { readyInMs: 1e300 },
   { delivery: 2 ** 32 - 1 },
-  { progress: { saidMsAgo: NaN } },
+  { progress: { reportedMsAgo: NaN } },
   // With these no provider could be told of it, nor another pod: their sessions would end.
   { ticket: "no ticket" },
   { traceparent: "x".repeat(257) },

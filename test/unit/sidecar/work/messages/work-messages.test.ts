@@ -90,10 +90,10 @@ describe("work messages", () => {
 
   test("the detail of a not-ready reason is limited in length", () => {
     const detail = "x".repeat(workMessageLimits.sentenceLength + 1);
-    const obstacle = create(ToDemandSchema, { kind: { case: "obstacle", value: { detail } } });
-    expect(decodeToDemand(encodeToDemand(obstacle))).toEqual({
+    const notReady = create(ToDemandSchema, { kind: { case: "notReady", value: { detail } } });
+    expect(decodeToDemand(encodeToDemand(notReady))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/ obstacle .*4097.* 4096/),
+      reason: expect.stringMatching(/ notReady .*4097.* 4096/),
     });
   });
 

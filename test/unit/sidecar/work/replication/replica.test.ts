@@ -15,7 +15,11 @@ test.each([
   const space = { tryReserve: () => true, release: () => undefined };
   const replica = new Replica(undefined, { writers: [], state, items: new Map(), space });
   const version = { primarySince, tick: 99 };
-  const fill = create(ChangesSchema, { index: 1, version, records: { copy: 1, isCaughtUp: true } });
+  const fill = create(ChangesSchema, {
+    index: 1,
+    version,
+    records: { stream: 1, isCaughtUp: true },
+  });
   const primary = { nodeId: "a", incarnation: 1 };
   replica.receive(fill, { number: 9, queueId, primary, primarySince, backup: undefined }, 0);
   expect(replica.version).toEqual(isTaken ? version : own);
