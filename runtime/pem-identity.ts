@@ -1,4 +1,4 @@
-/** Who a process is, by the certificate that a user has given it. */
+/** The identity of a process, from the certificate that a user has given it. */
 import { X509Certificate } from "node:crypto";
 import { type CertificateName, nameInSubjectAltName } from "./certificate-name.ts";
 import { NodeError } from "./node-error.ts";

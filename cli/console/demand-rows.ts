@@ -85,7 +85,7 @@ const maxCountedWorkers = 100;
 /**
  * A row for each worker of each Demand, and one for each Capability of a pod that no queue knows
  * of. The most failures come first, but after a rollout the old pods must not hide the new ones.
- * @param activity Of the pods with queues that have responded.
+ * @param activity The activity of the pods with queues that have responded.
  */
 export function workerRows(
   sidecars: readonly ObservedSidecar[],

@@ -50,7 +50,7 @@ export interface SourceEndpoints extends Pick<Coverage, "silent"> {
 }
 
 export interface SourceStatus extends Coverage {
-  /** Those of `spillway status`. `NOT_LIVE` names the right that is missing to ask the pods. */
+  /** The problems of `spillway status`. `NOT_LIVE` names the missing right to query pods. */
   readonly problems: readonly Problem[];
   readonly demands: readonly SourceDemand[];
   readonly capabilities: readonly CapabilityStatus[];

@@ -3,7 +3,7 @@
 /** The status of a TokenReview (authentication.k8s.io/v1). */
 export interface TokenReviewStatus {
   readonly authenticated: boolean;
-  /** Those of the requested audiences that the token has. */
+  /** The requested audiences that the token has. */
   readonly audiences: readonly string[];
   /** `system:serviceaccount:NAMESPACE:NAME`. */
   readonly username: string;

@@ -15,7 +15,7 @@ export function byUid<Cached extends CachedAny>(
   return new Map(all.map((it) => [it.metadata.uid, it]));
 }
 
-/** Those of the resources that select a pod and appear in its sidecar's report. */
+/** The resources that select a pod and appear in its sidecar's report. */
 export function reportedOf<Cached extends CachedAny>(
   resources: ReadonlyMap<string, Cached>,
   reports: readonly { readonly resource?: { readonly uid: string } }[] = [],

@@ -4,7 +4,7 @@ import type { ConditionValue } from "./conditions.ts";
 
 export interface ObservedDedicatedPods {
   readonly workload: { readonly kind: "Deployment" | "StatefulSet"; readonly name: string };
-  /** Those that are ready, and are not being deleted. */
+  /** The pods that are ready, and are not being deleted. */
   readonly ready: number;
   /** Why the API server has not taken the workload. */
   readonly error: string | undefined;

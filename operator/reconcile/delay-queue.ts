@@ -4,7 +4,7 @@ import { IndexedHeap } from "../../runtime/pure/indexed-heap.ts";
 export interface DelayQueueMember {
   /** The Unix time before which it is not returned. */
   readyAtMs: number;
-  /** Of the ready members, the one with the lowest rank is returned first. */
+  /** The ready member with the lowest rank is returned first. */
   rank: number;
   /** Maintained by the queue. -1 if the member is not queued. */
   heapIndex: number;

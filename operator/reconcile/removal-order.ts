@@ -18,7 +18,7 @@ export interface RemovalOrder {
   absent(pods: readonly Pod[], replicas: Replicas): number;
   /** The pods that may be quiesced, best candidate first. */
   ranked(pods: readonly Pod[], query: CandidateQuery): readonly Pod[];
-  /** Those of the quiescing pods, given in that order, that can be removed now. */
+  /** The quiescing pods, given in that order, that can be removed now. */
   removable(quiescing: readonly Pod[], confirms: (pod: Pod) => boolean): readonly Pod[];
 }
 

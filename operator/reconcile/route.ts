@@ -49,7 +49,7 @@ function conflicts(own: StoredCapability, other: StoredCapability): boolean {
   return sameTarget || routeOf(own) === routeOf(other);
 }
 
-/** Of two Capabilities that were created in the same second, the lower uid counts as older. */
+/** The lower uid counts as older if two Capabilities were created in the same second. */
 export function isOlder(
   left: Pick<StoredCapability, "metadata">,
   right: Pick<StoredCapability, "metadata">,
@@ -74,7 +74,7 @@ export interface QueuePod extends SelectedPod<QueueReport> {
 export interface QueueWork {
   /** Ready and leased items, or 0 if all of them are blocked. */
   readonly items: number;
-  /** Those that are not blocked, and so could be worked on at the same time. */
+  /** The items that are not blocked, and so could be worked on at the same time. */
   readonly unblockedItems: number;
   readonly maxProviders: number;
   /** Node ids of the connected providers. A provider's node id is the uid of its pod. */

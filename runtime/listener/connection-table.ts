@@ -7,7 +7,7 @@ import { networkOf } from "../pure/client-network.ts";
 
 /** The connections of one network, in eviction order. */
 interface NetworkConnections<Connection> {
-  /** Those without a complete request so far, oldest first. */
+  /** The connections without a complete request so far, oldest first. */
   readonly unused: Set<Connection>;
   /** The others, least recently used first. */
   readonly used: Set<Connection>;

@@ -50,7 +50,7 @@ export type RunOutcome =
 
 export type QueueInput =
   | { readonly type: "add"; readonly key: string }
-  /** Of several deadlines, the earliest applies. */
+  /** The earliest of several deadlines applies. */
   | { readonly type: "addAfter"; readonly key: string; readonly delayMs: number }
   /** Ends a run that a `run` effect began. */
   | { readonly type: "done"; readonly key: string; readonly outcome: RunOutcome }

@@ -19,7 +19,7 @@ export type ChannelEffect =
 export interface LeaseStats {
   /** Invalidations and recalls that were sent to fronts. */
   readonly invalidations: number;
-  /** Those that were not confirmed in time, so that the end of a lease was waited for. */
+  /** The invalidations that were not confirmed in time, and waited for a lease to expire. */
   readonly leaseWaits: number;
 }
 

@@ -48,9 +48,9 @@ const obtain: Script = {
 };
 
 const scripts: ReadonlyMap<string, Script> = new Map([
-  // Of phpredis.
+  // The scripts of phpredis.
   ["b70c2384248f88e6b75b9f89241a180f856ad852", release],
-  // Of Laravel.
+  // The scripts of Laravel.
   ["647c65a442733a1aa440f99908d249d13b4d6c4a", release],
   // Both of oauth2-proxy.
   ["cf0e94b2e9ffc7e04395cf88f7583fc309985910", release],

@@ -50,6 +50,6 @@ export interface SearchResult {
 export interface SearchResults {
   /** All matches or groups, also those beyond the limit. */
   readonly total: number;
-  /** Those within `offset` and `limit`. */
+  /** The results within `offset` and `limit`. */
   readonly results: readonly SearchResult[];
 }

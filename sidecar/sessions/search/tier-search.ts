@@ -69,7 +69,7 @@ export class TierSearch {
 
   /**
    * Refusals: UNKNOWN_INDEX, INVALID_ARGUMENT, SEARCH_TOO_LARGE, TOO_MANY_WAITERS, SESSIONS_AWAY.
-   * @param args Those of FT.SEARCH or FT.AGGREGATE after the name. They must not change meanwhile.
+   * @param args The arguments of FT.SEARCH or FT.AGGREGATE after the name. They must not change.
    */
   async run(
     type: Request["type"],

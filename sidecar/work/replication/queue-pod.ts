@@ -150,7 +150,7 @@ export class QueuePod {
   readonly #forwarder: Forwarder;
   readonly #log: ReplicaLog | undefined;
   readonly #replica: Replica;
-  /** Those that wait for the disk. */
+  /** These confirmations wait for the disk. */
   readonly #confirmations = new UncommittedEffects<Outgoing>();
   readonly #witnesses = new Witnesses();
   /** Only a group of one has it. */

@@ -25,7 +25,7 @@ interface Snapshot extends ReplicaState {
 interface Stream {
   readonly primarySince: number;
   readonly number: number;
-  /** Those of the snapshot, or a new map while the stream fills one. */
+  /** The items of the snapshot, or a new map while the stream fills one. */
   readonly items: Map<number, TimedRecord>;
   index: number;
   /** Messages with a part of a tick's changes. They must not reach the snapshot on their own. */

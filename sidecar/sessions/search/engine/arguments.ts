@@ -15,12 +15,12 @@ export type Parsed<T> =
 export const searchLimits = {
   timeoutMs: 10_000,
   matches: 200_000,
-  /** Of the values by which the matches are sorted or grouped. */
+  /** The size of the values by which the matches are sorted or grouped. */
   matchBytes: 32 * 1_048_576,
   /** The sessions or groups in one reply. */
   results: 10_000,
   resultBytes: 8 * 1_048_576,
-  /** Of the arguments of FT.SEARCH and FT.AGGREGATE. */
+  /** The size of the arguments of FT.SEARCH and FT.AGGREGATE. */
   requestBytes: 65_536,
   /** A word counts once for each field in which it is looked for. */
   terms: 128,
