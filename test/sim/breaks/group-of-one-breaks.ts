@@ -152,8 +152,8 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "heartbeats-wake-it",
     checker: "sleep",
     file: `${folder}queue-pod.ts`,
-    from: "this.#ownTerm === undefined ? this.#heartbeatAtMs : Infinity",
-    to: "this.#heartbeatAtMs",
+    from: "const isQuiet = this.#ownTerm !== undefined || this.isQuiescent;",
+    to: "const isQuiet = false;",
   },
   {
     name: "full-disk-takes-adds",

@@ -285,7 +285,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "wait",
     firstSeed: 156,
     file: `${folder}queue-pod.ts`,
-    from: "if (this.#farewell !== undefined || this.#isRemoved) return false;",
+    from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
     to: "return false;",
   },
 ];
