@@ -244,9 +244,9 @@ function phaseOf(pod: Pod): string {
 /** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
-  const texts = report.demands.flatMap(({ name, isEnding, counts, replication }) => {
+  const texts = report.demands.flatMap(({ name, isStopping, counts, replication }) => {
     const unfinished = counts.ready + counts.delayed + counts.leased;
-    if (!isEnding || unfinished === 0) return [];
+    if (!isStopping || unfinished === 0) return [];
     if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
     const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished items of ${name}`;
     return replication === undefined ? text : `${text}. Start another that the Demand selects`;

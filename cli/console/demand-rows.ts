@@ -1,8 +1,8 @@
 /** Builds the rows of Demands, queues and workers from the sidecars' reports. No I/O. */
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
 import {
   type ObservedSidecar,
   type ReportedActivity,
-  type ReportedDemand,
   withNames,
   withQueue,
 } from "../inspect/index.ts";
@@ -11,7 +11,7 @@ import { mergeRecent, sumOf } from "./merge-activity.ts";
 import type { SourceDemand } from "./source.ts";
 
 /** A pod's queue of a Demand. */
-export type PodQueue = ReportedDemand & { readonly pod: string };
+export type PodQueue = DemandReport & { readonly pod: string };
 
 /** Translates a node id to the name of its pod. That of a pod that has gone stays as it is. */
 export function podNamer(
@@ -69,11 +69,11 @@ export function queueRows(demand: SourceDemand, queues: readonly PodQueue[]): Qu
   if (demand.replication !== undefined) return [];
   const unknown = { ...numbersOf(undefined), workers: null, isStopping: false };
   return [
-    ...queues.map(({ pod, providers, isEnding, ...queue }) => ({
+    ...queues.map(({ pod, providers, isStopping = false, ...queue }) => ({
       pod,
       ...numbersOf(queue),
       workers: providers.length,
-      isStopping: isEnding,
+      isStopping,
     })),
     ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
   ].sort((left, right) => left.pod.localeCompare(right.pod, "en", { numeric: true }));

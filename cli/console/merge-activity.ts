@@ -4,7 +4,8 @@
  * The steps of all pods begin at the same times of the wall clock. A step is the sum over the pods
  * that know it: partial if some do not, and unknown if none does. History ends with its pod.
  */
-import type { ReportedActivity, ReportedDemand, ReportedStep } from "../inspect/index.ts";
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { ReportedActivity, ReportedStep } from "../inspect/index.ts";
 import type { DemandRow, FailureGroup, HistoryPoint } from "./api.ts";
 
 const historySteps = 120;
@@ -36,7 +37,7 @@ function lineUp<T extends { readonly startAtMs: number }>(
 }
 
 export function mergeRecent(
-  queues: readonly Pick<ReportedDemand, "recent">[],
+  queues: readonly Pick<DemandReport, "recent">[],
 ): Pick<DemandRow, "donePerSecond" | "failedPerSecond" | "trend"> {
   const known = queues.flatMap(({ recent }) => recent ?? []);
   const steps = known.flatMap(({ trend, lastStepAtMs }) =>

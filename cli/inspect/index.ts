@@ -61,7 +61,7 @@ export {
   type SendRequest,
 } from "./send-item.ts";
 export { withQueue } from "./replication-status.ts";
-export { fetchReport, type ReportedDemand, type SidecarReport } from "./sidecar-report.ts";
+export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
 export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";
 export type { TierStatus } from "./tier-status.ts";

@@ -1,6 +1,6 @@
 /** What the pods of a Demand with `durability: Replicated` report of their one queue. No I/O. */
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
-import type { ReportedDemand } from "./sidecar-report.ts";
 
 /** The newest term that a pod knows. */
 export interface ReplicationStatus {
@@ -18,9 +18,9 @@ export interface ReplicationStatus {
   readonly state: "redundant" | "alone" | "stalled" | "noPrimary";
 }
 
-type Reported = Pick<ReportedDemand, "replication">;
+type Reported = Pick<DemandReport, "replication">;
 
-function newestOf(reports: readonly Reported[]): ReportedDemand["replication"] {
+function newestOf(reports: readonly Reported[]): DemandReport["replication"] {
   const views = reports.flatMap(({ replication }) => replication ?? []);
   return views.sort((left, right) => (right.term ?? 0) - (left.term ?? 0))[0];
 }

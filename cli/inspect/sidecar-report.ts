@@ -1,90 +1,24 @@
 /** Fetches one sidecar's report of its demands, capabilities, tiers and peers. */
+import { fromJson } from "@bufbuild/protobuf";
 import { z } from "zod";
+import { DemandReportSchema } from "../../proto/gen/spillway/queues/v1/report_pb.ts";
+import { type DemandReport, demandReportOf } from "../../runtime/pure/demand-report.ts";
 import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 
 const count = z.number().default(0);
 
-/** Item counts by state. A missing state counts as 0. */
-const counts = z.object({
-  ready: count,
-  leased: count,
-  delayed: count,
-  done: count,
-  dead: count,
-  cancelled: count,
-  expired: count,
-});
-
-const provider = z.object({
-  id: z.string(),
-  rttMs: z.number().optional(),
-  leased: count,
-  credit: count,
-});
-
-/** The full names of the messages, which a demand and a capability must share. */
-const route = { request: z.string(), response: z.string() };
-
-const progress = z.object({
-  ticket: z.string(),
-  runningSeconds: z.number(),
-  text: z.string(),
-  ageSeconds: z.number(),
-});
-
-/** A pod's part in a replicated queue. Only the primary has numbers, and the last two fields. */
-const replication = z.object({
-  role: z.enum(["primary", "backup", "forwarder"]),
-  term: z.number().optional(),
-  primary: z.string().optional(),
-  backup: z.string().optional(),
-  isRedundant: z.boolean().optional(),
-  isStalled: z.boolean().optional(),
-});
-
-const schedule = z.object({
-  name: z.string(),
-  cron: z.string(),
-  timeZone: z.string(),
-  added: count,
-  skipped: count,
-  /** RFC 3339. */
-  last: z.string().optional(),
-  next: z.string().optional(),
-  ticket: z.string().optional(),
-});
-
-const demand = z.object({
-  name: z.string(),
-  ...route,
-  counts,
-  oldestReadySeconds: count,
-  desiredProviders: z.number(),
-  maxProviders: z.number(),
-  providers: z.array(provider).default([]),
-  progress: progress.optional(),
-  lacksRoom: z.string().optional(),
-  lastDead: z.object({ ticket: z.string(), code: z.string(), ageSeconds: z.number() }).optional(),
-  deadDropped: z.string().optional(),
-  droppedInSeconds: z.number().optional(),
-  replication: replication.optional(),
-  limited: z.object({ items: count, by: z.array(z.string()) }).optional(),
-  schedules: z.array(schedule).optional(),
-  isEnding: z.boolean().default(false),
-  usesKeys: z.boolean().optional(),
-  paused: z.boolean().default(false),
-  /** Absent at an older sidecar. */
-  recent: z
-    .object({
-      /** Over the last 30 to 60 s. */
-      donePerSecond: z.number(),
-      failedPerSecond: z.number(),
-      /** Finished attempts in up to 30 steps of 30 s, the oldest first. The last still runs. */
-      trend: z.array(z.number()),
-      /** When the last step began: a multiple of 30 s since 1970. */
-      lastStepAtMs: z.number(),
-    })
-    .optional(),
+/** Fields of a newer sidecar are ignored. */
+const demand = z.json().transform((json, context) => {
+  try {
+    const report = demandReportOf(
+      fromJson(DemandReportSchema, json, { ignoreUnknownFields: true }),
+    );
+    if (report !== undefined) return report;
+  } catch {
+    // The caller names the route whose response cannot be read.
+  }
+  context.addIssue("not a Demand");
+  return z.NEVER;
 });
 
 const link = z.object({
@@ -96,7 +30,9 @@ const link = z.object({
 
 const capability = z.object({
   name: z.string(),
-  ...route,
+  /** The full names of the messages, which it must share with a demand. */
+  request: z.string(),
+  response: z.string(),
   running: count,
   slots: count,
   demands: z.array(link).default([]),
@@ -134,8 +70,7 @@ const pages = {
 };
 
 /** The progress of an item. */
-export type ReportedProgress = z.output<typeof progress>;
-export type ReportedDemand = z.output<typeof demand>;
+export type ReportedProgress = NonNullable<DemandReport["progress"]>;
 export type ReportedCapability = z.output<typeof capability>;
 export type ReportedTier = z.output<typeof tier>;
 export type ReportedPeer = z.output<typeof peer>;
@@ -146,7 +81,7 @@ export type NoResponse = Extract<OpsResult, { ok: false }>;
 /** The report of a sidecar that responded. */
 export interface GoodReport {
   readonly ok: true;
-  readonly demands: readonly ReportedDemand[];
+  readonly demands: readonly DemandReport[];
   readonly capabilities: readonly ReportedCapability[];
   readonly tiers: readonly ReportedTier[];
   readonly peers: readonly ReportedPeer[];
@@ -193,7 +128,7 @@ export async function fetchReport(
 /** The demands whose queues a sidecar has. Rejects only if `SidecarEndpoint.request` does. */
 export function fetchDemands(
   endpoint: Pick<SidecarEndpoint, "request">,
-): Promise<Entries<ReportedDemand>> {
+): Promise<Entries<DemandReport>> {
   return readPages(endpoint, "/v1/demands", pages.demands, (page) => page.demands);
 }
 

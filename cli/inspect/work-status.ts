@@ -1,4 +1,5 @@
 /** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
   replicationOf,
@@ -6,12 +7,7 @@ import {
   type ReplicationStatus,
   withQueue,
 } from "./replication-status.ts";
-import type {
-  GoodReport,
-  ReportedDemand,
-  ReportedProgress,
-  SidecarReport,
-} from "./sidecar-report.ts";
+import type { GoodReport, ReportedProgress, SidecarReport } from "./sidecar-report.ts";
 import { sumTier, type TierStatus } from "./tier-status.ts";
 
 /** A provider, summed over all queues of a demand. */
@@ -47,8 +43,8 @@ export interface DemandStatus {
   /** The progress of the longest-running item that has reported any. */
   readonly progress?: ReportedProgress;
   /** The ready items that limits or held keys stop now, if there are any. */
-  readonly limited?: ReportedDemand["limited"];
-  readonly schedules?: ReportedDemand["schedules"];
+  readonly limited?: DemandReport["limited"];
+  readonly schedules?: DemandReport["schedules"];
   /** Only with `durability: Replicated`. */
   readonly replication?: ReplicationStatus;
 }
@@ -123,10 +119,10 @@ export function workStatus(
   };
 }
 
-function sumDemand(name: string, all: readonly ReportedDemand[]): DemandStatus {
+function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
   const queues = withQueue(all);
   const limited = queues.flatMap((queue) => queue.limited ?? []);
-  const sum = (of: (queue: ReportedDemand) => number): number =>
+  const sum = (of: (queue: DemandReport) => number): number =>
     queues.reduce((total, queue) => total + of(queue), 0);
   const [progress] = queues
     .flatMap((queue) => queue.progress ?? [])
@@ -157,7 +153,7 @@ function sumDemand(name: string, all: readonly ReportedDemand[]): DemandStatus {
   };
 }
 
-function sumProviders(queues: readonly ReportedDemand[]): ProviderStatus[] {
+function sumProviders(queues: readonly DemandReport[]): ProviderStatus[] {
   const byId = new Map<string, ProviderStatus>();
   for (const { id, rttMs, leased, credit } of queues.flatMap((queue) => queue.providers)) {
     const known = byId.get(id);
@@ -192,7 +188,7 @@ function groupByName<T extends { readonly name: string }>(list: readonly T[]): [
   );
 }
 
-function isActive({ droppedInSeconds }: ReportedDemand): boolean {
+function isActive({ droppedInSeconds }: DemandReport): boolean {
   return droppedInSeconds === undefined;
 }
 
@@ -206,7 +202,7 @@ function hasContractMismatch(name: string, reports: readonly GoodReport[]): bool
 /** @param isMismatchReported A capability's problem already explains why there is no provider. */
 function demandProblems(
   demand: DemandStatus,
-  queues: readonly ReportedDemand[],
+  queues: readonly DemandReport[],
   isMismatchReported: boolean,
 ): Problem[] {
   const { name, providers, desiredProviders, connectedProviders, counts } = demand;
@@ -223,9 +219,9 @@ function demandProblems(
     const found = `${connectedProviders} of ${desiredProviders} desired providers`;
     problems.push(problem("PROVIDERS_MISSING", `${which} has ${found}`));
   }
-  const [lacksRoom] = queues.flatMap((queue) => queue.lacksRoom ?? []);
-  if (lacksRoom !== undefined) {
-    problems.push(problem("QUEUE_FULL", `${which} is full: ${lacksRoom}`));
+  const [fullRefusals] = queues.flatMap((queue) => queue.fullRefusals ?? []);
+  if (fullRefusals !== undefined) {
+    problems.push(problem("QUEUE_FULL", `${which} is full: ${fullRefusals}`));
   }
   if (queues.some(({ paused }) => paused)) {
     problems.push(problem("DEMAND_PAUSED", `The Demand ${name} is paused`));
@@ -234,7 +230,7 @@ function demandProblems(
 }
 
 /** A queue knows only its own keys. One queue with keys is enough: a retry may go to another. */
-function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
+function keyProblems(name: string, queues: readonly DemandReport[]): Problem[] {
   if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
   const text =
     `Items of the Demand ${name} have idempotency, ordering or unique keys, but it has ` +
@@ -244,7 +240,7 @@ function keyProblems(name: string, queues: readonly ReportedDemand[]): Problem[]
   return [problem("KEYS_NOT_SHARED", text)];
 }
 
-function removalProblems(name: string, queues: readonly ReportedDemand[]): Problem[] {
+function removalProblems(name: string, queues: readonly DemandReport[]): Problem[] {
   const removed = queues.flatMap(({ droppedInSeconds, counts }) => {
     const { ready, delayed, leased, dead } = counts;
     const items = ready + delayed + leased + dead;
@@ -360,7 +356,7 @@ const shellSafe = /^\w[-\w.]{0,255}$/;
  */
 export function deadProblems(
   name: string,
-  queues: readonly ReportedDemand[],
+  queues: readonly DemandReport[],
   target: string,
 ): Problem[] {
   const [last] = queues

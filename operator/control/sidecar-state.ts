@@ -1,6 +1,6 @@
 import type {
   AcknowledgedResource,
-  DemandReport,
+  QueueReport,
   QuiescedCapability,
   Report,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -10,7 +10,7 @@ import type { PodStatus } from "../../runtime/pure/term-authority.ts";
 export interface PreviousStart {
   readonly incarnation: bigint;
   /** Its queues as last reported, without their providers. */
-  readonly demands: readonly DemandReport[];
+  readonly demands: readonly QueueReport[];
   /** When the next incarnation attached, on the hub's clock. */
   readonly replacedAtMs: number;
 }

@@ -1,14 +1,16 @@
 /** Converts messages of the control stream to the reports of `operator/reconcile`. */
+import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import {
   type AcknowledgedResource,
   Applied,
-  type DemandReport,
+  type QueueReport as QueueMessage,
   MulticastFinding,
   MulticastReachability,
   type Report,
   type TierReport,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import { ItemCountsSchema } from "../../proto/gen/spillway/queues/v1/report_pb.ts";
 import type {
   Acknowledged,
   FrontReport,
@@ -80,19 +82,11 @@ export function frontReport(
   };
 }
 
-function queueOf(report: DemandReport, desiredProviders: number): QueueReport {
+function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
   const { counts, oldestReady, connectedProviders, primaryTerm, isRedundant } = report;
   return {
-    items: {
-      ready: Number(counts?.ready ?? 0),
-      delayed: Number(counts?.delayed ?? 0),
-      leased: Number(counts?.leased ?? 0),
-      done: Number(counts?.done ?? 0),
-      dead: Number(counts?.dead ?? 0),
-      cancelled: Number(counts?.cancelled ?? 0),
-      expired: Number(counts?.expired ?? 0),
-    },
-    blockedItems: Number(report.blockedItems),
+    items: counts ?? create(ItemCountsSchema),
+    blockedItems: report.blockedItems,
     providers: connectedProviders,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
     deficit: Math.max(0, desiredProviders - connectedProviders.length),

@@ -14,7 +14,7 @@
  * - Thousands of Demands may select thousands of pods. So an authority knows the pods only during a
  *   reconcile, and the notice and the pods' statuses are charged to the namespace's quota.
  */
-import type { DemandReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
+import type { QueueReport } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { ItemLoss, StoredTerm } from "../../resources/index.ts";
 import {
   type DemandPod,
@@ -83,7 +83,7 @@ interface Queue {
   /** It is empty between two reconciles. */
   pods: readonly DemandPod[];
   /** The last report of a primary. */
-  report?: DemandReport | undefined;
+  report?: QueueReport | undefined;
   loss?: ItemLoss;
   notice?: TermNotice;
   observed?: ObservedTerm;
@@ -199,8 +199,8 @@ export class TermLoop {
     const { cluster, recorder } = this.#components;
     const events = failoverEvents(before, attempt.term);
     if (isLoss(attempt.decision)) {
-      const dead = Number(report?.counts?.dead ?? 0);
-      const reported = report && { items: Number(report.unsavedItems), deadItems: dead };
+      const dead = report?.counts?.dead ?? 0;
+      const reported = report && { items: report.unsavedItems, deadItems: dead };
       const lost = { demand: metadata.name, term: before, decision: attempt.decision, reported };
       const { loss, event } = lossOfTerm(lost, cluster.nowMs());
       queue.loss = loss;
@@ -271,7 +271,7 @@ export class TermLoop {
   }
 
   /** The primary's last report as such. Its pod may be gone, or its sidecar may have restarted. */
-  #lastReportOf({ metadata }: CachedDemand, { primary }: StoredTerm): DemandReport | undefined {
+  #lastReportOf({ metadata }: CachedDemand, { primary }: StoredTerm): QueueReport | undefined {
     const { cluster, sidecars } = this.#components;
     const state = sidecars.stateOf(primary.uid) ?? cluster.removedPod(primary.uid)?.state;
     const starts = [{ ...state, demands: state?.report?.demands }, state?.previous];

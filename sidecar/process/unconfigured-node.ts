@@ -16,6 +16,7 @@ export function unconfiguredNode(health: Health): NodeService {
       add: refuseLater,
       item: refuseLater,
       hasItem: () => false,
+      clocks: () => ({ nowMs: 0, nowEpochMs: 0 }),
       addsMayWait: () => false,
       items: refuseLater,
       explain: refuseLater,

@@ -3,7 +3,7 @@
  * that may be tried again: a bug or a lost database should not lose the item.
  */
 import { jsonExcess } from "../../runtime/pure/value-count.ts";
-import type { ApplicationErrorView } from "../work/work-service.ts";
+import type { ApplicationErrorInfo } from "../work/work-service.ts";
 
 /** Options of an error that a worker throws. */
 export interface WorkErrorOptions extends ErrorOptions {
@@ -72,7 +72,7 @@ const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDep
  * Converts a thrown value to the error that is sent to the producer, truncated to the limits and
  * without a stack trace. Never throws, whatever the value's fields contain.
  */
-export function toApplicationError(thrown: unknown): ApplicationErrorView {
+export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
   const known = thrown instanceof RejectError || thrown instanceof RetryableError;
   const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
   const code = known ? thrown.code : codeOf(thrown);

@@ -1,6 +1,6 @@
 import { ChurnMap } from "../../runtime/pure/churn-map.ts";
 import { SequenceMap } from "../../runtime/pure/sequence-map.ts";
-import type { DemandOptions, ItemSnapshot, OutcomeEntry } from "./engine/index.ts";
+import type { DemandOptions, ItemInfo, OutcomeEntry } from "./engine/index.ts";
 import type { OutcomeSource } from "./outcome-streams.ts";
 
 /** The memory of an entry without its result or error. */
@@ -9,12 +9,15 @@ const entryOverheadBytes = 512;
 interface Entry {
   readonly number: number;
   readonly atMs: number;
-  item: ItemSnapshot;
+  item: ItemInfo;
 }
 
 /**
  * The outcomes of the items that this pod has added to a replicated queue, in the order in which
  * they arrived. An outcome stream resumes from here, so a failover does not disturb it.
+ *
+ * Readers get other objects than the stored ones, because the JSON of an item is cached for as long
+ * as its object lives (http/item-json.ts).
  */
 export class AddedOutcomes implements OutcomeSource {
   readonly #entries = new SequenceMap<Entry>();
@@ -27,13 +30,13 @@ export class AddedOutcomes implements OutcomeSource {
     return this.#bytes;
   }
 
-  add(item: ItemSnapshot, nowMs: number): OutcomeEntry {
-    const entry = { number: this.#next, atMs: nowMs, item };
+  add(item: ItemInfo, nowMs: number): OutcomeEntry {
+    const entry = { number: this.#next, atMs: nowMs, item: { ...item } };
     this.#next += 1;
     this.#entries.set(entry.number, entry);
     if (item.submitter !== undefined) this.#unacknowledged.set(item.ticket, entry);
     this.#bytes += sizeOf(item);
-    return entry;
+    return { number: entry.number, item };
   }
 
   acknowledge(ticket: string): void {
@@ -46,7 +49,8 @@ export class AddedOutcomes implements OutcomeSource {
   outcomes(after: number, limit: number): readonly OutcomeEntry[] {
     const first = Math.max(after + 1, this.#first);
     const length = Math.max(0, Math.min(limit, this.#next - first));
-    return Array.from({ length }, (_, index) => this.#entries.get(first + index) ?? []).flat();
+    const entries = Array.from({ length }, (_, index) => this.#entries.get(first + index) ?? []);
+    return entries.flat().map(({ number, item }) => ({ number, item: { ...item } }));
   }
 
   /** Evicts the oldest entries beyond these limits. */
@@ -63,7 +67,7 @@ export class AddedOutcomes implements OutcomeSource {
   }
 }
 
-function sizeOf({ outcome }: ItemSnapshot): number {
+function sizeOf({ outcome }: ItemInfo): number {
   if (outcome?.kind === "result") return entryOverheadBytes + outcome.result.length;
   const error = outcome?.kind === "error" ? outcome.error : undefined;
   return entryOverheadBytes + (error ? 2 * (error.message.length + error.details.length) : 0);

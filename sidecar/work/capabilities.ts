@@ -11,7 +11,6 @@ import type {
 import { leaseRefusal } from "./engine/index.ts";
 import { CapabilityHost } from "./capability-host.ts";
 import type { HostComponents } from "./host-components.ts";
-import { capabilityViewOf } from "./item-view.ts";
 import type { PreparedCapability } from "./work-options.ts";
 
 export interface CapabilitiesComponents extends HostComponents {
@@ -163,5 +162,25 @@ export class Capabilities implements ProviderService {
 }
 
 function viewOf(host: CapabilityHost): CapabilityView {
-  return capabilityViewOf(host.snapshot(), host.contract.work);
+  const { request, response } = host.contract.work;
+  const { name, running, slots, demands, ...more } = host.snapshot();
+  const { notDelivering, lostLeases, refusedResults } = more;
+  return {
+    name,
+    request,
+    response,
+    running,
+    slots,
+    demands: demands.map(({ nodeId: node, demand, state, score, rttMs, reason }) => ({
+      demand,
+      node,
+      state,
+      score,
+      rttMs,
+      reason,
+    })),
+    notDelivering,
+    lostLeases,
+    refusedResults,
+  };
 }

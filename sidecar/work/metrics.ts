@@ -1,8 +1,8 @@
 /** The metrics of a node's queues, pools and peers. */
-import type { DemandSnapshot, DemandTotals, ItemTimes } from "./engine/index.ts";
+import type { DemandSnapshot, DemandTotals, ItemTimes, ScheduleStatus } from "./engine/index.ts";
+import type { ReplicationReport } from "../../runtime/pure/demand-report.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
-import type { ReplicationView } from "./work-service.ts";
 
 const demand = ["demand"] as const;
 
@@ -260,13 +260,13 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       const snapshot = host.snapshot();
       count(handles, name, { now: snapshot.totals, before: previousTotals.get(name) });
       previousTotals.set(name, snapshot.totals);
-      const replication = host.replication();
+      const { replication } = snapshot;
       if (replication !== undefined) setReplication(handles, name, replication);
       if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
         handles.items.set({ demand: name, state }, count);
       }
-      setSchedules(handles, snapshot);
+      setSchedules(handles, name, host.queue.schedules());
       const gauges = gaugesOf(snapshot, host.options.queue);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
     }
@@ -282,14 +282,14 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
   });
 }
 
-function setReplication(handles: NodeHandles, name: string, view: ReplicationView): void {
+function setReplication(handles: NodeHandles, name: string, view: ReplicationReport): void {
   const labels = { demand: name };
   handles.primary.set(labels, Number(view.role === "primary"));
   handles.term.set(labels, view.term ?? 0);
   if (view.isRedundant !== undefined) handles.redundant.set(labels, Number(view.isRedundant));
 }
 
-function setSchedules(handles: NodeHandles, { name, schedules = [] }: DemandSnapshot): void {
+function setSchedules(handles: NodeHandles, name: string, schedules: ScheduleStatus[]): void {
   for (const { name: schedule, added, skipped, nextEpochMs } of schedules) {
     const labels = { demand: name, schedule };
     handles.scheduleTimes.set({ ...labels, result: "added" }, added);
@@ -309,7 +309,7 @@ function gaugesOf(
     maxPendingBytes: limits.maxBytes,
     paused: snapshot.paused ? 1 : 0,
     limited: snapshot.limited?.items ?? 0,
-    oldestReady: snapshot.oldestReadyMs / 1_000,
+    oldestReady: snapshot.oldestReadySeconds,
     providers: snapshot.providers.length,
     deficit: snapshot.deficit,
   };

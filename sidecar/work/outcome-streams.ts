@@ -1,6 +1,6 @@
 /** Delivers outcomes to subscribers, and to calls that wait for one ticket. */
-import type { ItemView, OutcomeEvent, ProducerService, Unsubscribe } from "./work-service.ts";
-import type { ItemSnapshot, OutcomeEntry } from "./engine/index.ts";
+import type { OutcomeEvent, ProducerService, Unsubscribe } from "./work-service.ts";
+import type { OutcomeEntry } from "./engine/index.ts";
 import type { Timers } from "../../runtime/index.ts";
 
 export interface OutcomeSource {
@@ -12,7 +12,6 @@ export interface OutcomeStreamsComponents {
   /** Part of each event id, so that ids from before a restart are recognized. */
   readonly incarnation: number;
   readonly source: OutcomeSource;
-  readonly viewOf: (item: ItemSnapshot) => ItemView;
   /** See `OutcomeEvent`. @default false */
   readonly isFromOtherPod?: () => boolean;
 }
@@ -94,7 +93,7 @@ export class OutcomeStreams {
 
   #eventOf({ number, item }: OutcomeEntry): OutcomeEvent {
     const id = `${this.#idPrefix}-${number.toString(36)}`;
-    const event = { id, item: this.#components.viewOf(item), submitter: item.submitter };
+    const event = { id, item, submitter: item.submitter };
     return this.#components.isFromOtherPod?.() ? { ...event, isFromOtherPod: true } : event;
   }
 

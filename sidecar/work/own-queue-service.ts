@@ -4,7 +4,7 @@
  */
 import type { Refusal, Result } from "../http/refusal.ts";
 import type { Attempt, DeadGroup, HistoryStep, ItemSearch, WorkerCount } from "./engine/index.ts";
-import type { ItemState, ItemView } from "./work-service.ts";
+import type { ItemState, ItemInfo } from "./work-service.ts";
 
 export interface QueueActivity {
   readonly demand: string;
@@ -61,7 +61,7 @@ export interface OwnQueueService {
   /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
   item(ticket: string): Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>;
   /** The item, with its request even if it is open. The refusals are those of `item`. */
-  withPayloads(ticket: string): Result<ItemView>;
+  withPayloads(ticket: string): Result<ItemInfo>;
   /** Ignores the tickets whose items may be at another pod. */
   change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;
 }

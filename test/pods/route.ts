@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import type { DemandView } from "../../sidecar/work/work-service.ts";
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
 import { exampleFolder } from "./installed.ts";
 import { askSidecar, type PodName } from "./inside-pod.ts";
 import { apply } from "./program-pods.ts";
@@ -43,8 +43,8 @@ export function applyRoute(namespace: string, demand: object = {}, capability: o
 }
 
 /** @returns the Demand as the sidecar of a pod has it. */
-export function demandOf(pod: PodName): DemandView | undefined {
-  const { demands } = askSidecar<{ demands: readonly DemandView[] }>(pod, "/v1/demands");
+export function demandOf(pod: PodName): DemandReport | undefined {
+  const { demands } = askSidecar<{ demands: readonly DemandReport[] }>(pod, "/v1/demands");
   return demands.find(({ name }) => name === "asks");
 }
 

@@ -14,9 +14,9 @@ import {
   CapabilityPool,
   type CapabilityOptions,
   type CapabilityReply,
-  type PulledWork,
+  type PulledItem,
   type Tickets,
-  type LeaseAction,
+  type Settlement,
 } from "../../sidecar/work/engine/index.ts";
 import { rigContract, rigTickets } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
@@ -148,7 +148,7 @@ export class CapabilityRig {
     return call;
   }
 
-  leaseAction(lease: string, action: LeaseAction): number {
+  leaseAction(lease: string, action: Settlement): number {
     this.#call += 1;
     this.handle({ type: "leaseAction", call: this.#call, lease, action });
     return this.#call;
@@ -162,7 +162,7 @@ export class CapabilityRig {
   }
 
   /** The items that a pull returned. */
-  pulled(call: number): readonly PulledWork[] {
+  pulled(call: number): readonly PulledItem[] {
     const reply = this.reply(call);
     if (reply?.kind !== "pulled") throw new Error(`not pulled: ${JSON.stringify(reply)}`);
     return reply.items;

@@ -11,14 +11,14 @@ import {
   type ToProvider,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import {
-  type AddItemOptions,
+  type AddOptions,
   type Calendar,
   type ContractComparer,
   type DemandEffect,
   type DemandInput,
   DemandQueue,
   type DemandReply,
-  type ItemSnapshot,
+  type ItemInfo,
   type PayloadCheck,
   Tickets,
   type WorkPeer,
@@ -127,7 +127,7 @@ export class DemandRig {
 
   /** Adds an item. @returns the reply, or undefined while the add waits for capacity. */
   tryAdd(
-    options: AddItemOptions = {},
+    options: AddOptions = {},
     request: Uint8Array = new Uint8Array([1]),
   ): DemandReply | undefined {
     this.#call += 1;
@@ -135,7 +135,7 @@ export class DemandRig {
   }
 
   /** Adds an item that must be accepted. @returns its sequence. */
-  add(options: AddItemOptions = {}, request?: Uint8Array): number {
+  add(options: AddOptions = {}, request?: Uint8Array): number {
     const reply = this.tryAdd(options, request);
     if (reply?.kind !== "added") throw new Error(`not added: ${JSON.stringify(reply)}`);
     return reply.sequence;
@@ -156,7 +156,7 @@ export class DemandRig {
     return this.#call;
   }
 
-  item(sequence: number): ItemSnapshot {
+  item(sequence: number): ItemInfo {
     const item = this.queue.item(sequence);
     if (item === undefined) throw new Error(`item ${String(sequence)} is not there`);
     return item;

@@ -11,21 +11,21 @@ import type {
   CapabilityView,
   DeadItemsQuery,
   DeadItemsResult,
-  DemandView,
   ExplanationView,
   ItemsPage,
   ItemsQuery,
   ItemState,
-  ItemView,
+  ItemInfo,
   Settlement,
   OutcomeEvent,
-  OutcomeView,
+  Outcome,
   PulledItem,
   Unsubscribe,
   SettlementResult,
   WorkService,
 } from "../../sidecar/work/work-service.ts";
 import { type ResolvedContract, resolveContract } from "../../sidecar/contract/contract.ts";
+import type { DemandReport } from "../../runtime/pure/demand-report.ts";
 import { MemorySessions } from "./memory-sessions.ts";
 
 /** Mutable half of an item. */
@@ -38,7 +38,7 @@ interface Item {
   failed: number;
   lease: string | undefined;
   progress: string | undefined;
-  outcome: OutcomeView | undefined;
+  outcome: Outcome | undefined;
   /** A release with a delay sets it until the delay has passed. */
   isDelayed: boolean;
 }
@@ -100,7 +100,9 @@ export class MemoryNode implements NodeService, WorkService {
     this.#contract = undefined;
   }
 
-  demands(): readonly DemandView[] {
+  clocks: WorkService["clocks"] = () => ({ nowMs: 0, nowEpochMs: Date.UTC(2026, 10, 21) });
+
+  demands(): readonly DemandReport[] {
     const { demand, request, response } = this.#options;
     const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
     for (const item of this.#items.values()) counts[item.state] += 1;
@@ -120,11 +122,11 @@ export class MemoryNode implements NodeService, WorkService {
     ];
   }
 
-  describe(own: DemandView): Promise<DemandView> {
+  describe(own: DemandReport): Promise<DemandReport> {
     return Promise.resolve(own);
   }
 
-  demand(name: string): Result<DemandView> {
+  demand(name: string): Result<DemandReport> {
     const [view] = this.demands();
     return name === this.#options.demand && view !== undefined
       ? { ok: true, value: view }
@@ -172,7 +174,7 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { ticket, state: item.state } };
   }
 
-  async item(ticket: string): Promise<Result<ItemView>> {
+  async item(ticket: string): Promise<Result<ItemInfo>> {
     const gone: ProblemCode | undefined =
       ticket === "lost" ? "QUEUE_LOST" : ticket === "far" ? "QUEUE_AWAY" : undefined;
     const item = this.#items.get(ticket);
@@ -212,7 +214,7 @@ export class MemoryNode implements NodeService, WorkService {
     ticket: string,
     waitMs: number,
     signal?: AbortSignal,
-  ): Promise<Result<ItemView>> {
+  ): Promise<Result<ItemInfo>> {
     const limit = AbortSignal.any([AbortSignal.timeout(waitMs), ...(signal ? [signal] : [])]);
     while (this.#items.has(ticket) && !limit.aborted) {
       if (this.#items.get(ticket)?.outcome !== undefined) break;
@@ -221,7 +223,7 @@ export class MemoryNode implements NodeService, WorkService {
     return this.item(ticket);
   }
 
-  async cancel(ticket: string): Promise<Result<ItemView>> {
+  async cancel(ticket: string): Promise<Result<ItemInfo>> {
     const item = this.#items.get(ticket);
     if (item === undefined) return this.item(ticket);
     if (item.state === "done" || item.state === "dead") return refuse("ALREADY_ENDED");
@@ -233,7 +235,7 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: this.#view(item) };
   }
 
-  async redrive(ticket: string): Promise<Result<ItemView>> {
+  async redrive(ticket: string): Promise<Result<ItemInfo>> {
     const item = this.#items.get(ticket);
     if (item === undefined) return this.item(ticket);
     if (item.state !== "dead") return refuse("INVALID_ARGUMENT");
@@ -462,7 +464,7 @@ export class MemoryNode implements NodeService, WorkService {
     this.#notifyChange();
   }
 
-  #end(item: Item, state: ItemState, outcome: OutcomeView): void {
+  #end(item: Item, state: ItemState, outcome: Outcome): void {
     item.state = state;
     item.outcome = outcome;
     const event = {
@@ -475,17 +477,19 @@ export class MemoryNode implements NodeService, WorkService {
     this.#notifyChange();
   }
 
-  #view(item: Item): ItemView {
+  #view(item: Item): ItemInfo {
     return {
       ticket: item.ticket,
       demand: this.#options.demand,
       state: item.state,
-      attempts: { acquired: item.acquired, failed: item.failed },
+      sequence: 0,
+      acquired: item.acquired,
+      failed: item.failed,
       priority: item.options.priority ?? 4,
-      createdAtMs: Date.UTC(2026, 10, 21),
+      createdAtMs: 0,
       ...(item.acquired === 0 ? {} : { provider: "worker-0" }),
       ...(item.state === "leased" &&
-        item.progress !== undefined && { progress: { text: item.progress, ageSeconds: 0 } }),
+        item.progress !== undefined && { progress: { text: item.progress, reportedAtMs: 0 } }),
       ...(item.outcome === undefined ? {} : { outcome: item.outcome }),
       ...(item.state === "dead" && { request: item.request, lastAttempts: [] }),
     };

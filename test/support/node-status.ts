@@ -17,15 +17,8 @@ export function demandStatus(
     name: "jobs",
     counts: { ...noItems, ...counts },
     blockedItems: 0,
-    oldestReadyMs: 0,
-    pendingBytes: 0,
-    fillPermille: 0,
-    providers: connectedProviders.map((nodeId) => ({
-      nodeId,
-      capability: "work",
-      leased: 0,
-      credit: 0,
-    })),
+    oldestReadySeconds: 0,
+    providers: connectedProviders.map((id) => ({ id, leased: 0, credit: 0 })),
     unsavedItems: 0,
     isOnDisk: false,
   };

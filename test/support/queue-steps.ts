@@ -1,7 +1,7 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
 import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { AddItemOptions, DemandQueue, ItemState } from "../../sidecar/work/engine/index.ts";
+import type { AddOptions, DemandQueue, ItemState } from "../../sidecar/work/engine/index.ts";
 import { DemandRig, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 
@@ -9,14 +9,14 @@ const queueId = 5;
 const actions = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
 
 export type Step =
-  | { readonly is: "add"; readonly options: AddItemOptions }
+  | { readonly is: "add"; readonly options: AddOptions }
   | { readonly is: "pull" }
   | { readonly is: "failover" }
   | { readonly is: "pass"; readonly ms: number }
   | { readonly is: (typeof actions)[number]; readonly pick: number };
 
 /** Up to 120 steps, whose adds have these options. */
-export function stepsOf(options: fc.Arbitrary<AddItemOptions>): fc.Arbitrary<Step[]> {
+export function stepsOf(options: fc.Arbitrary<AddOptions>): fc.Arbitrary<Step[]> {
   const step = fc.oneof(
     { weight: 10, arbitrary: fc.record({ is: fc.constant("add"), options }) },
     { weight: 10, arbitrary: fc.constant({ is: "pull" }) },
@@ -49,7 +49,7 @@ export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): Demand
 /** An item as its producer and its worker have seen it. */
 export interface SeenItem {
   readonly ticket: string;
-  readonly options: AddItemOptions;
+  readonly options: AddOptions;
   /** The request of each of its grants. */
   readonly granted: number[];
 }
@@ -61,7 +61,7 @@ export class QueuePlayer {
   /** In the order of adding or redriving. */
   readonly items = new Map<string, SeenItem>();
   /** Each add, with the ticket that it got. Its request is its index. */
-  readonly adds: { readonly options: AddItemOptions; readonly ticket: string | undefined }[] = [];
+  readonly adds: { readonly options: AddOptions; readonly ticket: string | undefined }[] = [];
   readonly #options: PartialDemandOptions;
   readonly #sequences = new Map<string, number>();
   #incarnation = 7;
@@ -98,7 +98,7 @@ export class QueuePlayer {
     return { $typeName: "spillway.work.v1.Lease", sequence, delivery };
   }
 
-  #add(options: AddItemOptions): void {
+  #add(options: AddOptions): void {
     const reply = this.rig.tryAdd(options, Uint8Array.of(this.adds.length));
     this.adds.push({ options, ticket: reply?.kind === "added" ? reply.ticket : undefined });
     if (reply?.kind !== "added" || !reply.created) return;
@@ -151,7 +151,7 @@ export function unblockedItems(player: QueuePlayer): SeenItem[] {
 }
 
 /** Adds with few fairness keys, priorities and ordering keys, so that they meet. */
-export const mixedAdds: fc.Arbitrary<AddItemOptions> = fc.record(
+export const mixedAdds: fc.Arbitrary<AddOptions> = fc.record(
   {
     fairnessKey: fc.constantFrom("a", "a", "b", "c"),
     priority: fc.constantFrom(4, 4, 4, 7),

@@ -153,18 +153,78 @@ export function readDeadItemsCall(from: WireReader, end: number): pb.DeadItemsCa
 export function writeItemCall(to: WireWriter, it: Init<pb.ItemCall>): number {
   const end = to.size;
   if (it.waitMs !== undefined && it.waitMs !== 0) to.uint32(24, it.waitMs);
-  if (it.verb !== undefined && it.verb !== 0) to.uint32(16, it.verb);
+  if (it.operation !== undefined && it.operation !== 0) to.uint32(16, it.operation);
   if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
   return to.size - end;
 }
 
 export function readItemCall(from: WireReader, end: number): pb.ItemCall {
   from.count(3);
-  const it: pb.ItemCall = { $typeName: "spillway.queues.v1.ItemCall", ticket: "", verb: 0, waitMs: 0 };
+  const it: pb.ItemCall = { $typeName: "spillway.queues.v1.ItemCall", ticket: "", operation: 0, waitMs: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
-    case 16: it.verb = from.uint32() as never; break;
+    case 16: it.operation = from.uint32() as never; break;
     case 24: it.waitMs = from.uint32(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
+  const end = to.size;
+  if (it.details !== undefined) to.uint32(90, writeItemDetails(to, it.details));
+  if (it.progress !== undefined) to.uint32(82, writeProgress(to, it.progress));
+  if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(73, it.createdMsAgo);
+  if (it.failed !== undefined && it.failed !== 0) to.uint32(64, it.failed);
+  if (it.acquired !== undefined && it.acquired !== 0) to.uint32(56, it.acquired);
+  if (it.priority !== undefined && it.priority !== 0) to.uint32(48, it.priority);
+  if (it.submitter !== undefined) to.string(42, it.submitter);
+  if (it.provider !== undefined) to.string(34, it.provider);
+  if (it.outcome !== undefined) to.uint32(26, writeOutcome(to, it.outcome));
+  if (it.state !== undefined && it.state !== "") to.string(18, it.state);
+  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
+  return to.size - end;
+}
+
+export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
+  from.count(11);
+  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.ticket = from.string(); break;
+    case 18: it.state = from.string(); break;
+    case 26: it.outcome = readOutcome(from, from.end()); break;
+    case 34: it.provider = from.string(); break;
+    case 42: it.submitter = from.string(); break;
+    case 48: it.priority = from.uint32(); break;
+    case 56: it.acquired = from.uint32(); break;
+    case 64: it.failed = from.uint32(); break;
+    case 73: it.createdMsAgo = from.double(); break;
+    case 82: it.progress = readProgress(from, from.end()); break;
+    case 90: it.details = readItemDetails(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): number {
+  const end = to.size;
+  if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
+  if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
+  if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
+  for (let at = it.errors?.length ?? 0; at-- > 0; ) to.uint32(18, writeAttemptError(to, it.errors![at]!));
+  if (it.request?.length) to.bytes(10, it.request);
+  return to.size - end;
+}
+
+export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
+  from.count(5);
+  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", request: noBytes, errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.request = from.bytes(); break;
+    case 18: it.errors.push(readAttemptError(from, from.end())); break;
+    case 26: it.worker = from.string(); break;
+    case 33: it.startedMsAgo = from.double(); break;
+    case 41: it.durationMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;
@@ -201,8 +261,6 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   for (let at = it.errors?.length ?? 0; at-- > 0; ) to.uint32(114, writeAttemptError(to, it.errors![at]!));
   if (it.request?.length) to.bytes(106, it.request);
   if (it.outcome !== undefined) to.uint32(98, writeOutcome(to, it.outcome));
-  if (it.progress !== undefined) to.uint32(90, writeProgress(to, it.progress));
-  if (it.provider !== undefined) to.string(82, it.provider);
   if (it.submitter !== undefined) to.string(74, it.submitter);
   if (it.readyInMs !== undefined && it.readyInMs !== 0) to.double(65, it.readyInMs);
   if (it.run !== undefined && it.run !== 0) to.uint32(56, it.run);
@@ -216,8 +274,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(40);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, provider: undefined, progress: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined };
+  from.count(38);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -228,8 +286,6 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 56: it.run = from.uint32(); break;
     case 65: it.readyInMs = from.double(); break;
     case 74: it.submitter = from.string(); break;
-    case 82: it.provider = from.string(); break;
-    case 90: it.progress = readProgress(from, from.end()); break;
     case 98: it.outcome = readOutcome(from, from.end()); break;
     case 106: it.request = from.bytes(); break;
     case 114: it.errors.push(readAttemptError(from, from.end())); break;

@@ -252,7 +252,7 @@ export function writeResults(to: WireWriter, it: Init<pb.Results>): number {
   const end = to.size;
   if (it.endsUnacknowledged !== undefined && it.endsUnacknowledged !== false) to.bool(40, it.endsUnacknowledged);
   for (let at = it.unacknowledged?.length ?? 0; at-- > 0; ) to.string(34, it.unacknowledged![at]!);
-  for (let at = it.ended?.length ?? 0; at-- > 0; ) to.uint32(26, writeEnded(to, it.ended![at]!));
+  for (let at = it.ended?.length ?? 0; at-- > 0; ) to.uint32(26, queues_queues.writeItemInfo(to, it.ended![at]!));
   for (let at = it.adds?.length ?? 0; at-- > 0; ) to.uint32(18, writeAddResult(to, it.adds![at]!));
   if (it.round !== undefined && it.round !== 0) to.double(9, it.round);
   return to.size - end;
@@ -264,7 +264,7 @@ export function readResults(from: WireReader, end: number): pb.Results {
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.round = from.double(); break;
     case 18: it.adds.push(readAddResult(from, from.end())); break;
-    case 26: it.ended.push(readEnded(from, from.end())); break;
+    case 26: it.ended.push(queues_queues.readItemInfo(from, from.end())); break;
     case 34: it.unacknowledged.push(from.string()); break;
     case 40: it.endsUnacknowledged = from.bool(); break;
     default: from.skip(tag);
@@ -315,38 +315,6 @@ export function readAddRefusal(from: WireReader, end: number): pb.AddRefusal {
     case 33: it.bound = from.double(); break;
     case 41: it.valueNumber = from.double(); break;
     case 50: it.valueString = from.string(); break;
-    default: from.skip(tag);
-  }
-  return it;
-}
-
-export function writeEnded(to: WireWriter, it: Init<pb.Ended>): number {
-  const end = to.size;
-  if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(73, it.createdMsAgo);
-  if (it.failed !== undefined && it.failed !== 0) to.uint32(64, it.failed);
-  if (it.acquired !== undefined && it.acquired !== 0) to.uint32(56, it.acquired);
-  if (it.priority !== undefined && it.priority !== 0) to.uint32(48, it.priority);
-  if (it.submitter !== undefined) to.string(42, it.submitter);
-  if (it.provider !== undefined) to.string(34, it.provider);
-  if (it.outcome !== undefined) to.uint32(26, queues_queues.writeOutcome(to, it.outcome));
-  if (it.state !== undefined && it.state !== "") to.string(18, it.state);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
-  return to.size - end;
-}
-
-export function readEnded(from: WireReader, end: number): pb.Ended {
-  from.count(9);
-  const it: pb.Ended = { $typeName: "spillway.queues.v1.Ended", ticket: "", state: "", outcome: undefined, provider: undefined, submitter: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0 };
-  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.ticket = from.string(); break;
-    case 18: it.state = from.string(); break;
-    case 26: it.outcome = queues_queues.readOutcome(from, from.end()); break;
-    case 34: it.provider = from.string(); break;
-    case 42: it.submitter = from.string(); break;
-    case 48: it.priority = from.uint32(); break;
-    case 56: it.acquired = from.uint32(); break;
-    case 64: it.failed = from.uint32(); break;
-    case 73: it.createdMsAgo = from.double(); break;
     default: from.skip(tag);
   }
   return it;

@@ -31,7 +31,7 @@ export interface Candidate {
 }
 
 /** An item as the application receives it. */
-export interface PulledWork {
+export interface PulledItem {
   readonly ticket: string;
   /** The opaque lease token, which settlements and heartbeats refer to. */
   readonly lease: string;
@@ -44,7 +44,7 @@ export interface PulledWork {
 }
 
 /** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
-export type LeaseAction =
+export type Settlement =
   | { readonly kind: "complete"; readonly result: Uint8Array }
   | {
       readonly kind: "fail";
@@ -108,7 +108,7 @@ export type CapabilityInput =
       readonly type: "leaseAction";
       readonly call: number;
       readonly lease: string;
-      readonly action: LeaseAction;
+      readonly action: Settlement;
     }
   /**
    * The host refused a result before it reached the pool. The lease stays valid. `reason` is a
@@ -150,7 +150,7 @@ export type LeaseEndReason = "CANCELLED" | "LEASE_LOST" | "QUEUE_LOST" | "DRAINI
 
 /** The reply to a call. */
 export type CapabilityReply =
-  | { readonly kind: "pulled"; readonly items: readonly PulledWork[] }
+  | { readonly kind: "pulled"; readonly items: readonly PulledItem[] }
   /** `state` is the item's new state. `cancelled` tells the worker to stop working on it. */
   | { readonly kind: "settled"; readonly state: ItemState; readonly cancelled: boolean }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };

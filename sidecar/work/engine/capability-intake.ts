@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
-import type { CapabilityInput, PulledWork } from "./capability-events.ts";
+import type { CapabilityInput, PulledItem } from "./capability-events.ts";
 import { abandonChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { HeldLease, PoolChannel } from "./held-lease.ts";
@@ -111,7 +111,7 @@ function park(
   if (rejectIfInvalid(state, channel, delivery)) return true;
   // The value becomes an HTTP header. An invalid one would make the item undeliverable.
   const traceparent = validTraceparent(delivery.traceparent);
-  const item: PulledWork = {
+  const item: PulledItem = {
     ticket: delivery.ticket,
     lease: token,
     attempt: delivery.attempt,

@@ -9,7 +9,7 @@ import type {
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import type { CapabilityInput, LeaseAction } from "./capability-events.ts";
+import type { CapabilityInput, Settlement } from "./capability-events.ts";
 import { closeIfIdle } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
@@ -24,8 +24,8 @@ import { leaseRefusal } from "./ticket.ts";
 /** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;
 
-type Heartbeat = Extract<LeaseAction, { readonly kind: "heartbeat" }>;
-type Settlement = Exclude<LeaseAction, Heartbeat>;
+type Heartbeat = Extract<Settlement, { readonly kind: "heartbeat" }>;
+type FinalSettlement = Exclude<Settlement, Heartbeat>;
 
 /** Handles a settlement or a heartbeat from the application. */
 export function handleLeaseAction(
@@ -77,7 +77,7 @@ export function handleLeaseAction(
 export function settle(
   state: CapabilityState,
   lease: HeldLease,
-  request: { readonly settlement: Settlement; readonly calls: number[] },
+  request: { readonly settlement: FinalSettlement; readonly calls: number[] },
   nowMs: number,
 ): void {
   const message = settlementMessage(lease, request.settlement);
@@ -179,7 +179,7 @@ function joinSettlement(
   state: CapabilityState,
   lease: HeldLease,
   call: number,
-  settlement: Settlement,
+  settlement: FinalSettlement,
 ): void {
   if (lease.settlement?.name !== settlement.kind) {
     refuse(state, call, staleRefusal(lease));
@@ -198,7 +198,7 @@ function joinSettlement(
 function handleLateSettlement(
   state: CapabilityState,
   lease: HeldLease,
-  request: { readonly settlement: Settlement; readonly call: number },
+  request: { readonly settlement: FinalSettlement; readonly call: number },
   nowMs: number,
 ): void {
   if (lease.endReason === "LEASE_LOST" && request.settlement.kind === "complete") {
@@ -209,7 +209,7 @@ function handleLateSettlement(
   state.removeEnded(lease);
 }
 
-function resultTooLarge(state: CapabilityState, action: LeaseAction): WorkRefusal | undefined {
+function resultTooLarge(state: CapabilityState, action: Settlement): WorkRefusal | undefined {
   const bound = state.options.maxResultBytes;
   if (action.kind !== "complete" || action.result.length <= bound) return undefined;
   return {
@@ -224,7 +224,7 @@ function refuse(state: CapabilityState, call: number, refusal: WorkRefusal): voi
   state.reply(call, { kind: "refused", refusal });
 }
 
-function settlementMessage(lease: HeldLease, settlement: Settlement): ToDemand {
+function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDemand {
   const { wire } = lease;
   switch (settlement.kind) {
     case "complete": {

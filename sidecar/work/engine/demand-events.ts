@@ -4,7 +4,7 @@
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import type { ItemSnapshot, ItemState, SystemCode } from "./item.ts";
+import type { ItemInfo, ItemState, SystemCode } from "./item.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 
@@ -27,7 +27,7 @@ export interface AddOrigin {
 }
 
 /** The options of an add. Durations count from now. */
-export interface AddItemOptions {
+export interface AddOptions {
   /**
    * Adds with the same key get the same ticket while the item or its outcome is retained, and
    * within `retention.keys`. 1 … 256 characters.
@@ -78,7 +78,7 @@ export type DemandInput =
       readonly type: "add";
       readonly call: number;
       readonly request: Uint8Array;
-      readonly options: AddItemOptions;
+      readonly options: AddOptions;
       /** The `contractTagOf` the contract that `request` was checked against, if any. */
       readonly contractTag?: number;
       /** The ticket of a forwarded add, made by the pod that adds. The default is a new one. */
@@ -190,7 +190,7 @@ export type DemandEffect =
       /** The number of the outcome in this queue. Numbers are consecutive from 1. */
       readonly number: number;
       readonly sequence: number;
-      readonly item: ItemSnapshot;
+      readonly item: ItemInfo;
     }
   /** The provider counts have changed and must be announced again. The queue rate-limits this. */
   | { readonly type: "providersChanged" }

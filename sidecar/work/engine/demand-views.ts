@@ -1,4 +1,5 @@
-/** Builds the snapshot of a DemandQueue. */
+/** Builds the report and the snapshot of a DemandQueue. */
+import type { DemandReport } from "../../../runtime/pure/demand-report.ts";
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -8,88 +9,83 @@ import type { ItemStore } from "./item-store.ts";
 import { oneLine } from "./one-line.ts";
 import { formatFullRefusals } from "./queue-full.ts";
 import { isRecent } from "./recent-errors.ts";
-import { progressAge } from "./progress.ts";
-import type { DemandSnapshot, ItemProgress, LastDead, ProviderSnapshot } from "./snapshot.ts";
+import type { ScheduleStatus } from "./schedules.ts";
+import type { DemandSnapshot } from "./snapshot.ts";
 
 /** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
 
-/** Scans all providers and their leased items. */
-export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
+/** Scans all providers and their leased items. The host adds what the queue does not know. */
+export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options } = state;
-  const oldestSinceMs = store.ready.oldestSinceMs();
-  const { maxItems, maxBytes } = options.queue;
-  const fill = Math.max(store.pendingItems / maxItems, store.pendingBytes / maxBytes);
-  const fullRefusals = formatFullRefusals(state, nowMs);
-  const lastDead = lastDeadOf(store, nowMs);
-  const deadDropped = formatDeadDropped(store, nowMs);
-  const limited = store.limiter.limited(nowMs);
-  const schedules = state.schedules.statuses();
+  const schedules = state.schedules.statuses().map(scheduleReport);
   return {
     name: state.name,
+    request: state.contract.request,
+    response: state.contract.response,
     counts: store.counts(),
-    pendingItems: store.pendingItems,
-    pendingBytes: store.pendingBytes,
-    fillPermille: Math.min(1_000, Math.round(fill * 1_000)),
-    blockedItems:
-      store.counts().ready - (state.options.paused ? 0 : store.limiter.runnableItems(nowMs)),
-    ...(limited !== undefined && { limited }),
-    ...(schedules.length > 0 && { schedules }),
-    waiters,
-    oldestReadyMs: oldestSinceMs === undefined ? 0 : Math.max(0, nowMs - oldestSinceMs),
+    oldestReadySeconds: Math.max(0, nowMs - (store.ready.oldestSinceMs() ?? nowMs)) / 1_000,
     desiredProviders: options.desiredProviders,
     maxProviders: options.maxProviders,
     deficit: Math.max(0, options.desiredProviders - state.channels.admittedCount),
     providers: [...state.channels.providers()]
       .filter((provider) => provider.admitted)
-      .map((provider) => providerSnapshot(state, provider)),
+      .map((provider) => providerReport(state, provider)),
     progress: longestProgress(state, nowMs),
-    ...(fullRefusals !== undefined && { fullRefusals }),
-    ...(lastDead !== undefined && { lastDead }),
-    ...(deadDropped !== undefined && { deadDropped }),
-    ...(state.removed && { droppedInMs: Math.max(0, state.removedUntilMs - nowMs) }),
+    fullRefusals: formatFullRefusals(state, nowMs),
+    lastDead: lastDeadOf(store, nowMs),
+    deadDropped: formatDeadDropped(store, nowMs),
+    ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
+    limited: store.limiter.limited(nowMs),
+    ...(schedules.length > 0 && { schedules }),
     ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
-    paused: state.options.paused,
-    draining: state.draining,
-    totals: {
-      ...state.counters,
-      deadLettersDropped: store.deadLettersDropped,
-      outcomesDropped: store.outcomesDropped,
-    },
+    paused: options.paused,
   };
 }
 
-function providerSnapshot(state: DemandState, provider: DemandProvider): ProviderSnapshot {
-  const channel =
-    provider.channelId === undefined ? undefined : state.channels.get(provider.channelId);
+export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
+  const { store, options } = state;
+  const { pendingItems, pendingBytes, deadLettersDropped, outcomesDropped } = store;
   return {
-    nodeId: provider.nodeId,
-    capability: provider.capability,
-    ...(provider.rttMs !== undefined && { rttMs: provider.rttMs }),
-    leased: provider.leased.size,
-    credit: channel === undefined ? 0 : creditOf(channel),
+    ...demandReport(state, nowMs),
+    pendingItems,
+    pendingBytes,
+    blockedItems: store.counts().ready - (options.paused ? 0 : store.limiter.runnableItems(nowMs)),
+    waiters,
+    totals: { ...state.counters, deadLettersDropped, outcomesDropped },
   };
 }
 
-function longestProgress(state: DemandState, nowMs: number): ItemProgress | undefined {
-  let longest: ItemProgress | undefined;
+function providerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandProvider) {
+  const channel = channelId === undefined ? undefined : state.channels.get(channelId);
+  return { id: nodeId, leased: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
+}
+
+function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus) {
+  const [last, next] = [lastEpochMs, nextEpochMs].map((ms) => new Date(ms).toJSON() ?? undefined);
+  return { ...status, last: status.added + status.skipped > 0 ? last : undefined, next };
+}
+
+function longestProgress(state: DemandState, nowMs: number): DemandReport["progress"] {
+  let longest: DemandReport["progress"];
   for (const { leased } of state.channels.providers()) {
     for (const { ticket, lease } of leased.values()) {
       if (lease?.startedAtMs === undefined || lease.progress === undefined) continue;
-      const runningMs = nowMs - lease.startedAtMs;
-      if (longest !== undefined && longest.runningMs >= runningMs) continue;
-      longest = { ticket, runningMs, ...progressAge(lease.progress, nowMs) };
+      const runningSeconds = (nowMs - lease.startedAtMs) / 1_000;
+      if (longest !== undefined && longest.runningSeconds >= runningSeconds) continue;
+      const { text, reportedAtMs } = lease.progress;
+      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, ticket, runningSeconds };
     }
   }
   return longest;
 }
 
 /** The most recent dead item. Undefined if no item that is still dead has died recently. */
-function lastDeadOf(store: ItemStore, nowMs: number): LastDead | undefined {
+function lastDeadOf(store: ItemStore, nowMs: number): DemandReport["lastDead"] {
   const last = store.lastDead();
   if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
   const code = oneLine(failureOf(last.item)?.code ?? "", maxCodeLength);
-  return { ticket: last.item.ticket, code, ageMs: nowMs - last.atMs };
+  return { ticket: last.item.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
 }
 
 /** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */

@@ -37,7 +37,10 @@ export function attemptBytes({ attempts }: KnownItem): number {
 }
 
 /** The total number of characters in a record's failed attempts and in its error outcome. */
-export function countErrorChars({ errors, outcome }: ItemRecord): number {
+export function countErrorChars({
+  errors,
+  outcome,
+}: Pick<ItemRecord, "errors" | "outcome">): number {
   const kind = outcome?.kind;
   let length = kind?.case === "error" ? kind.value.details.length : 0;
   if (kind?.case === "error" || kind?.case === "system") {

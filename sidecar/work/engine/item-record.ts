@@ -11,10 +11,15 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { DemandState } from "./demand-state.ts";
 import { type Attempt, type AttemptError, Item, type KnownItem, type Outcome } from "./item.ts";
-import { ticketOf } from "./item-snapshot.ts";
 import { endedAttempts, truncateAttempts } from "./item-attempts.ts";
+import type { Tickets } from "./ticket.ts";
 
 const noBytes = new Uint8Array(0);
+
+export function ticketOf(item: KnownItem, tickets: Tickets): string {
+  if (item instanceof Item) return item.ticket;
+  return item.adoptedTicket ?? tickets.write(item.sequence);
+}
 
 /** The current record of an item. Avoids `create`, which would double the cost of an item. */
 export function toRecord(
@@ -130,7 +135,10 @@ export function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): A
   return fields;
 }
 
-export function attemptsFromRecord(record: ItemRecord, nowMs: number): Attempt[] {
+export function attemptsFromRecord(
+  record: AttemptFields & { readonly state: string },
+  nowMs: number,
+): Attempt[] {
   const attemptOf = (
     from: Omit<AttemptFields, "errors"> & Partial<AttemptError>,
     end: Attempt["end"],

@@ -1,3 +1,4 @@
+import type { ItemCounts } from "../../../runtime/pure/demand-report.ts";
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import { type Age, AgeIndex } from "./age-index.ts";
 import type { DemandOptions } from "./demand-options.ts";
@@ -18,14 +19,14 @@ import {
   type Replacement,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
-import { ticketOf } from "./item-snapshot.ts";
+import { ticketOf } from "./item-record.ts";
 import { Limiter } from "./limiter.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { Receipts } from "./receipts.ts";
 import { WorkError } from "./refusal.ts";
 import { RetainedKeys } from "./retained-keys.ts";
-import type { ItemCounts, ItemTimes } from "./snapshot.ts";
+import type { ItemTimes } from "./snapshot.ts";
 import { StateRecords } from "./state-records.ts";
 import type { Tickets } from "./ticket.ts";
 

@@ -1,7 +1,7 @@
 /** Validates the request and the options of an add. Each refusal names the field and its limit. */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import type { AddItemOptions, AddOrigin } from "./demand-events.ts";
+import type { AddOptions, AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { maxDurationMs } from "./limits.ts";
 import type { WorkRefusal } from "./refusal.ts";
@@ -13,7 +13,7 @@ const maxProducerIdLength = 64;
 /** @returns why the item is invalid, or undefined. Free capacity is not checked here. */
 export function validateItem(
   request: Uint8Array,
-  options: AddItemOptions,
+  options: AddOptions,
   limits: DemandOptions["queue"],
 ): WorkRefusal | undefined {
   const maxBytes = Math.min(limits.maxPayloadBytes, limits.maxBytes);
@@ -81,7 +81,7 @@ function validateDuration(
 }
 
 /** An item whose delay is not shorter than its deadline could only expire. */
-function validateDelay({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal | undefined {
+function validateDelay({ delayMs = 0, deadlineMs }: AddOptions): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
   const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];
   const detail =
@@ -91,7 +91,7 @@ function validateDelay({ delayMs = 0, deadlineMs }: AddItemOptions): WorkRefusal
 }
 
 /** A request that replaces an earlier one takes its place, and so would overtake others. */
-function validateKeyPair({ uniqueKey, orderingKey }: AddItemOptions): WorkRefusal | undefined {
+function validateKeyPair({ uniqueKey, orderingKey }: AddOptions): WorkRefusal | undefined {
   if (uniqueKey === undefined || orderingKey === undefined) return undefined;
   const detail =
     "An item cannot have both uniqueKey and orderingKey, because a replaced request would " +

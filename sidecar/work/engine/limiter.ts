@@ -18,6 +18,7 @@
  * **Holds** are records, so they survive a failover. The hold of a key that has no items and is
  * forced out ends early.
  */
+import type { DemandReport } from "../../../runtime/pure/demand-report.ts";
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
 import type { Rate } from "../../../runtime/pure/token-bucket.ts";
@@ -49,12 +50,6 @@ export const limitNames = [
   "rateLimit.perKey",
   "holdKey",
 ] as const;
-
-/** The ready items that limits stop now. */
-export interface LimitedItems {
-  readonly items: number;
-  readonly by: readonly (typeof limitNames)[number][];
-}
 
 /** The memory of a key with one lane, besides its name. A test compares it with the heap. */
 const keyOverheadBytes = 768;
@@ -221,7 +216,7 @@ export class Limiter {
   }
 
   /** Undefined if no limit stops a ready item. Scans the keys if one of them may be blocked. */
-  limited(nowMs: number): LimitedItems | undefined {
+  limited(nowMs: number): DemandReport["limited"] {
     const names = new Set(this.#reachedIn("demand", this.#demand, nowMs).map(nameOf));
     let items = names.size > 0 ? this.#ready.grantable : 0;
     const mayBeBlocked = this.#waking.size > 0 || this.#maxRunning.perKey !== undefined;
@@ -342,7 +337,7 @@ export class Limiter {
   }
 }
 
-function nameOf(limit: ReachedLimit): LimitedItems["by"][number] {
+function nameOf(limit: ReachedLimit): (typeof limitNames)[number] {
   if (limit.code === "KEY_HELD") return "holdKey";
   return `${limit.code === "MAX_RUNNING" ? "maxRunning" : "rateLimit"}.${limit.scope}`;
 }

@@ -1,3 +1,4 @@
+import type { DemandReport } from "../../../runtime/pure/demand-report.ts";
 import type { ItemTimes, QueueTally } from "./snapshot.ts";
 
 /** The same in every pod, so that the histories of all pods can be added. */
@@ -28,17 +29,6 @@ export interface HistoryStep extends QueueTally {
   /** Histograms of `ItemTimes`. Empty without samples. */
   readonly waited: readonly number[];
   readonly ran: readonly number[];
-}
-
-/** The part of the history that an overview of many queues needs. */
-export interface RecentActivity {
-  /** Over the running step and the one before it. */
-  readonly donePerSecond: number;
-  readonly failedPerSecond: number;
-  /** Finished attempts in each of the last steps, oldest first. */
-  readonly trend: readonly number[];
-  /** When the last step began, in Unix time. */
-  readonly lastStepAtMs: number;
 }
 
 /**
@@ -89,7 +79,7 @@ export class QueueHistory {
     }));
   }
 
-  recent(nowEpochMs: number): RecentActivity {
+  recent(nowEpochMs: number): NonNullable<DemandReport["recent"]> {
     const steps = this.#lastSteps(trendSteps, nowEpochMs);
     const sum = (of: (step: number) => number): number =>
       steps.slice(-2).reduce((total, step) => total + of(step), 0);

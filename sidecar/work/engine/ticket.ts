@@ -65,9 +65,9 @@ export const lostItem: WorkRefusal = {
  * A ticket takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
  */
 export class Tickets {
+  readonly demand: string;
   readonly #self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   readonly #key: Uint8Array;
-  readonly #demand: string;
   readonly #mac: SipHash;
   readonly #head: string;
   readonly #tail: readonly number[];
@@ -81,7 +81,7 @@ export class Tickets {
   ) {
     this.#self = self;
     this.#key = key;
-    this.#demand = demand;
+    this.demand = demand;
     this.#mac = new SipHash(key);
     const bytes: number[] = [];
     if (demand !== "") bytes.push(0x2a, demand.length, ...asciiBytes(demand));
@@ -129,7 +129,7 @@ export class Tickets {
   /** What `parseTicket` would return for the ticket with this sequence. */
   partsOf(sequence: number): TicketParts {
     const { nodeId, incarnation } = this.#self;
-    return { demand: this.#demand, nodeId, incarnation, sequence };
+    return { demand: this.demand, nodeId, incarnation, sequence };
   }
 
   /** The ticket with this sequence. */

@@ -1,4 +1,4 @@
-import type { AddItemOptions } from "./demand-events.ts";
+import type { AddOptions } from "./demand-events.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import type { AddId } from "./receipts.ts";
 
@@ -7,7 +7,7 @@ export interface WaitingAdd {
   /** The calls that wait for its reply: the add itself, and its repeats. */
   calls: number[];
   readonly request: Uint8Array;
-  readonly options: AddItemOptions;
+  readonly options: AddOptions;
   readonly contractTag: number;
   readonly ticket?: string | undefined;
   readonly receivedAtMs: number;

@@ -5,10 +5,10 @@ import { apiLimits } from "../../http/limits.ts";
 import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
 import type { Attempt } from "../engine/index.ts";
 import type {
-  ApplicationErrorView,
-  ItemView,
-  OutcomeView,
-  ProgressView,
+  ApplicationErrorInfo,
+  ItemInfo,
+  Outcome,
+  ClockReadings,
   WorkService,
 } from "../work-service.ts";
 
@@ -31,7 +31,7 @@ export interface ItemJson {
   readonly createdAt: string;
   readonly provider?: string;
   /** The progress of the running attempt, if it has reported any. */
-  readonly progress?: ProgressView;
+  readonly progress?: { readonly text: string; readonly ageSeconds: number };
   readonly outcome?: OutcomeJson;
   /** For a dead item: a `POST` to this path starts its next run. */
   readonly redrive?: string;
@@ -70,56 +70,72 @@ export interface OutcomeJson {
 const maxJsonBytes = 33_554_432;
 
 type Contracts = Pick<WorkService, "contractOf">;
+type Work = Pick<WorkService, "contractOf" | "clocks">;
 
 /** Caches the JSON of items, because hundreds of clients may wait for the same one or stream it. */
-const smallCache = new WeakMap<ItemView, Buffer>();
+const smallCache = new WeakMap<ItemInfo, Buffer>();
 
-/** Only the last large item is cached. No budget counts this memory, and a view may live long. */
-let largeCache = new WeakMap<ItemView, Buffer>();
+/** Only the last large item is cached. No budget counts this memory, and an item may live long. */
+let largeCache = new WeakMap<ItemInfo, Buffer>();
 
-/** The JSON of an item. Consecutive calls for the same view encode it only once. */
-export function encodeItemJson(item: ItemView, contracts: Contracts): Buffer {
-  const json = smallCache.get(item) ?? largeCache.get(item) ?? encodeUncached(item, contracts);
+/** The JSON of an item. Consecutive calls for the same object encode it only once. */
+export function encodeItemJson(item: ItemInfo, work: Work): Buffer {
+  const json = smallCache.get(item) ?? largeCache.get(item) ?? encodeUncached(item, work);
   if (json.length <= apiLimits.uncountedBytes) smallCache.set(item, json);
   else largeCache = new WeakMap([[item, json]]);
   return json;
 }
 
-function encodeUncached(item: ItemView, contracts: Contracts): Buffer {
-  const json = encodeJson(itemJson(item, contracts));
+function encodeUncached(item: ItemInfo, work: Work): Buffer {
+  const clocks = work.clocks();
+  const json = encodeJson(itemJson(item, work, clocks));
   if (json.length <= maxJsonBytes) return json;
-  return encodeJson(itemJson(item, { contractOf: () => undefined }));
+  return encodeJson(itemJson(item, { contractOf: () => undefined }, clocks));
 }
 
 /** The size of the item's binary payloads, which is an estimate of its size in JSON. */
-export function payloadBytesOf({ outcome, request }: ItemView): number {
+export function payloadBytesOf({ outcome, request }: ItemInfo): number {
   const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
   return resultBytes + (request?.length ?? 0);
 }
 
 /** Expensive, because it decodes the result, or the request of a dead item. */
-function itemJson(item: ItemView, contracts: Contracts): ItemJson {
-  const { ticket, demand, state, attempts, priority, provider, progress, outcome } = item;
+function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): ItemJson {
+  const { ticket, demand, state, acquired, failed, priority, provider, progress, outcome } = item;
   const { request, lastAttempts } = item;
   return {
     ticket,
     demand,
     state,
-    attempts: { acquired: attempts.acquired, failed: attempts.failed },
+    attempts: { acquired, failed },
     priority,
-    createdAt: new Date(item.createdAtMs).toISOString(),
+    createdAt: dateOf(item.createdAtMs, clocks),
     provider,
-    progress,
+    progress: progress && {
+      text: progress.text,
+      ageSeconds: (clocks.nowMs - progress.reportedAtMs) / 1_000,
+    },
     ...(outcome === undefined ? {} : { outcome: outcomeJson(outcome, demand, contracts) }),
     ...(state === "dead" ? { redrive: `/v1/items/${ticket}/redrive` } : {}),
     ...(request === undefined ? {} : requestJson(request, demand, contracts)),
-    lastAttempts: lastAttempts?.map(attemptJson),
+    lastAttempts: lastAttempts?.map((attempt) => attemptJson(attempt, clocks)),
   };
 }
 
-function attemptJson({ startedAtMs, message, ...attempt }: Attempt): AttemptJson {
-  const startedAt = new Date(startedAtMs).toISOString();
-  return { ...attempt, startedAt, ...(attempt.end === "failed" && { message }) };
+function dateOf(atMs: number, { nowMs, nowEpochMs }: ClockReadings): string {
+  return new Date(Math.round(nowEpochMs - (nowMs - atMs))).toISOString();
+}
+
+function attemptJson(
+  { startedAtMs, message, ...attempt }: Attempt,
+  clocks: ClockReadings,
+): AttemptJson {
+  return {
+    ...attempt,
+    durationMs: Math.round(attempt.durationMs),
+    startedAt: dateOf(startedAtMs, clocks),
+    ...(attempt.end === "failed" && { message }),
+  };
 }
 
 function requestJson(
@@ -133,7 +149,7 @@ function requestJson(
     : { requestProtobuf: Buffer.from(request).toString("base64") };
 }
 
-function outcomeJson(outcome: OutcomeView, demand: string, contracts: Contracts): OutcomeJson {
+function outcomeJson(outcome: Outcome, demand: string, contracts: Contracts): OutcomeJson {
   const { run } = outcome;
   switch (outcome.kind) {
     case "result": {
@@ -153,7 +169,7 @@ function outcomeJson(outcome: OutcomeView, demand: string, contracts: Contracts)
   }
 }
 
-function applicationErrorJson(error: ApplicationErrorView): ApplicationErrorJson {
+function applicationErrorJson(error: ApplicationErrorInfo): ApplicationErrorJson {
   const { code, message, retryable, details } = error;
   return {
     code,

@@ -15,7 +15,7 @@ import { encodeItemJson, payloadBytesOf } from "./item-json.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { jsonMediaType, preferredProtobufType } from "../../http/media-type.ts";
 import { payloadFromBody } from "../../http/payload.ts";
-import type { ItemState, ItemView } from "../work-service.ts";
+import type { ItemState, ItemInfo } from "../work-service.ts";
 import { sendWithinBudget } from "../../http/program-budget.ts";
 import { afterOtherRequests } from "../../http/request-batching.ts";
 import { sendProblem } from "../../http/problem.ts";
@@ -46,7 +46,7 @@ function sendItem(
   context: WorkContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  item: ItemView,
+  item: ItemInfo,
 ): Promise<FastifyReply> {
   const protobufType = preferredProtobufType(request);
   const wantsBytes =
@@ -92,7 +92,7 @@ const addRefusals = problemResponses(
 export function addRoute(
   app: FastifyInstance,
   context: WorkContext,
-  shown = (item: ItemView) => item,
+  shown = (item: ItemInfo) => item,
 ): void {
   app.route<{ Params: { demand: string }; Headers: AddHeaders }>({
     method: "POST",

@@ -13,7 +13,7 @@
 import type { FastifyReply } from "fastify";
 import type { EventStream } from "../../http/event-stream.ts";
 import type { Refusal } from "../../http/refusal.ts";
-import type { ItemView, OutcomeEvent } from "../work-service.ts";
+import type { ItemInfo, OutcomeEvent } from "../work-service.ts";
 import { resultOf } from "../item-pages.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
 import { encodeItemJson } from "./item-json.ts";
@@ -28,9 +28,9 @@ export class OutcomeFeed {
   readonly #demand: string;
   readonly #submitter: string | undefined;
   /** The items with large results that the client has not read. */
-  readonly #unread = new Set<ItemView>();
+  readonly #unread = new Set<ItemInfo>();
   /** The items in `#unread` that were skipped. */
-  readonly #skippedItems: ItemView[] = [];
+  readonly #skippedItems: ItemInfo[] = [];
   #unsubscribe: () => void = () => undefined;
   /** How many outcomes came after the one that paused the feed; undefined if it is not paused. */
   #skipped: number | undefined;
@@ -106,7 +106,7 @@ export class OutcomeFeed {
     if (this.#subscribe(stream, afterId) < skipped) stream.end();
   }
 
-  #markRead(item: ItemView): void {
+  #markRead(item: ItemInfo): void {
     if (this.#unread.delete(item)) this.#context.node.work.countReader(item, -1);
   }
 }

@@ -12,7 +12,7 @@ import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../http/media-type.ts";
 import { payloadFromBytes, redactedDetail } from "../../http/payload.ts";
-import type { ApplicationErrorView, Settlement } from "../work-service.ts";
+import type { ApplicationErrorInfo, Settlement } from "../work-service.ts";
 import type { PushResponse } from "./push-exchange.ts";
 
 /** The limits of an application's error. A longer code or message is truncated. */
@@ -101,7 +101,7 @@ function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadC
   return { kind: "fail", error: errorOf(result.refusal.code, message, true) };
 }
 
-function errorOf(code: string, message: string, retryable: boolean): ApplicationErrorView {
+function errorOf(code: string, message: string, retryable: boolean): ApplicationErrorInfo {
   return {
     code: code.slice(0, maxCodeLength),
     message: message.slice(0, maxMessageLength),
@@ -114,7 +114,7 @@ function errorOf(code: string, message: string, retryable: boolean): Application
 function errorOfBody(
   { status, contentType, body }: HttpResponse,
   retryable: boolean,
-): ApplicationErrorView {
+): ApplicationErrorInfo {
   const text = new TextDecoder().decode(body.subarray(0, 256 * 1024));
   const fallback = `The application answered with status ${String(status)}.`;
   const type = mediaTypeOf(contentType);

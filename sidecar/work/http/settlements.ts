@@ -21,7 +21,7 @@ import { problemBody, type ProblemBody } from "../../http/problem.ts";
 import type { Result } from "../../http/refusal.ts";
 import { afterOtherRequests } from "../../http/request-batching.ts";
 import { closedObject } from "../../http/schemas.ts";
-import type { ApplicationErrorView, Settlement, SettlementResult } from "../work-service.ts";
+import type { ApplicationErrorInfo, Settlement, SettlementResult } from "../work-service.ts";
 import { applicationErrorSchema, itemStateSchema } from "./item-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
@@ -251,7 +251,7 @@ function errorOf(
   { error }: SettlementBody,
   retryable: boolean,
   at: string,
-): Result<ApplicationErrorView> {
+): Result<ApplicationErrorInfo> {
   const { code = "", message = "", details } = error ?? {};
   const text = details === undefined ? "" : formatExactJson(details);
   if (text.length > maxDetailsLength) {

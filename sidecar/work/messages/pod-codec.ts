@@ -6,7 +6,6 @@ import { podMessageCodec } from "../../../proto/gen/codecs/queues-replication.ts
 import {
   type AddResult,
   type Changes,
-  type Ended,
   type Forward,
   type Member,
   type PodMessage,
@@ -16,7 +15,7 @@ import {
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
 import { isTicket } from "../engine/index.ts";
-import { isCounter, isTime, isValidRecord } from "./record-codec.ts";
+import { isCounter, isTime, isValidInfo, isValidRecord } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
 /** Decoded payloads share these slabs, because they are freed in about the order of arrival. */
@@ -82,15 +81,11 @@ function isValidForward({ round, adds, watched }: Forward): boolean {
 }
 
 function isValidResults({ adds, ended, unacknowledged }: Results): boolean {
-  return adds.every(isValidResult) && ended.every(isValidEnded) && unacknowledged.every(isTicket);
+  return adds.every(isValidResult) && ended.every(isValidInfo) && unacknowledged.every(isTicket);
 }
 
 function isValidResult({ number, ticket, refusal }: AddResult): boolean {
   const { retryAfterMs = 0 } = refusal ?? {};
   const isRetryValid = retryAfterMs >= 0 && isTime(retryAfterMs);
   return isCounter(number) && (ticket === "" || isTicket(ticket)) && isRetryValid;
-}
-
-function isValidEnded({ ticket, createdMsAgo }: Ended): boolean {
-  return isTicket(ticket) && isTime(createdMsAgo);
 }

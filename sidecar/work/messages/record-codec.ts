@@ -2,6 +2,7 @@
 import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import {
   type Item,
+  type ItemInfo,
   type Record as QueueRecord,
   type RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -64,13 +65,10 @@ function canBeForwarded(item: Item): boolean {
   );
 }
 
-/**
- * The engine needs times that can be reached and counters that can grow. The API needs valid dates.
- */
-export function isValidItem(item: Item): boolean {
+/** The engine needs times that can be reached and counters that can grow. */
+function isValidItem(item: Item): boolean {
   const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
-  const reportedMsAgo = item.progress?.reportedMsAgo ?? 0;
-  const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs, reportedMsAgo];
+  const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs];
   const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
   const areNumbersValid =
     times.every(isTime) &&
@@ -86,4 +84,20 @@ export function isValidItem(item: Item): boolean {
     Number.isSafeInteger(item.position) &&
     Number.isSafeInteger(item.addNumber);
   return areNumbersValid && canBeForwarded(item);
+}
+
+const noErrors: Item["errors"] = [];
+
+/** The API needs valid dates, and errors of a bounded size. */
+export function isValidInfo(item: ItemInfo): boolean {
+  const { progress, details, outcome } = item;
+  const errors = details?.errors ?? noErrors;
+  return (
+    isTicket(item.ticket) &&
+    isTime(item.createdMsAgo) &&
+    isTime(progress?.reportedMsAgo ?? 0) &&
+    countErrorChars({ errors, outcome }) <= maxErrorChars &&
+    (details === undefined ||
+      (details.worker.length <= maxTextLength && [details, ...errors].every(hasValidTimes)))
+  );
 }

@@ -2,7 +2,6 @@
 import type {
   AddRefusal,
   AddResult,
-  Ended,
   Forward,
   ForwardedAdd,
   Results,
@@ -15,8 +14,8 @@ import {
   type DemandInput,
   type DemandQueue,
   type DemandReply,
-  type ItemSnapshot,
-  outcomeToRecord,
+  type ItemInfo,
+  itemMessageOf,
   parseTicket,
   type WorkRefusal,
 } from "../engine/index.ts";
@@ -37,7 +36,7 @@ interface Sender {
   /** The calls of its adds that have no reply yet, by number. */
   readonly calls: ChurnMap<number, number>;
   adds: AddResult[];
-  ended: { readonly ticket: string; readonly item: ItemSnapshot | undefined }[];
+  ended: { readonly ticket: string; readonly item: ItemInfo | undefined }[];
   /** Set if the pod has asked for them in this tick. */
   unacknowledged?: string[] | undefined;
 }
@@ -167,7 +166,7 @@ export class ForwardedAdds {
       this.#watchers.set(sequence, [...watchers, sender.nodeId]);
   }
 
-  #announce(item: ItemSnapshot): void {
+  #announce(item: ItemInfo): void {
     const { ticket, outcome } = item;
     const watchers = this.#watchers.get(item.sequence) ?? [];
     const issuer = (outcome?.run ?? 1) > 1 ? parseTicket(ticket)?.nodeId : undefined;
@@ -207,7 +206,7 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   };
   const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);
   const ended = inMessages(
-    sender.ended.map(({ ticket, item }) => endedOf(ticket, item, nowMs)),
+    sender.ended.map(({ ticket, item }) => itemMessageOf(ticket, item, nowMs)),
     ({ outcome }) => (outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes),
   );
   sender.adds = [];
@@ -223,21 +222,6 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
 
 function resultOf(number: number, ticket: string, state: string): AddResult {
   return { $typeName: "spillway.queues.v1.AddResult", number, ticket, state };
-}
-
-function endedOf(ticket: string, item: ItemSnapshot | undefined, nowMs: number): Ended {
-  return {
-    $typeName: "spillway.queues.v1.Ended",
-    ticket,
-    state: item?.state ?? "",
-    outcome: item?.outcome && outcomeToRecord(item.outcome),
-    provider: item?.provider,
-    submitter: item?.submitter,
-    priority: item?.priority ?? 0,
-    acquired: item?.acquired ?? 0,
-    failed: item?.failed ?? 0,
-    createdMsAgo: nowMs - (item?.createdAtMs ?? nowMs),
-  };
 }
 
 function refusalMessage({ code, detail, retryAfterMs, bound, value }: WorkRefusal): AddRefusal {

@@ -2,7 +2,6 @@
 import type {
   AddRefusal,
   AddResult,
-  Ended,
   Forward,
   ForwardedAdd,
   Results,
@@ -14,9 +13,8 @@ import {
   type DemandInput,
   type DemandOptions,
   type DemandReply,
-  type ItemSnapshot,
+  itemOfMessage,
   itemStates,
-  outcomeFromRecord,
   type Tickets,
   validateItem,
   type WorkRefusal,
@@ -211,7 +209,8 @@ export class Forwarder {
       const { ticket, outcome } = ended;
       // Nobody awaits the outcome of a redriven item, so it is sent unasked.
       if (!this.#watched.delete(ticket) && (outcome?.run ?? 1) === 1) continue;
-      this.#emit({ type: "addedItemEnded", ticket, item: snapshotOf(ended, nowMs) });
+      const item = itemOfMessage(ended, this.#components.tickets.demand, nowMs);
+      this.#emit({ type: "addedItemEnded", ticket, item: item?.outcome && item });
     }
     for (const ticket of results.unacknowledged) {
       this.#watched.set(ticket, ticket);
@@ -261,27 +260,6 @@ function timedOut({ ticket }: ForwardedAdd): WorkRefusal {
     `The Demand's primary did not respond in ${time}. The item may exist with the ticket ` +
     `${ticket}. Look it up, or repeat the add with an idempotency key.`;
   return { code: "QUEUE_AWAY", detail, value: ticket };
-}
-
-function snapshotOf(ended: Ended, nowMs: number): ItemSnapshot | undefined {
-  const { ticket, acquired, failed, priority, provider, submitter } = ended;
-  const state = itemStates.find((it) => it === ended.state);
-  const outcome = outcomeFromRecord(ended.outcome);
-  if (state === undefined || outcome === undefined) return undefined;
-  return {
-    sequence: 0,
-    ticket,
-    state,
-    acquired,
-    failed,
-    priority,
-    createdAtMs: nowMs - ended.createdMsAgo,
-    delayedUntilMs: undefined,
-    provider,
-    progress: undefined,
-    submitter,
-    outcome,
-  };
 }
 
 function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAdd): DemandReply {

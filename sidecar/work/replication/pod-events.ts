@@ -3,7 +3,7 @@ import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replicati
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
 import type { TermNotice } from "../../../runtime/pure/term-authority.ts";
-import type { DemandEffect, DemandInput, ItemSnapshot } from "../engine/index.ts";
+import type { DemandEffect, DemandInput, ItemInfo } from "../engine/index.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;
@@ -67,5 +67,5 @@ export type QueuePodEffect =
       readonly type: "addedItemEnded";
       readonly ticket: string;
       /** Its `sequence` is 0. */
-      readonly item: ItemSnapshot | undefined;
+      readonly item: ItemInfo | undefined;
     };

@@ -10,35 +10,28 @@
  * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves
  * that a pod has ended: waits give up after a minute without the issuer.
  */
-import { ItemVerb } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { ItemOperation } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { type DemandReport, demandReportOf } from "../../../runtime/pure/demand-report.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
-import { parseTicket } from "../engine/index.ts";
+import { itemOfMessage, parseTicket } from "../engine/index.ts";
 import type { HostComponents } from "../host-components.ts";
-import { itemViewOfMessage } from "../messages/item-messages.ts";
-import {
-  describedView,
-  explanationOf,
-  type QueueRequest,
-  refusalOf,
-} from "../messages/queue-messages.ts";
+import { explanationOf, type QueueRequest, refusalOf } from "../messages/queue-messages.ts";
 import type {
   DeadItemsQuery,
   DeadItemsResult,
-  DemandView,
   ExplanationView,
   ItemsPage,
   ItemsQuery,
-  ItemView,
+  ItemInfo,
 } from "../work-service.ts";
 import { issuerAway, issuerGone, primaryAway } from "./queue-away.ts";
 import type { CallResult, OtherQueue, QueueClient } from "./queue-client.ts";
 import { maxWaitMs } from "./queue-responder.ts";
 
-export interface QueueCallsComponents
-  extends Pick<HostComponents, "clock" | "wallClock" | "timers"> {
+export interface QueueCallsComponents extends Pick<HostComponents, "clock" | "timers"> {
   readonly clientFor: (queue: OtherQueue) => QueueClient;
   /** The other pods of a Demand. */
   readonly podsOf: (demand: string) => readonly NodeId[];
@@ -74,26 +67,26 @@ export class QueueCalls {
     this.#components = components;
   }
 
-  item(ticket: string): Promise<Result<ItemView>> {
-    return this.#repeat(this.#itemCall(ticket, ItemVerb.LOOK));
+  item(ticket: string): Promise<Result<ItemInfo>> {
+    return this.#repeat(this.#itemCall(ticket, ItemOperation.GET));
   }
 
   explain(ticket: string): Promise<Result<ExplanationView>> {
     return this.#repeat({
-      ...this.#itemCall(ticket, ItemVerb.EXPLAIN),
+      ...this.#itemCall(ticket, ItemOperation.EXPLAIN),
       read: (response, { nodeId }) =>
         response?.case === "explained" ? explanationOf(response.value, nodeId) : undefined,
     });
   }
 
-  cancel(ticket: string): Promise<Result<ItemView>> {
-    return this.#repeat(this.#itemCall(ticket, ItemVerb.CANCEL));
+  cancel(ticket: string): Promise<Result<ItemInfo>> {
+    return this.#repeat(this.#itemCall(ticket, ItemOperation.CANCEL));
   }
 
   /** A redrive must not be repeated, so a lookup first waits for a primary. */
-  async redrive(ticket: string): Promise<Result<ItemView>> {
+  async redrive(ticket: string): Promise<Result<ItemInfo>> {
     const found = await this.item(ticket);
-    return found.ok ? this.#attempt(this.#itemCall(ticket, ItemVerb.REDRIVE)) : found;
+    return found.ok ? this.#attempt(this.#itemCall(ticket, ItemOperation.REDRIVE)) : found;
   }
 
   async waitForItem(ticket: string, waitMs: number, signal?: AbortSignal) {
@@ -107,21 +100,23 @@ export class QueueCalls {
       const isOver = remainingMs() === 0 || signal?.aborted === true || this.#local.isClosed;
       const lookMs = isOver || ended !== undefined ? 0 : Math.min(remainingMs(), maxWaitMs);
       const sentAtMs = clock.nowMs();
-      const found = await this.#attempt(this.#itemCall(ticket, ItemVerb.LOOK, Math.ceil(lookMs)));
+      const found = await this.#attempt(
+        this.#itemCall(ticket, ItemOperation.GET, Math.ceil(lookMs)),
+      );
       if (found.ok && found.value.outcome !== undefined) return found;
       if (ended !== undefined) return { ok: true, value: ended } as const;
-      if (isOver || (!found.ok && !isAway(found))) return found;
+      if (isOver || (found.ok ? remainingMs() === 0 : !isAway(found))) return found;
       // A faulty pod may respond at once, whatever wait was requested.
       if (!found.ok || clock.nowMs() < sentAtMs + retryDelayMs) await this.#pause();
     }
   }
 
   items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
-    const { wallClock } = this.#components;
+    const { clock } = this.#components;
     return this.#repeat({
       demand,
       request: { case: "list", value: query },
-      read: (response) => pageOf(response, demand, wallClock.nowEpochMs()),
+      read: (response) => pageOf(response, demand, clock.nowMs()),
     });
   }
 
@@ -143,32 +138,32 @@ export class QueueCalls {
     return counted.ok && query.limit > 0 ? this.#attempt(callOf(query.limit)) : counted;
   }
 
-  /** Adds the primary's numbers to this pod's view of a Demand, if the primary responds. */
-  async describe(own: DemandView): Promise<DemandView> {
-    const { name: demand, replication, isEnding, droppedInSeconds } = own;
+  /** Adds the primary's numbers to this pod's report of a Demand, if the primary responds. */
+  async describe(own: DemandReport): Promise<DemandReport> {
+    const { name: demand, replication, isStopping, droppedInSeconds } = own;
     if (replication === undefined || replication.role === "primary") return own;
     const described = await this.#attempt({
       demand,
       request: { case: "describe", value: {} },
       read: (response) =>
-        response?.case === "described" ? describedView(response.value) : undefined,
+        response?.case === "report" ? demandReportOf(response.value) : undefined,
     });
-    if (!described.ok) return own;
+    if (!described.ok || described.value.replication?.role !== "primary") return own;
     const shared = { ...described.value.replication, role: replication.role };
-    return { ...described.value, replication: shared, isEnding, droppedInSeconds };
+    return { ...described.value, replication: shared, isStopping, droppedInSeconds };
   }
 
-  #itemCall(ticket: string, verb: ItemVerb, waitMs = 0): Call<ItemView> {
+  #itemCall(ticket: string, operation: ItemOperation, waitMs = 0): Call<ItemInfo> {
     const parts = parseTicket(ticket);
-    const { wallClock } = this.#components;
+    const { clock } = this.#components;
     return {
       demand: parts?.demand ?? "",
       issuer: parts?.nodeId,
-      request: { case: "item", value: { ticket, verb, waitMs } },
+      request: { case: "item", value: { ticket, operation, waitMs } },
       waitMs,
       read: (response, { demand }) =>
         response?.case === "item"
-          ? itemViewOfMessage(response.value, demand, wallClock.nowEpochMs())
+          ? itemOfMessage(response.value, demand, clock.nowMs())
           : undefined,
     };
   }
@@ -246,13 +241,9 @@ function isAway(result: Result<unknown>): boolean {
 }
 
 /** @returns undefined if the response is not a page. */
-function pageOf(response: CallResult, demand: string, nowEpochMs: number): ItemsPage | undefined {
+function pageOf(response: CallResult, demand: string, nowMs: number): ItemsPage | undefined {
   if (response?.case !== "page") return undefined;
-  const items = response.value.items.flatMap((message) => {
-    const item = itemViewOfMessage(message, demand, nowEpochMs);
-    // Lists do not have the request and the attempts of an item.
-    return item === undefined ? [] : [{ ...item, request: undefined, lastAttempts: undefined }];
-  });
+  const items = response.value.items.flatMap((it) => itemOfMessage(it, demand, nowMs) ?? []);
   return { items, more: response.value.more };
 }
 

@@ -9,7 +9,7 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { ServerStream } from "../../http/grpc/stream.ts";
 import { problemStatus, type Refusal, type Result } from "../../http/refusal.ts";
 import { resultOf } from "../item-pages.ts";
-import type { ItemView, OutcomeEvent, Unsubscribe, WorkService } from "../work-service.ts";
+import type { ItemInfo, OutcomeEvent, Unsubscribe, WorkService } from "../work-service.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
 
 /** The limit of concurrent lookups. */
@@ -23,7 +23,7 @@ export interface OpenTicketsComponents {
   readonly timers: Timers;
   readonly stream: Pick<ServerStream<unknown>, "isFull" | "end">;
   /** Receives an item that has an outcome, or the reason why it will never have one. */
-  readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemView>) => void;
+  readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemInfo>) => void;
 }
 
 /** The tickets of one stream that have no outcome yet. */
@@ -150,7 +150,7 @@ export class OpenTickets {
     this.resume();
   }
 
-  #isSubscribedTo(found: Result<ItemView>): boolean {
+  #isSubscribedTo(found: Result<ItemInfo>): boolean {
     if (!found.ok || found.value.demand !== this.#demand) return false;
     return this.#components.work.hasItem(found.value.ticket);
   }
@@ -165,7 +165,7 @@ export class OpenTickets {
     });
   }
 
-  #report(ticket: string, found: Result<ItemView>): void {
+  #report(ticket: string, found: Result<ItemInfo>): void {
     const numbers = this.#numbers.get(ticket) ?? [];
     this.#numbers.delete(ticket);
     if (this.#toCancel.size > 0) this.#toCancel.delete(ticket);

@@ -45,7 +45,7 @@ import {
 import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
-import type { AddOptions, ItemView, WorkService } from "../work-service.ts";
+import type { AddOptions, ItemInfo, WorkService } from "../work-service.ts";
 import { smallResultBytes } from "../worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
 import { ProgramContract } from "./program-contract.ts";
@@ -84,7 +84,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   /** Aborting these withdraws the adds that may be waiting for capacity. */
   readonly #waiting = new Set<AbortController>();
   /** The queued events with large results. */
-  readonly #unread = new Map<ProduceEvent, ItemView>();
+  readonly #unread = new Map<ProduceEvent, ItemInfo>();
   readonly #window = new CommandWindow();
   #isHalfClosed = false;
   #isClosed = false;
@@ -265,7 +265,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
-  #sendOutcome(number: bigint, ticket: string, found: Result<ItemView>): void {
+  #sendOutcome(number: bigint, ticket: string, found: Result<ItemInfo>): void {
     const item = found.ok ? found.value : undefined;
     const outcome = item?.outcome;
     const value: Outcome = {
@@ -312,7 +312,7 @@ const invalidTicket: Refusal = {
   detail: "The ticket of a watch is too long. Send the ticket of `added`.",
 };
 
-function kindOf(found: Result<ItemView>): Outcome["kind"] {
+function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
   if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
   const { outcome } = found.value;
   if (outcome === undefined) return { case: undefined };

@@ -44,7 +44,7 @@ import { redactedDetail } from "../../http/payload.ts";
 import type { Refusal, Result } from "../../http/refusal.ts";
 import { contractOf } from "../http/work-context.ts";
 import type {
-  ApplicationErrorView,
+  ApplicationErrorInfo,
   Settlement,
   PulledItem,
   Unsubscribe,
@@ -320,7 +320,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
   }
 }
 
-function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorView {
+function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorInfo {
   const { code = "", message = "", details = "" } = error ?? {};
   return { code, message, retryable, details };
 }

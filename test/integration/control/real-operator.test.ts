@@ -150,7 +150,7 @@ describe("sidecars of a real operator", () => {
     const state = await eventually(
       () => {
         const known = operator.plane.sidecar(producer.nodeId);
-        return known?.report?.demands[0]?.counts?.done === 1n && known;
+        return known?.report?.demands[0]?.counts?.done === 1 && known;
       },
       { what: "a report of the item" },
     );

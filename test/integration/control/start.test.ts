@@ -47,7 +47,7 @@ describe("a sidecar configured by an operator", () => {
     expect(pod.sidecar.addresses.peer?.port).toBeGreaterThan(0);
     await works(pod);
     const stream = await eventually(() => operator.stream("pod-a"));
-    await eventually(() => stream.report?.demands[0]?.counts?.done === 1n, { what: "a report" });
+    await eventually(() => stream.report?.demands[0]?.counts?.done === 1, { what: "a report" });
     expect(stream.report?.demands[0]?.resource).toMatchObject({ uid: "demand-uid" });
     expect(stream.report?.peerAddress).toMatchObject({ addresses: ["127.0.0.1"] });
   });

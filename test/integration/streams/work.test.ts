@@ -24,11 +24,11 @@ test("a worker that reads and sends nothing keeps its leases", async () => {
   // A later lease that nobody renews shows when the first one would have expired.
   const later = await producer.send(add(2)).nth("added", 1);
   await rig.pod.node.service.work.pull("jobs", { max: 1, waitMs: 60_000 });
-  await eventually(async () => (await rig.item(later.ticket)).attempts.failed === 1);
+  await eventually(async () => (await rig.item(later.ticket)).failed === 1);
 
   blocked.send(complete((await blocked.read().nth("item")).delivery));
   expect(await producer.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
-  expect((await rig.item(ticket)).attempts).toEqual({ acquired: 1, failed: 0 });
+  expect(await rig.item(ticket)).toMatchObject({ acquired: 1, failed: 0 });
 });
 
 test("when a stream closes, a sent item uses an attempt and a queued one does not", async () => {
@@ -44,8 +44,8 @@ test("when a stream closes, a sent item uses an attempt and a queued one does no
   worker.cancel();
   rig.completeAll();
   await producer.take("outcome", 2);
-  expect((await rig.item(sent.ticket)).attempts.failed).toBe(1);
-  expect((await rig.item(queued.ticket)).attempts.failed).toBe(0);
+  expect((await rig.item(sent.ticket)).failed).toBe(1);
+  expect((await rig.item(queued.ticket)).failed).toBe(0);
   expect(rig.pod.budget.usedBytes).toBe(0);
 });
 

@@ -3,7 +3,7 @@
  * and those of one connection reach the queue in order. It judges from outside the queue, by what
  * producers and workers see. Every request names its add.
  */
-import type { DemandReply, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type { DemandReply, PulledItem } from "../../../sidecar/work/engine/index.ts";
 import { requestOf } from "../work/item-behaviour.ts";
 import { Violation } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
@@ -51,7 +51,7 @@ export class OneItem implements WorkLog {
     this.#lastCreated.set(connection, add);
   }
 
-  began(_node: SimNode, { ticket, request }: PulledWork): void {
+  began(_node: SimNode, { ticket, request }: PulledItem): void {
     this.#saw(addOf(request), ticket);
     this.#begun.add(ticket);
   }

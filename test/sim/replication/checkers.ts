@@ -2,8 +2,8 @@
 import type {
   DemandOptions,
   DemandReply,
-  ItemSnapshot,
-  PulledWork,
+  ItemInfo,
+  PulledItem,
 } from "../../../sidecar/work/engine/index.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
@@ -125,7 +125,7 @@ export class Promises {
     this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(reply.ticket));
   }
 
-  outcomeArrived(caller: Caller, ticket: string, item: ItemSnapshot | undefined): void {
+  outcomeArrived(caller: Caller, ticket: string, item: ItemInfo | undefined): void {
     this.#awaited.get(caller)?.delete(ticket);
     const job = this.jobs.findLast((it) => it.ticket === ticket);
     if (job === undefined) return;
@@ -137,7 +137,7 @@ export class Promises {
     this.#expect(isExplained, "pause-is-no-attempt", job, `has ${String(failed)} failed attempts`);
   }
 
-  runBegan(job: Job, { ticket, lease, attempt }: PulledWork): void {
+  runBegan(job: Job, { ticket, lease, attempt }: PulledItem): void {
     this.counts.runs += 1;
     this.#expectTicket(job, ticket);
     this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
@@ -169,7 +169,7 @@ export class Promises {
   }
 
   /** The queue has confirmed a worker's settlement, or refused it. */
-  settled(job: Job, { attempt }: PulledWork, how: "complete" | "fail" | "refused"): void {
+  settled(job: Job, { attempt }: PulledItem, how: "complete" | "fail" | "refused"): void {
     this.#expect(how !== "refused" || this.mayInterrupt, "work-goes-on", job, "lost its result");
     if (how !== "refused") job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
   }

@@ -10,8 +10,8 @@ import {
   type CapabilityInput,
   CapabilityPool,
   type CapabilityReply,
-  type LeaseAction,
-  type PulledWork,
+  type Settlement,
+  type PulledItem,
 } from "../../../sidecar/work/engine/index.ts";
 import { poolOptions } from "../../support/engine-options.ts";
 import { SimProcess } from "./partitioned-network.ts";
@@ -116,7 +116,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     this.#ticker.handle({ type: "pull", call, max: 3, waitMs: 60_000, ...this.#presence });
   }
 
-  #work(item: PulledWork): void {
+  #work(item: PulledItem): void {
     const { promises, random, world } = this.#dependencies;
     const { lease, request } = item;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
@@ -147,7 +147,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     });
   }
 
-  #act(lease: string, action: LeaseAction, onReply?: (reply: CapabilityReply) => void): void {
+  #act(lease: string, action: Settlement, onReply?: (reply: CapabilityReply) => void): void {
     const call = ++this.#lastCall;
     if (onReply !== undefined) this.#replies.set(call, onReply);
     this.#ticker.handle({ type: "leaseAction", call, lease, action });

@@ -3,7 +3,7 @@
  * counts.
  */
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { ItemSnapshot } from "../../../sidecar/work/engine/index.ts";
+import type { ItemInfo } from "../../../sidecar/work/engine/index.ts";
 import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import { deadTaken } from "./demand-effects.ts";
@@ -214,7 +214,7 @@ function factsOf(demand: ObservedDemand, input: QueuePodInput): string {
   }
 }
 
-function facts(item: ItemSnapshot | undefined): unknown {
+function facts(item: ItemInfo | undefined): unknown {
   if (item === undefined) return null;
   const { state, failed, acquired, outcome } = item;
   return { state, failed, acquired, kind: outcome?.kind, run: outcome?.run };

@@ -1,5 +1,5 @@
 /** Promises about numbers: providers, credit, slots, queues. */
-import type { CapabilityInput, PulledWork } from "../../../sidecar/work/engine/index.ts";
+import type { CapabilityInput, PulledItem } from "../../../sidecar/work/engine/index.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,
@@ -184,7 +184,7 @@ export class WorkBound implements Watcher {
   readonly name = "work-bound";
   readonly #working = new Map<SimNode, Set<string>>();
 
-  began(node: SimNode, { lease }: Pick<PulledWork, "lease">): void {
+  began(node: SimNode, { lease }: Pick<PulledItem, "lease">): void {
     let working = this.#working.get(node);
     if (working === undefined) {
       working = new Set();

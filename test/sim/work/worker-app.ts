@@ -4,8 +4,8 @@
  */
 import type {
   CapabilityReply,
-  PulledWork,
-  LeaseAction,
+  PulledItem,
+  Settlement,
 } from "../../../sidecar/work/engine/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
@@ -30,7 +30,7 @@ export interface WorkerHabits {
 
 /** Counts items that applications work on, for the checkers. */
 export interface WorkLog {
-  began(node: SimNode, item: PulledWork): void;
+  began(node: SimNode, item: PulledItem): void;
   ended(node: SimNode, lease: string): void;
 }
 
@@ -152,7 +152,7 @@ export class WorkerApp {
     }
   }
 
-  #work(item: PulledWork): void {
+  #work(item: PulledItem): void {
     this.#working.add(item.lease);
     this.#log.began(this.#node, item);
     const behaviour = behaviourOf(item.request);
@@ -202,14 +202,14 @@ export class WorkerApp {
     }
   }
 
-  #after(delayMs: number, item: PulledWork, verb: LeaseAction): void {
+  #after(delayMs: number, item: PulledItem, verb: Settlement): void {
     this.#world.after(delayMs, () => {
       this.#finish(item.lease, verb);
     });
   }
 
   /** Heartbeats, unless this one forgets them and has a presence that renews for it. */
-  #beat(item: PulledWork): void {
+  #beat(item: PulledItem): void {
     const beat = (): void => {
       if (!this.alive || !this.#working.has(item.lease)) return;
       const call = this.#calls.open((reply) => {
@@ -221,7 +221,7 @@ export class WorkerApp {
     if (this.#presence === undefined || this.#random.chance(0.5)) beat();
   }
 
-  #finish(lease: string, action: LeaseAction): void {
+  #finish(lease: string, action: Settlement): void {
     if (!this.alive || !this.#working.delete(lease)) return;
     this.#log.ended(this.#node, lease);
     const say = (): void => {

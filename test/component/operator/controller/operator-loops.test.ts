@@ -222,7 +222,7 @@ describe("a Capability that scales", () => {
   });
 
   test("starts as many pods as the Demand's maxProviders admits", async () => {
-    putQueue(rig, { maxProviders: 3 }).report({ counts: { ready: 500n } });
+    putQueue(rig, { maxProviders: 3 }).report({ counts: { ready: 500 } });
     const none = { metadata: { name: "scale" }, spec: { replicas: 0 }, status: { replicas: 0 } };
     rig.server.put(target, none);
     rig.server.put(shopPaths.capabilities, scaler());

@@ -62,7 +62,7 @@ function says(
   said: { request?: TermRequest; primaryTerm?: bigint } & Partial<PodReport>,
 ): void {
   const { request, primaryTerm = 0n, ...report } = said;
-  const counts = { counts: { ready: 9n }, blockedItems: 5n, unsavedItems: 9n };
+  const counts = { counts: { ready: 9 }, blockedItems: 5, unsavedItems: 9 };
   const demands = [{ resource: { uid: demandUid }, primaryTerm, ...counts }];
   const status = {
     report: { term: undefined, replica: undefined, isCurrent: false, ...report },

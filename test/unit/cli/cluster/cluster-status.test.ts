@@ -131,7 +131,7 @@ test("status sums the sidecars' reports, and adds the resource's conditions", ()
 test("status shows where a terminating pod's items are, and which would be lost", () => {
   const counts = { ...none, ready: 7_999, done: 1 };
   const told = (replication?: object) => {
-    const demands = [{ ...busyDemand, counts, isEnding: true, replication }];
+    const demands = [{ ...busyDemand, counts, isStopping: true, replication }];
     const pods = [pod("web-1", { report: report({ demands }) }), pod("web-3")];
     return formatStatus(clusterSections(clusterStatus(observed({ pods }))));
   };

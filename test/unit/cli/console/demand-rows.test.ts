@@ -25,7 +25,7 @@ function pod(name: string, report: object): ObservedSidecar {
 }
 
 const silent = (name: string) => pod(name, { ok: false, reason: "no response" });
-const sidecars = [pod("a", { demands: [{ ...queue, isEnding: false }] }), silent("b")];
+const sidecars = [pod("a", { demands: [{ ...queue, isStopping: false }] }), silent("b")];
 const queues = queuesByDemand(sidecars).get("d") ?? [];
 
 function activity(...workers: [id: string, attempts: number, failed: number][]): ReportedActivity {

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { deadProblems } from "../../../../cli/inspect/work-status.ts";
-import type { ReportedDemand } from "../../../../cli/inspect/sidecar-report.ts";
+import type { DemandReport } from "../../../../runtime/pure/demand-report.ts";
 import { facts } from "../../../support/message-facts.ts";
 
 function told(name: string, ticket: string): string | undefined {
   const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 1 };
   const queue = { name, counts, lastDead: { ticket, code: "INVALID", ageSeconds: 1 } };
-  return deadProblems(name, [queue as ReportedDemand], "-n shop")[0]?.text;
+  return deadProblems(name, [queue as DemandReport], "-n shop")[0]?.text;
 }
 
 test("the problem of dead items suggests explain and redrive commands", () => {

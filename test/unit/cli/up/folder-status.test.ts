@@ -176,7 +176,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     "a queue of several that refuses items",
     [
       observed("a", { demands: [demand()] }),
-      observed("b", { demands: [demand({ lacksRoom: "the last item was refused 2 s ago" })] }),
+      observed("b", { demands: [demand({ fullRefusals: "the last item was refused 2 s ago" })] }),
     ],
     [withFacts("Demand thumbs", "full", "the last item was refused 2 s ago")],
   ],

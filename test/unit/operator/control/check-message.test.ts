@@ -106,13 +106,13 @@ const duration = fc.record({
 const report: fc.Arbitrary<ReportInit> = fc
   .record({
     counts: fc.record({
-      ready: uint64,
-      leased: uint64,
-      delayed: uint64,
-      done: uint64,
-      dead: uint64,
-      cancelled: uint64,
-      expired: uint64,
+      ready: uint32,
+      leased: uint32,
+      delayed: uint32,
+      done: uint32,
+      dead: uint32,
+      cancelled: uint32,
+      expired: uint32,
     }),
     oldestReady: duration,
     pool: fc.record({ running: uint32, slots: uint32, credit: uint32, idle: duration }),
@@ -142,7 +142,8 @@ test("every status is writable, whatever numbers a sidecar reports", () => {
 
 test("statuses stay writable if the maximum number of sidecars report the largest numbers", () => {
   const most = 2n ** 64n - 1n;
-  const counts = { ready: most, leased: most, delayed: most, done: most, dead: most };
+  const many = 0xffff_ffff;
+  const counts = { ready: many, leased: many, delayed: many, done: many, dead: many };
   const table = { entries: most, capacity: most, hits: most, misses: most, evictions: most };
   const all: ReportInit = {
     demands: [{ resource: { uid: demand.uid }, counts }],
@@ -154,19 +155,19 @@ test("statuses stay writable if the maximum number of sidecars report the larges
 });
 
 test("an out-of-range number is clamped and reported to its sidecar, and the stream stays open", () => {
-  const counts = { ready: 2n ** 63n, leased: 3n };
+  const counts = { ready: 2 ** 31, leased: 3 };
   const { state, ended, answers } = afterReport({
     demands: [{ resource: { uid: demand.uid }, counts }],
   });
   expect(ended.size).toBe(0);
-  expect(state.report?.demands[0]?.counts).toMatchObject({ ready: 10_000_000n, leased: 3n });
+  expect(state.report?.demands[0]?.counts).toMatchObject({ ready: 10_000_000, leased: 3 });
   const { code, message } = only(answers, "refusal");
   expect(code).toBe(RefusalCode.OUT_OF_BOUNDS);
-  expect(message).toMatch(/demands\.counts\.ready 9223372036854775808 .* 0 … 10000000\./);
+  expect(message).toMatch(/demands\.counts\.ready 2147483648 .* 0 … 10000000\./);
 });
 
 test("the report of the largest allowed queue is accepted unchanged", () => {
-  const counts = { ready: 1_000_000n, done: 1_000_000n, dead: 1_000_000n };
+  const counts = { ready: 1_000_000, done: 1_000_000, dead: 1_000_000 };
   const oldestReady = { seconds: 366n * 86_400n, nanos: 999_999_999 };
   const demands = [{ resource: { uid: demand.uid }, counts, oldestReady }];
   const { state, answers } = afterReport({ demands });

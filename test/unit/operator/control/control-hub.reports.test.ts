@@ -14,7 +14,7 @@ describe("messages from a sidecar", () => {
     const [mine, foreign] = [testDemand(), testDemand()];
     rig.assign(testPod("other"), { demands: [foreign] });
     const { pod, stream } = rig.attached({ demands: [mine] });
-    const counts = { ready: 3n };
+    const counts = { ready: 3 };
     rig.send(stream, {
       case: "report",
       value: {

@@ -45,7 +45,7 @@ test("the longest lists that a sidecar may send are decoded unchanged", async ()
         tiers: each,
         multicast: {},
         peerAddress: {},
-        openSessions: 1,
+        openConnections: 1,
         roundTrip: {},
         draining: true,
         certificateNotAfterMs: 1n,

@@ -11,15 +11,14 @@ const resource = { uid: "u", generation: 1n };
 const latency = { count: 3n, p50Us: 4n, p99Us: 5n };
 
 test("unused fields of a report, such as latencies, are dropped", () => {
-  const counts = { ready: 3n };
+  const counts = { ready: 3 };
   const queue = { resource, counts, connectedProviders: ["a", "b"] };
   const pool = { resource, running: 1, joinedNodes: ["a"], notDelivering: "no" };
   const used = { demands: [queue], capabilities: [pool], multicast: { known: 1 }, draining: true };
   const report = create(ReportSchema, {
     ...used,
     roundTrip: latency,
-    openSessions: 4,
-    demands: [{ ...queue, waiting: latency, running: latency, queuedBytes: 9n }],
+    openConnections: 4,
     capabilities: [{ ...pool, slots: 4, credit: 3, idle: { seconds: 1n } }],
   });
   expect(usedReport(report)).toEqual(create(ReportSchema, used));

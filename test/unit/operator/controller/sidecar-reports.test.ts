@@ -43,8 +43,8 @@ describe("a sidecar's report", () => {
       demands: [
         {
           resource: { uid },
-          counts: { ready: 2n, leased: 1n, dead: 5n },
-          blockedItems: 1n,
+          counts: { ready: 2, leased: 1, dead: 5 },
+          blockedItems: 1,
           connectedProviders: ["p1"],
           oldestReady: durationFromMs(1_500),
         },
@@ -57,7 +57,7 @@ describe("a sidecar's report", () => {
       quiesced: false,
       multicast: { finding: "some", heard: 1, known: 2 },
       part: {
-        items: { ready: 2, delayed: 0, leased: 1, done: 0, dead: 5, cancelled: 0, expired: 0 },
+        items: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
         blockedItems: 1,
         providers: ["p1"],
         deficit: 2,

@@ -44,7 +44,7 @@ function findingsOf({ node }: ClusterNode, setup: MulticastSetup) {
 }
 
 describe("the status of a node", () => {
-  it("lists its queues with counts, bytes, fill level and providers", async () => {
+  it("lists its queues with counts, bytes and providers", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
     await cluster.pull(provider, "echo");
@@ -54,8 +54,7 @@ describe("the status of a node", () => {
       name: "echo",
       counts: { ready: 1, leased: 1 },
       pendingBytes: 4,
-      fillPermille: 0,
-      providers: [{ nodeId: "provider" }],
+      providers: [{ id: "provider" }],
     });
   });
 

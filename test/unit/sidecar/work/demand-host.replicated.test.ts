@@ -20,7 +20,7 @@ describe("a worker", () => {
     expect(await pods.cluster.after(settled, 1_000)).toMatchObject({ ok: true });
     expect(offered()).toEqual([pods.role("primary").nodeId]);
     const item = await pods.value(pods.role("primary").work.item(ticket));
-    expect(item).toMatchObject({ state: "done", attempts: { acquired: 1, failed: 0 } });
+    expect(item).toMatchObject({ state: "done", acquired: 1, failed: 0 });
   });
 
   test("says that it waits for a primary while that does not respond", async () => {

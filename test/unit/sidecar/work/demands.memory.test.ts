@@ -24,8 +24,8 @@ async function rig(open: number) {
   for (let count = 0; count < open; count++) await cluster.add(web, "other", { request });
   const look = (excessBytes: number, level: "high" | "critical" = "high") => {
     web.memory.set(level, excessBytes);
-    expect(demands.hosts.get("other")?.view().counts.ready).toBe(open);
-    return demands.hosts.get("echo")?.view();
+    expect(demands.hosts.get("other")?.report().counts.ready).toBe(open);
+    return demands.hosts.get("echo")?.report();
   };
   const add = () => cluster.after(demands.add("other", new Uint8Array(2 * mib), {}), 1_000);
   return { look, add };

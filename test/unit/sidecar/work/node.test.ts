@@ -176,7 +176,7 @@ describe("a node", () => {
     );
     expect(settled.ok).toBe(true);
     const view = producer.node.demands.item(ticket);
-    expect(view.ok && view.value.attempts).toEqual({ acquired: 1, failed: 0 });
+    expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
   it("redelivers an item at once to a restarted provider, and counts the attempt", async () => {
@@ -220,7 +220,7 @@ describe("a node", () => {
     );
     expect(settled.ok).toBe(true);
     const view = producer.node.demands.item(ticket);
-    expect(view.ok && view.value.attempts).toEqual({ acquired: 1, failed: 0 });
+    expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
   it("validates results against the currently applied contract", async () => {

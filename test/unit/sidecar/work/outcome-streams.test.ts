@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { OutcomeEvent } from "../../../../sidecar/work/work-service.ts";
-import type { ItemSnapshot, OutcomeEntry } from "../../../../sidecar/work/engine/index.ts";
+import type { ItemInfo, OutcomeEntry } from "../../../../sidecar/work/engine/index.ts";
 import { OutcomeStreams } from "../../../../sidecar/work/outcome-streams.ts";
 
 class Source {
@@ -8,14 +8,6 @@ class Source {
   readonly streams = new OutcomeStreams({
     incarnation: 7,
     source: this,
-    viewOf: ({ ticket, state }) => ({
-      ticket,
-      state,
-      demand: "d",
-      attempts: { acquired: 1, failed: 0 },
-      priority: 4,
-      createdAtMs: 0,
-    }),
   });
 
   outcomes(after: number, limit: number): readonly OutcomeEntry[] {
@@ -24,7 +16,7 @@ class Source {
 
   ended(ticket: string, submitter?: string): void {
     const number = this.entries.length + 1;
-    const item: ItemSnapshot = {
+    const item: ItemInfo = {
       sequence: number,
       ticket,
       state: "done",
@@ -32,7 +24,7 @@ class Source {
       failed: 0,
       priority: 4,
       createdAtMs: 0,
-      delayedUntilMs: undefined,
+      demand: "d",
       provider: undefined,
       progress: undefined,
       submitter,

@@ -1,7 +1,7 @@
 /** A worker answers small items with large results, faster than the queue can pass them on. */
 import { describe, expect, test, vi } from "vitest";
 import type { QueueStore } from "../../../../sidecar/work/host-components.ts";
-import type { ItemView } from "../../../../sidecar/work/work-service.ts";
+import type { ItemInfo } from "../../../../sidecar/work/work-service.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
 /** A text of a little less than 2 MiB in field 1. Eight fit into a queue's part of the budget. */
@@ -32,7 +32,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
       time,
       demands,
       closeLink: vi.spyOn(neighbourhood.channels, "close"),
-      done: () => demands.hosts.get("echo")?.view().counts.done,
+      done: () => demands.hosts.get("echo")?.report().counts.done,
       async completeAll(this: void): Promise<void> {
         for (const lease of leases) {
           void worker.node.capabilities.settle(lease, { kind: "complete", result });
@@ -64,7 +64,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
 
   test("keeps its results and its leases while readers are stuck for longer than a lease", async () => {
     const { time, demands, done, completeAll } = await rig();
-    const unread: ItemView[] = [];
+    const unread: ItemInfo[] = [];
     // A result that two readers wait for counts once.
     for (let count = 0; count < 2; count++) {
       demands.subscribeOutcomes("echo", {}, ({ item }) => {

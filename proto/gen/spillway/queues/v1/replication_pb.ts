@@ -8,7 +8,7 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Outcome, Records } from "./queues_pb.ts";
+import type { ItemInfo, Records } from "./queues_pb.ts";
 import { file_spillway_queues_v1_queues } from "./queues_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLYAgoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIAEIGCgRraW5kIpgBCgRUZXJtEg4KBm51bWJlchgBIAEoARIQCghxdWV1ZV9pZBgCIAEoARIrCgdwcmltYXJ5GAMgASgLMhouc3BpbGx3YXkucXVldWVzLnYxLk1lbWJlchIVCg1wcmltYXJ5X3NpbmNlGAQgASgBEioKBmJhY2t1cBgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXIiLgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAEiLgoHVmVyc2lvbhIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEgwKBHRpY2sYAiABKAEi9wEKB0NoYW5nZXMSLAoHcmVjb3JkcxgBIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNvcmRzEg0KBWluZGV4GAIgASgBEiwKB3ZlcnNpb24YAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuVmVyc2lvbhIpCgRiYXNlGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEwoLcHJvcG9zZWRfaW4YBSABKAESFQoNbGFzdF9zZXF1ZW5jZRgGIAEoARIUCgxsYXN0X291dGNvbWUYByABKAESFAoMaXNfcXVpZXNjZW50GAggASgIIkEKCUNvbmZpcm1lZBIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEg4KBnN0cmVhbRgCIAEoDRINCgVpbmRleBgDIAEoASIHCgVQcm9iZSIHCgVBbGl2ZSKgAQoHRm9yd2FyZBINCgVyb3VuZBgBIAEoARIuCgRhZGRzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRlZEFkZBIRCglhYmFuZG9uZWQYAyADKAESDwoHd2F0Y2hlZBgEIAMoCRIUCgxhY2tub3dsZWRnZWQYBSADKAkSHAoUd2FudHNfdW5hY2tub3dsZWRnZWQYBiABKAgiswQKDEZvcndhcmRlZEFkZBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg8KB3JlcXVlc3QYAyABKAwSFAoMY29udHJhY3RfdGFnGAQgASgNEhMKC3Byb2R1Y2VyX2lkGAUgASgJEhIKCmFkZF9udW1iZXIYBiABKAESGQoRY29uZmlybWVkX3Rocm91Z2gYByABKAESEQoJaXNfcmVwZWF0GAggASgIEhEKCWlzX2xvb2t1cBgJIAEoCBIcCg9pZGVtcG90ZW5jeV9rZXkYCiABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYCyABKAlIAYgBARIVCghwcmlvcml0eRgMIAEoDUgCiAEBEhUKCGRlbGF5X21zGA0gASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYDiABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgPIAEoCUgFiAEBEhYKCXN1Ym1pdHRlchgQIAEoCUgGiAEBEhkKDGZhaXJuZXNzX2tleRgRIAEoCUgHiAEBEhcKCnVuaXF1ZV9rZXkYEiABKAlICIgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleSKkAQoHUmVzdWx0cxINCgVyb3VuZBgBIAEoARIrCgRhZGRzGAIgAygLMh0uc3BpbGx3YXkucXVldWVzLnYxLkFkZFJlc3VsdBIoCgVlbmRlZBgDIAMoCzIZLnNwaWxsd2F5LnF1ZXVlcy52MS5FbmRlZBIWCg51bmFja25vd2xlZGdlZBgEIAMoCRIbChNlbmRzX3VuYWNrbm93bGVkZ2VkGAUgASgIImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmci6gEKBUVuZGVkEg4KBnRpY2tldBgBIAEoCRINCgVzdGF0ZRgCIAEoCRIsCgdvdXRjb21lGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLk91dGNvbWUSFQoIcHJvdmlkZXIYBCABKAlIAIgBARIWCglzdWJtaXR0ZXIYBSABKAlIAYgBARIQCghwcmlvcml0eRgGIAEoDRIQCghhY3F1aXJlZBgHIAEoDRIOCgZmYWlsZWQYCCABKA0SFgoOY3JlYXRlZF9tc19hZ28YCSABKAFCCwoJX3Byb3ZpZGVyQgwKCl9zdWJtaXR0ZXJiBnByb3RvMw", [file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSLYAgoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIAEIGCgRraW5kIpgBCgRUZXJtEg4KBm51bWJlchgBIAEoARIQCghxdWV1ZV9pZBgCIAEoARIrCgdwcmltYXJ5GAMgASgLMhouc3BpbGx3YXkucXVldWVzLnYxLk1lbWJlchIVCg1wcmltYXJ5X3NpbmNlGAQgASgBEioKBmJhY2t1cBgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXIiLgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSEwoLaW5jYXJuYXRpb24YAiABKAEiLgoHVmVyc2lvbhIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEgwKBHRpY2sYAiABKAEi9wEKB0NoYW5nZXMSLAoHcmVjb3JkcxgBIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNvcmRzEg0KBWluZGV4GAIgASgBEiwKB3ZlcnNpb24YAyABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuVmVyc2lvbhIpCgRiYXNlGAQgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SEwoLcHJvcG9zZWRfaW4YBSABKAESFQoNbGFzdF9zZXF1ZW5jZRgGIAEoARIUCgxsYXN0X291dGNvbWUYByABKAESFAoMaXNfcXVpZXNjZW50GAggASgIIkEKCUNvbmZpcm1lZBIVCg1wcmltYXJ5X3NpbmNlGAEgASgBEg4KBnN0cmVhbRgCIAEoDRINCgVpbmRleBgDIAEoASIHCgVQcm9iZSIHCgVBbGl2ZSKgAQoHRm9yd2FyZBINCgVyb3VuZBgBIAEoARIuCgRhZGRzGAIgAygLMiAuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRlZEFkZBIRCglhYmFuZG9uZWQYAyADKAESDwoHd2F0Y2hlZBgEIAMoCRIUCgxhY2tub3dsZWRnZWQYBSADKAkSHAoUd2FudHNfdW5hY2tub3dsZWRnZWQYBiABKAgiswQKDEZvcndhcmRlZEFkZBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg8KB3JlcXVlc3QYAyABKAwSFAoMY29udHJhY3RfdGFnGAQgASgNEhMKC3Byb2R1Y2VyX2lkGAUgASgJEhIKCmFkZF9udW1iZXIYBiABKAESGQoRY29uZmlybWVkX3Rocm91Z2gYByABKAESEQoJaXNfcmVwZWF0GAggASgIEhEKCWlzX2xvb2t1cBgJIAEoCBIcCg9pZGVtcG90ZW5jeV9rZXkYCiABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYCyABKAlIAYgBARIVCghwcmlvcml0eRgMIAEoDUgCiAEBEhUKCGRlbGF5X21zGA0gASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYDiABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgPIAEoCUgFiAEBEhYKCXN1Ym1pdHRlchgQIAEoCUgGiAEBEhkKDGZhaXJuZXNzX2tleRgRIAEoCUgHiAEBEhcKCnVuaXF1ZV9rZXkYEiABKAlICIgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgwKCl9zdWJtaXR0ZXJCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleSKnAQoHUmVzdWx0cxINCgVyb3VuZBgBIAEoARIrCgRhZGRzGAIgAygLMh0uc3BpbGx3YXkucXVldWVzLnYxLkFkZFJlc3VsdBIrCgVlbmRlZBgDIAMoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5JdGVtSW5mbxIWCg51bmFja25vd2xlZGdlZBgEIAMoCRIbChNlbmRzX3VuYWNrbm93bGVkZ2VkGAUgASgIImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -552,9 +552,9 @@ export type Results = Message<"spillway.queues.v1.Results"> & {
   /**
    * The outcomes of the receiver's adds. They follow `adds`.
    *
-   * @generated from field: repeated spillway.queues.v1.Ended ended = 3;
+   * @generated from field: repeated spillway.queues.v1.ItemInfo ended = 3;
    */
-  ended: Ended[];
+  ended: ItemInfo[];
 
   /**
    * Tickets of named producers that an earlier incarnation of the receiver issued, and whose
@@ -676,81 +676,4 @@ export type AddRefusal = Message<"spillway.queues.v1.AddRefusal"> & {
  */
 export const AddRefusalSchema: GenMessage<AddRefusal> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 12);
-
-/**
- * The end of an item.
- *
- * @generated from message spillway.queues.v1.Ended
- */
-export type Ended = Message<"spillway.queues.v1.Ended"> & {
-  /**
-   * The item's ticket.
-   *
-   * @generated from field: string ticket = 1;
-   */
-  ticket: string;
-
-  /**
-   * Name of its state. Empty: the queue no longer has the item.
-   *
-   * @generated from field: string state = 2;
-   */
-  state: string;
-
-  /**
-   * Absent if the queue no longer has the item.
-   *
-   * @generated from field: spillway.queues.v1.Outcome outcome = 3;
-   */
-  outcome?: Outcome | undefined;
-
-  /**
-   * The node that worked on the item last.
-   *
-   * @generated from field: optional string provider = 4;
-   */
-  provider?: string | undefined;
-
-  /**
-   * The name of the producer, unless it has acknowledged the outcome.
-   *
-   * @generated from field: optional string submitter = 5;
-   */
-  submitter?: string | undefined;
-
-  /**
-   * 0 to 9.
-   *
-   * @generated from field: uint32 priority = 6;
-   */
-  priority: number;
-
-  /**
-   * Deliveries of this run.
-   *
-   * @generated from field: uint32 acquired = 7;
-   */
-  acquired: number;
-
-  /**
-   * Failed attempts of this run.
-   *
-   * @generated from field: uint32 failed = 8;
-   */
-  failed: number;
-
-  /**
-   * The time since the item was added.
-   *
-   * @generated from field: double created_ms_ago = 9;
-   */
-  createdMsAgo: number;
-};
-
-/**
- * Describes the message spillway.queues.v1.Ended.
- * Use `create(EndedSchema)` to create a new message.
- */
-export const EndedSchema: GenMessage<Ended> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_replication, 13);
 

@@ -2,7 +2,7 @@ import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { expect, test } from "vitest";
 import { encodeItemJson } from "../../../../../sidecar/work/http/item-json.ts";
 import { resolveContract } from "../../../../../sidecar/contract/contract.ts";
-import type { ItemView } from "../../../../../sidecar/work/work-service.ts";
+import type { ItemInfo } from "../../../../../sidecar/work/work-service.ts";
 import { compileProto } from "../../../../support/compile-proto.ts";
 
 const descriptorSet = compileProto({
@@ -11,20 +11,23 @@ const descriptorSet = compileProto({
 const resolved = resolveContract({ request: "a.Text", response: "a.Text" }, descriptorSet);
 if (!resolved.ok) throw new Error(resolved.failure.message);
 const { contract } = resolved;
+const work = { contractOf: () => contract, clocks: () => ({ nowMs: 0, nowEpochMs: 0 }) };
 
 function shownResult(text: string): Record<string, unknown> {
   const result = new BinaryWriter().tag(1, WireType.LengthDelimited).string(text).finish();
-  const item: ItemView = {
+  const item: ItemInfo = {
     ticket: "t",
     demand: "d",
     state: "done",
     priority: 4,
     createdAtMs: 0,
-    attempts: { acquired: 1, failed: 0 },
+    sequence: 1,
+    acquired: 1,
+    failed: 0,
     outcome: { run: 1, kind: "result", result },
   };
-  const shown = encodeItemJson(item, { contractOf: () => contract });
-  expect(encodeItemJson(item, { contractOf: () => contract })).toBe(shown);
+  const shown = encodeItemJson(item, work);
+  expect(encodeItemJson(item, work)).toBe(shown);
   return (JSON.parse(shown.toString()) as { outcome: Record<string, unknown> }).outcome;
 }
 

@@ -84,7 +84,7 @@ describe("a sidecar's reports", () => {
       return nodeStatus({ demands: [{ ...demandStatus({ ready: 5 }), blockedItems }] });
     };
     expect(reportsOf(blocked, 6_000)).toHaveLength(2);
-    expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5n);
+    expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5);
   });
 
   it("are not sent early for counts that only grow", () => {
@@ -134,13 +134,13 @@ describe("a sidecar's reports", () => {
 
   it("carry counts, ages and the quiesced flag under the applied resource", () => {
     const status = nodeStatus({
-      demands: [{ ...demandStatus({ ready: 2, leased: 1 }, ["p"]), oldestReadyMs: 1_500 }],
+      demands: [{ ...demandStatus({ ready: 2, leased: 1 }, ["p"]), oldestReadySeconds: 1.5 }],
       capabilities: [capabilityStatus({ running: 1, credit: 2 })],
     });
     const report = reportOf(status, resourceOf, new Set(["work"]));
     expect(report.demands[0]).toMatchObject({
       resource: { uid: "Demand-jobs", generation: 3n },
-      counts: { ready: 2n, leased: 1n },
+      counts: { ready: 2, leased: 1 },
       oldestReady: { seconds: 1n, nanos: 500_000_000 },
       connectedProviders: ["p"],
     });
@@ -148,11 +148,10 @@ describe("a sidecar's reports", () => {
     expect(report.capabilities[0]?.idle).toBeUndefined();
   });
 
-  it("carry a queue's bytes and term, and each provider's node once", () => {
+  it("carry a queue's term, and each provider's node once", () => {
     const replication = { role: "primary", term: 3, isRedundant: true } as const;
-    const demands = [{ ...demandStatus({}, ["p", "p"]), pendingBytes: 4, replication }];
+    const demands = [{ ...demandStatus({}, ["p", "p"]), replication }];
     expect(reportOf(nodeStatus({ demands }), resourceOf, none).demands[0]).toMatchObject({
-      queuedBytes: 4n,
       connectedProviders: ["p"],
       primaryTerm: 3n,
       isRedundant: true,

@@ -109,7 +109,7 @@ describe("a connection with expiring certificates", () => {
     expect(provider.node.neighbourhood.connections()[0]).not.toBe(before);
     await cluster.time.elapse(1_000);
     const views = tickets.map((ticket) => producer.node.demands.item(ticket));
-    const once = { ok: true, value: { state: "done", attempts: { acquired: 1 } } };
+    const once = { ok: true, value: { state: "done", acquired: 1 } };
     for (const view of views) expect(view).toMatchObject(once);
     working = false;
     await cluster.after(Promise.all(workers), 1_000);

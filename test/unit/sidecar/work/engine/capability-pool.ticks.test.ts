@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { CapabilityEffect, LeaseAction } from "../../../../../sidecar/work/engine/index.ts";
+import type { CapabilityEffect, Settlement } from "../../../../../sidecar/work/engine/index.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 /** What was said to each channel in a tick: the message, and how many leases it names. */
@@ -164,7 +164,7 @@ function playFull(script: readonly Step[], endsTurn: (index: number) => boolean)
   return { effects, running, unsettled, known: leases.filter((lease) => rig.pool.holds(lease)) };
 }
 
-const verbs: readonly LeaseAction[] = [
+const verbs: readonly Settlement[] = [
   { kind: "complete", result: new Uint8Array([1]) },
   { kind: "release", reason: "not now" },
   { kind: "fail", error: { code: "BAD", message: "no", retryable: true, details: "" } },

@@ -1,12 +1,12 @@
 /** The four verbs and the heartbeat at the provider. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { LeaseAction } from "../../../../../sidecar/work/engine/index.ts";
+import type { Settlement } from "../../../../../sidecar/work/engine/index.ts";
 import { LeaseTokenWriter } from "../../../../../sidecar/work/engine/ticket.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
-const complete: LeaseAction = { kind: "complete", result: new Uint8Array([1]) };
+const complete: Settlement = { kind: "complete", result: new Uint8Array([1]) };
 
 /** A pool that works on item 1 of web-0. */
 function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): {

@@ -33,7 +33,7 @@ describe("the last dead item", () => {
   test("is shown for 5 minutes", () => {
     const rig = rigOfDead();
     const { ticket } = rig.item(5);
-    expect(lastDead(rig)).toMatchObject({ ticket, code: "BAD", ageMs: 1_000 });
+    expect(lastDead(rig)).toMatchObject({ ticket, code: "BAD", ageSeconds: 1 });
     rig.elapse(299_000);
     expect(lastDead(rig)).toBeUndefined();
   });

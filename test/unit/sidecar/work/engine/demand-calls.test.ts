@@ -32,7 +32,7 @@ describe("a full queue", () => {
   test("reports a refusal for 5 minutes, however few items it holds", () => {
     const rig = new DemandRig({ queue: { maxItems: 9, maxBytes: 100 } });
     rig.add({}, new Uint8Array(60));
-    expect(rig.queue.snapshot(rig.nowMs)).not.toHaveProperty("fullRefusals");
+    expect(rig.queue.snapshot(rig.nowMs).fullRefusals).toBeUndefined();
     rig.tryAdd({}, new Uint8Array(41));
     const lackAfter = (ms: number) => rig.queue.snapshot(rig.nowMs + ms).fullRefusals;
     expect(lackAfter(299_999)).toMatch(/refused 5m ago.* 1 of 9 items and 60 of 100 bytes/);
@@ -43,7 +43,7 @@ describe("a full queue", () => {
     const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
     rig.add();
     rig.tryAdd();
-    expect(rig.queue.snapshot(rig.nowMs)).not.toHaveProperty("fullRefusals");
+    expect(rig.queue.snapshot(rig.nowMs).fullRefusals).toBeUndefined();
   });
 
   test("is also limited by bytes", () => {

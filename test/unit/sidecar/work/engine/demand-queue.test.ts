@@ -311,9 +311,9 @@ describe("the queue's snapshot", () => {
       counts: { ready: 3, leased: 1, delayed: 1, done: 1 },
       pendingItems: 5,
       pendingBytes: 5,
-      oldestReadyMs: 50,
+      oldestReadySeconds: 0.05,
       deficit: 2,
-      providers: [{ nodeId: "worker-0", capability: "resize", rttMs: 0.4, leased: 1, credit: 0 }],
+      providers: [{ id: "worker-0", rttMs: 0.4, leased: 1, credit: 0 }],
     });
     expect(rig.queue.peers()).toEqual(["worker-0"]);
   });

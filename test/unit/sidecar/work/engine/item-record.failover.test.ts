@@ -7,7 +7,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { AddItemOptions } from "../../../../../sidecar/work/engine/index.ts";
+import type { AddOptions } from "../../../../../sidecar/work/engine/index.ts";
 import { ItemStore } from "../../../../../sidecar/work/engine/item-store.ts";
 import type {
   EndedItem,
@@ -40,7 +40,7 @@ const onlyIn: Readonly<Record<string, readonly ItemState[]>> = {
   startedAtMs: ["done"],
 };
 
-type AllOptions = Required<AddItemOptions>;
+type AllOptions = Required<AddOptions>;
 
 const key = fc.string({ minLength: 1, maxLength: 4 });
 const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> } = {
@@ -65,7 +65,7 @@ const settlements = ["complete", "fail", "reject", "release"] as const;
 const actions = [...settlements, "grant", "start", "cancel", "redrive"] as const;
 
 interface History {
-  readonly adds: { options: AddItemOptions; request: Uint8Array; contractTag: number }[];
+  readonly adds: { options: AddOptions; request: Uint8Array; contractTag: number }[];
   readonly steps: { action: (typeof actions)[number]; thenMs: number }[];
 }
 

@@ -68,13 +68,13 @@ test("the queue shows the longest-running item that has reported progress", () =
   const shown = () => rig.queue.snapshot(rig.nowMs).progress;
   expect(shown()).toBeUndefined();
   say(worker, second, "short");
-  expect(shown()).toMatchObject({ ticket: rig.item(sequences[1]).ticket, runningMs: 0 });
+  expect(shown()).toMatchObject({ ticket: rig.item(sequences[1]).ticket, runningSeconds: 0 });
   say(worker, first, "long");
   expect(shown()).toEqual({
     ticket: rig.item(sequences[0]).ticket,
-    runningMs: 10,
+    runningSeconds: 0.01,
     text: "long",
-    ageMs: 0,
+    ageSeconds: 0,
   });
   worker.complete(first);
   expect(shown()).toMatchObject({ text: "short" });

@@ -1,6 +1,9 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import type { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type {
+  ItemInfoSchema,
+  ItemSchema,
+} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes, Tickets } from "../../../../../sidecar/work/engine/index.ts";
@@ -24,7 +27,7 @@ function told(item: MessageInitShape<typeof ItemSchema>) {
   return decodePodMessage(bytesOfRecord({ ticket, ...item }));
 }
 
-function shown(item: MessageInitShape<typeof ItemSchema>) {
+function shown(item: MessageInitShape<typeof ItemInfoSchema>) {
   return decodeResponse(encodeResponse(1n, { case: "item", value: { ticket, ...item } }));
 }
 
@@ -33,7 +36,6 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { createdMsAgo: Infinity },
   { readyInMs: 1e300 },
   { delivery: 2 ** 32 - 1 },
-  { progress: { reportedMsAgo: NaN } },
   // With these no provider could be told of it, nor another pod: their sessions would end.
   { ticket: "no ticket" },
   { traceparent: "x".repeat(257) },
@@ -48,9 +50,21 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
 ])("an item of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();
-  expect(shown(wrong)).toBeUndefined();
-  expect(shown({ createdMsAgo: 5.5 })).toBeDefined();
   expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
+});
+
+test.each<MessageInitShape<typeof ItemInfoSchema>>([
+  { ticket: "no ticket" },
+  { createdMsAgo: Infinity },
+  { progress: { reportedMsAgo: NaN } },
+  { details: { durationMs: Infinity } },
+  { details: { worker: "x".repeat(257) } },
+  { details: { errors: [{ message: "x".repeat(32_769) }] } },
+  { details: { errors: [{ startedMsAgo: NaN }] } },
+  { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
+])("a response of another pod with %o is refused", (wrong) => {
+  expect(shown(wrong)).toBeUndefined();
+  expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
 });
 
 test("the largest item with the longest errors still fits into a valid message", () => {

@@ -9,7 +9,7 @@ import {
   type Term,
 } from "../../../../../runtime/pure/queue-term.ts";
 import {
-  type AddItemOptions,
+  type AddOptions,
   DemandQueue,
   type DemandReply,
   Tickets,
@@ -86,13 +86,13 @@ export class PodsRig {
     this.#settle();
   }
 
-  addInput(options: AddItemOptions = {}, sizeBytes = 1) {
+  addInput(options: AddOptions = {}, sizeBytes = 1) {
     const call = ++this.#lastNumber;
     return { type: "add", call, request: new Uint8Array(sizeBytes), options } as const;
   }
 
   /** @returns a function that gives the reply, once there is one. */
-  add(nodeId: string, options?: AddItemOptions, sizeBytes?: number): () => DemandReply | undefined {
+  add(nodeId: string, options?: AddOptions, sizeBytes?: number): () => DemandReply | undefined {
     const input = this.addInput(options, sizeBytes);
     this.give(nodeId, input);
     return () => this.all("reply").find(({ call }) => call === input.call)?.reply;

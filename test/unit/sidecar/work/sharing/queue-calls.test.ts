@@ -1,7 +1,10 @@
 /** Calls with the ticket of a group of one. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
-import { ItemSchema, ItemVerb } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import {
+  ItemInfoSchema,
+  ItemOperation,
+} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
 import { Tickets } from "../../../../../sidecar/work/engine/index.ts";
@@ -38,7 +41,7 @@ describe("an item of another pod of the Demand", () => {
   test("is found by its ticket, waited for, and its result read", async () => {
     const { cluster, second, worker, ticket, at } = await twoPods();
     const work = workOf(second);
-    const shown = { ticket, demand: "echo", state: "ready", attempts: { acquired: 0, failed: 0 } };
+    const shown = { ticket, demand: "echo", state: "ready", acquired: 0, failed: 0 };
     expect(await at(work.item(ticket))).toMatchObject({ ok: true, value: shown });
     const waiting = work.waitForItem(ticket, 60_000);
     await cluster.time.elapse(25_000);
@@ -157,7 +160,7 @@ describe("an item of another pod of the Demand", () => {
         const message = decodeRequest(bytes);
         if (message === undefined) return;
         asked += 1;
-        const item = create(ItemSchema, { ticket, state: "ready" });
+        const item = create(ItemInfoSchema, { ticket, state: "ready" });
         channels.send(link, encodeResponse(message.call, { case: "item", value: item }));
       },
       onLost: () => undefined,
@@ -204,7 +207,7 @@ describe("an item of another pod of the Demand", () => {
         channels: worker.node.neighbourhood.channels,
       },
     );
-    const value = { ticket, verb: ItemVerb.LOOK };
+    const value = { ticket, operation: ItemOperation.GET };
     expect(await cluster.after(calls.request({ case: "item", value }), 5_000)).toBeUndefined();
     calls.close();
   });

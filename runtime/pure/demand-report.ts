@@ -1,0 +1,29 @@
+/** The report of a Demand as a plain value, from the engine to the HTTP API and the command. */
+import { toJson } from "@bufbuild/protobuf";
+import {
+  type DemandReport as Message,
+  DemandReportSchema,
+} from "../../proto/gen/spillway/queues/v1/report_pb.ts";
+
+/** A message without the fields of protobuf-es. For these messages it is their JSON mapping. */
+type Plain<T> = T extends readonly (infer Element)[]
+  ? readonly Plain<Element>[]
+  : { readonly [Name in keyof T as Exclude<Name, "$typeName" | "$unknown">]: Plain<T[Name]> };
+
+/** proto/spillway/queues/v1/report.proto describes the fields. */
+export interface DemandReport extends Omit<Plain<Message>, "schedules"> {
+  readonly counts: ItemCounts;
+  /** Absent if there are none. */
+  readonly schedules?: Plain<Message["schedules"]> | undefined;
+}
+
+export type ItemCounts = NonNullable<Plain<Message>["counts"]>;
+export type ReplicationReport = NonNullable<DemandReport["replication"]>;
+
+/** @returns undefined if the message has no counts. */
+export function demandReportOf(message: Message): DemandReport | undefined {
+  if (message.counts === undefined) return undefined;
+  const json: unknown = toJson(DemandReportSchema, message, { alwaysEmitImplicit: true });
+  const { schedules, ...report } = json as DemandReport;
+  return schedules?.length ? { ...report, schedules } : report;
+}
