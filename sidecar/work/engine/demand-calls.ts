@@ -5,7 +5,7 @@ import { formatUsage, fullRetryMs, keyFullRefusal, memoryAdvice } from "./queue-
 import { defaultPriority, validateItem } from "./item-validation.ts";
 import { EndedItem, type KnownItem, Item, type ItemInit } from "./item.ts";
 import { failureOf } from "./item-attempts.ts";
-import { ticketOf } from "./item-record.ts";
+import { ticketOf } from "./item-snapshot.ts";
 import type { AddId } from "./receipts.ts";
 import type { WorkRefusal } from "./refusal.ts";
 import type { ScheduledQueue } from "./schedules.ts";

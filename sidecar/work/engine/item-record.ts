@@ -1,25 +1,29 @@
 /**
- * Converts items to and from the records that go to a backup or to the write-ahead log. Records
- * contain durations (elapsed or remaining) instead of times.
+ * Converts items to and from the records that go to a backup or to the write-ahead log, and the
+ * messages that show them to other pods. Both contain durations instead of times.
  */
 import { create } from "@bufbuild/protobuf";
 import {
   ApplicationErrorSchema,
   type Item as ItemRecord,
+  type ItemInfo as ItemMessage,
   type Outcome as OutcomeRecord,
   SystemErrorSchema,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type Attempt, type AttemptError, Item, type KnownItem, type Outcome } from "./item.ts";
+import {
+  type Attempt,
+  type AttemptError,
+  Item,
+  type ItemInfo,
+  itemStates,
+  type KnownItem,
+  type Outcome,
+} from "./item.ts";
 import { endedAttempts, truncateAttempts } from "./item-attempts.ts";
-import type { Tickets } from "./ticket.ts";
+import { ticketOf } from "./item-snapshot.ts";
 
 const noBytes = new Uint8Array(0);
-
-export function ticketOf(item: KnownItem, tickets: Tickets): string {
-  if (item instanceof Item) return item.ticket;
-  return item.adoptedTicket ?? tickets.write(item.sequence);
-}
 
 /** The current record of an item. Avoids `create`, which would double the cost of an item. */
 export function toRecord(
@@ -125,7 +129,7 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
 type AttemptFields = Pick<ItemRecord, "errors" | "worker" | "startedMsAgo" | "durationMs">;
 
 /** @param nowMs is on the same clock as the attempts. */
-export function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
+function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
   const fields: AttemptFields = { errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
   for (const { worker, startedAtMs, durationMs, end, code, message } of attempts) {
     const attempt = { worker, startedMsAgo: nowMs - startedAtMs, durationMs };
@@ -135,7 +139,7 @@ export function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): A
   return fields;
 }
 
-export function attemptsFromRecord(
+function attemptsFromRecord(
   record: AttemptFields & { readonly state: string },
   nowMs: number,
 ): Attempt[] {
@@ -155,7 +159,7 @@ export function attemptsFromRecord(
   return [...failed, attemptOf(record, record.state === "done" ? "done" : "running")];
 }
 
-export function outcomeToRecord(outcome: Outcome): OutcomeRecord {
+function outcomeToRecord(outcome: Outcome): OutcomeRecord {
   return { $typeName: "spillway.queues.v1.Outcome", run: outcome.run, kind: kindOf(outcome) };
 }
 
@@ -188,4 +192,65 @@ export function outcomeFromRecord(record: OutcomeRecord | undefined): Outcome | 
     default:
       return undefined;
   }
+}
+
+/**
+ * Every outcome of a replicated queue takes this path, so it avoids `create`.
+ * @param item is undefined if the queue no longer has it.
+ */
+export function itemMessageOf(
+  ticket: string,
+  item: ItemInfo | undefined,
+  nowMs: number,
+): ItemMessage {
+  return {
+    $typeName: "spillway.queues.v1.ItemInfo",
+    ticket,
+    state: item?.state ?? "",
+    outcome: item?.outcome && outcomeToRecord(item.outcome),
+    provider: item?.provider,
+    submitter: item?.submitter,
+    priority: item?.priority ?? 0,
+    acquired: item?.acquired ?? 0,
+    failed: item?.failed ?? 0,
+    createdMsAgo: nowMs - (item?.createdAtMs ?? nowMs),
+    progress: item?.progress && {
+      $typeName: "spillway.queues.v1.Progress",
+      text: item.progress.text,
+      reportedMsAgo: nowMs - item.progress.reportedAtMs,
+    },
+    details: item?.lastAttempts && {
+      $typeName: "spillway.queues.v1.ItemDetails",
+      request: item.request ?? noBytes,
+      ...attemptsToRecord(item.lastAttempts, nowMs),
+    },
+  };
+}
+
+/** @returns undefined if the queue no longer has the item, or its state is of a newer version. */
+export function itemOfMessage(
+  message: ItemMessage,
+  demand: string,
+  nowMs: number,
+): ItemInfo | undefined {
+  const { progress, details } = message;
+  const state = itemStates.find((known) => known === message.state);
+  if (state === undefined) return undefined;
+  const item: ItemInfo = {
+    sequence: 0,
+    ticket: message.ticket,
+    demand,
+    state,
+    acquired: message.acquired,
+    failed: message.failed,
+    priority: message.priority,
+    createdAtMs: nowMs - message.createdMsAgo,
+    provider: message.provider,
+    progress: progress && { text: progress.text, reportedAtMs: nowMs - progress.reportedMsAgo },
+    submitter: message.submitter,
+    outcome: outcomeFromRecord(message.outcome),
+  };
+  if (details === undefined) return item;
+  const request = state === "dead" ? details.request : undefined;
+  return { ...item, request, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
 }

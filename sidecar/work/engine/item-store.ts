@@ -19,7 +19,7 @@ import {
   type Replacement,
 } from "./item.ts";
 import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
-import { ticketOf } from "./item-record.ts";
+import { ticketOf } from "./item-snapshot.ts";
 import { Limiter } from "./limiter.ts";
 import { OutcomeLog } from "./outcome-log.ts";
 import { ReadyQueue } from "./ready-queue.ts";
