@@ -85,10 +85,10 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
   const messages = {
     SidecarRestarted:
       `The Demand ${demand} ${lost} ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
-      "was only in memory. Add the items again. With durability: Disk they outlive a crash.",
+      "was only in memory. Add the items again. With durability Replicated they outlive a crash.",
     PodEnded:
-      `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and no other pod took ` +
-      "over its queue. Add the items again. docs/queues.md says how to keep them.",
+      `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and its queue ` +
+      "with it. Add the items again. docs/queues.md says how to keep them.",
     PodUnreachable:
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
       `responded since ${time}. The items are lost unless it comes back with its queue.`,

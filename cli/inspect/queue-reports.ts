@@ -1,7 +1,7 @@
 /**
  * Reads and changes the queues of one sidecar: their activity and their items. A sidecar responds
- * only for its own queues. Workers are named by node id. A name that ends in `AtMs` is a time on the
- * sidecar's wall clock, in milliseconds since 1970.
+ * only for its own queues. Workers are named by node id. A name that ends in `AtMs` is a time on
+ * the sidecar's wall clock, in milliseconds since 1970.
  *
  * The functions reject only if `SidecarEndpoint.request` does.
  */

@@ -163,7 +163,7 @@ export class WriteAheadLog {
     return this.#isDamaged;
   }
 
-  /** Reserves space until `release`. @returns false if items would exceed this share of the disk. */
+  /** Reserves space until `release`. @returns false if items would exceed this `share`. */
   tryReserve(sizeBytes: number, share: number): boolean {
     const usedBytes = this.#liveBytes + this.#reservedBytes;
     if (usedBytes + sizeBytes > share * this.#capacityBytes) return false;

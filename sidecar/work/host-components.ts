@@ -28,7 +28,7 @@ export interface Incompatible {
 
 /** The write-ahead log of a node's queues. It treats items as opaque bytes. */
 export interface QueueStore {
-  /** Reserves space until `release`. @returns false if items would exceed this share of the disk. */
+  /** Reserves space until `release`. @returns false if items would exceed this `share`. */
   tryReserve(sizeBytes: number, share: number): boolean;
   release(sizeBytes: number): void;
   /** The items of a queue, in any order. `writtenAtMs` is Unix time. */

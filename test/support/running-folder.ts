@@ -47,6 +47,7 @@ export interface FolderStatus {
     readonly providers: readonly { readonly id: string }[];
   }[];
   readonly problems: readonly string[];
+  readonly problemCodes: readonly string[];
 }
 
 /** A running `spillway up`. */

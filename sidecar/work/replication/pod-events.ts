@@ -52,7 +52,9 @@ export type QueuePodInput =
   | { readonly type: "drain" };
 
 export type QueuePodEffect =
-  /** The effects of the primary's queue, once the backup has confirmed them, and replies to adds. */
+  /**
+   * The effects of the primary's queue, once the backup has confirmed them, and replies to adds.
+   */
   | DemandEffect
   /** Dial the pod if necessary, and drop the message while there is no connection. */
   | { readonly type: "sendToPod"; readonly to: NodeId; readonly message: PodMessage }

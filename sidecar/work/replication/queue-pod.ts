@@ -41,9 +41,10 @@
  *
  * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
  *
- * **A group of one.** With `Memory` and `Disk`, each pod has its own queue, and is its own authority
- * (`ownTerm`). It is the primary from its first tick, and sends no messages. Its adds go straight to
- * the queue. Its leases end with the process, because a power cut may have lost their grants.
+ * **A group of one.** With `Memory` and `Disk`, each pod has its own queue, and is its own
+ * authority (`ownTerm`). It is the primary from its first tick, and sends no messages. Its adds go
+ * straight to the queue. Its leases end with the process, because a power cut may have lost their
+ * grants.
  *
  * **Phases** of a pod:
  * - `forwarder`: it only forwards. It may have an old replica, or one that is being filled.

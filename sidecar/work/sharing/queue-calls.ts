@@ -1,10 +1,11 @@
 /**
  * The calls of a program, other than adds, that go to a queue on a channel (queue-responder.ts).
- * A ticket has one home, and only that can say that the item is unknown or lost. `QUEUE_LOST` makes a
- * program add its item again, so any doubt gives `QUEUE_AWAY` instead.
+ * A ticket has one home, and only that can say that the item is unknown or lost. `QUEUE_LOST` makes
+ * a program add its item again, so any doubt gives `QUEUE_AWAY` instead.
  *
  * **Replicated.** The home is the primary. Its own calls take the channel too, so every pod gives
- * the same responses. While no primary responds, a call is repeated for about the time of a failover.
+ * the same responses. While no primary responds, a call is repeated for about the time of a
+ * failover.
  *
  * **A group of one.** The home is the pod that issued the ticket. A pod that continues from a disk
  * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves

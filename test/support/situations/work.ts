@@ -187,6 +187,16 @@ const attempts: readonly Situation[] = [
     reproducedBy: "pods",
   },
   {
+    name: "no-pod-left",
+    what: "No pod of a Demand runs any more, as after the end of a Job.",
+    says: { condition: "Ready=False NoEligiblePod" },
+    next: "The next pod begins a new queue. With `queue.dedicated`, the queue outlives its producers.",
+    reproducedBy: {
+      file: "test/unit/operator/reconcile/replicated-demand.test.ts",
+      test: "a queue without a primary is not ready, and its items are unknown",
+    },
+  },
+  {
     name: "filling",
     what: "The queue is nearly full.",
     says: { alert: "SpillwayQueueNearlyFull" },

@@ -17,7 +17,7 @@ test("a node accepts what `spillway init` writes, with its limit and schedule, o
     manifests: join(repository, "examples/welcome-mails"),
   };
   writeFileSync(file, stringify(node));
-  const { resources } = await loadNode(file, {});
+  const { resources } = await loadNode(file, { PATH: "", HOME: "" });
   expect(resources.map(({ spec }) => JSON.parse(spec))).toMatchObject([
     { queue: { durability: "Disk" }, rateLimit: { demand: { perSecond: 2 } }, schedules: [{}] },
   ]);
