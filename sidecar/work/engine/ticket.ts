@@ -31,13 +31,6 @@ export interface TicketParts {
   readonly sequence: number;
 }
 
-/** The order of item listings: by issuer, the earliest incarnation first, and then by sequence. */
-export function compareTickets(one: TicketParts, other: TicketParts): number {
-  if (one.incarnation !== other.incarnation) return one.incarnation - other.incarnation;
-  if (one.nodeId !== other.nodeId) return one.nodeId < other.nodeId ? -1 : 1;
-  return one.sequence - other.sequence;
-}
-
 /** The decoded fields of a lease token. */
 export interface LeaseTokenParts {
   readonly ticket: TicketParts;
