@@ -1,6 +1,8 @@
 import { ChurnMap } from "../../runtime/pure/churn-map.ts";
 import { SequenceMap } from "../../runtime/pure/sequence-map.ts";
-import type { DemandOptions, ItemInfo, OutcomeEntry } from "./engine/index.ts";
+import type { DemandOptions } from "./engine/demand-options.ts";
+import type { ItemInfo } from "./engine/item.ts";
+import type { OutcomeEntry } from "./engine/snapshot.ts";
 import type { OutcomeSource } from "./outcome-streams.ts";
 
 /** The memory of an entry without its result or error. */

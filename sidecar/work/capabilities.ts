@@ -8,7 +8,7 @@ import type {
   Unsubscribe,
   SettlementResult,
 } from "./work-service.ts";
-import { leaseRefusal } from "./engine/index.ts";
+import { leaseRefusal } from "./engine/ticket.ts";
 import { CapabilityHost } from "./capability-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import type { PreparedCapability } from "./work-options.ts";

@@ -2,7 +2,8 @@
 import type { ExplanationView } from "./work-service.ts";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../runtime/pure/ports.ts";
-import { type Explanation, oneLine, type Reason } from "./engine/index.ts";
+import type { Explanation, Reason } from "./engine/explanation.ts";
+import { oneLine } from "./engine/one-line.ts";
 
 /** An application's text is truncated to this length in the message. The facts have all of it. */
 const maxDetailLength = 300;

@@ -2,7 +2,8 @@
 import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../runtime/pure/ports.ts";
-import type { ItemTimes, Tickets } from "./engine/index.ts";
+import type { ItemTimes } from "./engine/snapshot.ts";
+import type { Tickets } from "./engine/ticket.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
 import { type TickScheduler, realTickScheduler } from "../peers/transport/index.ts";
 import type { Channels } from "../peers/channels.ts";

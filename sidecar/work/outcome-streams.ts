@@ -1,6 +1,6 @@
 /** Delivers outcomes to subscribers, and to calls that wait for one ticket. */
 import type { OutcomeEvent, ProducerService, Unsubscribe } from "./work-service.ts";
-import type { OutcomeEntry } from "./engine/index.ts";
+import type { OutcomeEntry } from "./engine/snapshot.ts";
 import type { Timers } from "../../runtime/index.ts";
 
 export interface OutcomeSource {

@@ -3,7 +3,10 @@
  * command line asks each pod and merges the responses. All times are Unix time.
  */
 import type { Refusal, Result } from "../http/refusal.ts";
-import type { Attempt, DeadGroup, HistoryStep, ItemSearch, WorkerCount } from "./engine/index.ts";
+import type { DeadGroup, WorkerCount } from "./engine/failure-counts.ts";
+import type { ItemSearch } from "./engine/item-search.ts";
+import type { Attempt } from "./engine/item.ts";
+import type { HistoryStep } from "./engine/queue-history.ts";
 import type { ItemState, ItemInfo } from "./work-service.ts";
 
 export interface QueueActivity {

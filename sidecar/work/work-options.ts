@@ -2,12 +2,8 @@
  * Converts resources into engine options and contracts. All are converted before any is applied, so
  * that a configuration is applied atomically.
  */
-import {
-  capabilityOptions,
-  type CapabilityOptions,
-  demandOptions,
-  type DemandOptions,
-} from "./engine/index.ts";
+import { capabilityOptions, type CapabilityOptions } from "./engine/capability-options.ts";
+import { demandOptions, type DemandOptions } from "./engine/demand-options.ts";
 import { NodeError } from "../../runtime/node-error.ts";
 import { encodeSchedules } from "../contract/encode-schedules.ts";
 import { ContractCache, type NodeContract } from "./contracts.ts";

@@ -7,17 +7,17 @@ import {
   type ToDemand,
   ToProviderSchema,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import {
-  type Candidate,
-  type CapabilityEffect,
-  type CapabilityInput,
-  CapabilityPool,
-  type CapabilityOptions,
-  type CapabilityReply,
-  type PulledItem,
-  type Tickets,
-  type Settlement,
-} from "../../sidecar/work/engine/index.ts";
+import type {
+  Candidate,
+  CapabilityEffect,
+  CapabilityInput,
+  CapabilityReply,
+  PulledItem,
+  Settlement,
+} from "../../sidecar/work/engine/capability-events.ts";
+import type { CapabilityOptions } from "../../sidecar/work/engine/capability-options.ts";
+import { CapabilityPool } from "../../sidecar/work/engine/capability-pool.ts";
+import type { Tickets } from "../../sidecar/work/engine/ticket.ts";
 import { rigContract, rigTickets } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
 

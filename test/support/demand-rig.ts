@@ -10,19 +10,17 @@ import {
   ToDemandSchema,
   type ToProvider,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import {
-  type AddOptions,
-  type Calendar,
-  type ContractComparer,
-  type DemandEffect,
-  type DemandInput,
-  DemandQueue,
-  type DemandReply,
-  type ItemInfo,
-  type PayloadCheck,
-  Tickets,
-  type WorkPeer,
-} from "../../sidecar/work/engine/index.ts";
+import type {
+  AddOptions,
+  DemandEffect,
+  DemandInput,
+  DemandReply,
+  WorkPeer,
+} from "../../sidecar/work/engine/demand-events.ts";
+import { DemandQueue } from "../../sidecar/work/engine/demand-queue.ts";
+import type { ItemInfo } from "../../sidecar/work/engine/item.ts";
+import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/engine/ports.ts";
+import { Tickets } from "../../sidecar/work/engine/ticket.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
 

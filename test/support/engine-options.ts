@@ -10,9 +10,8 @@ import {
 import {
   capabilityOptions,
   type CapabilityOptions,
-  demandOptions,
-  type DemandOptions,
-} from "../../sidecar/work/engine/index.ts";
+} from "../../sidecar/work/engine/capability-options.ts";
+import { demandOptions, type DemandOptions } from "../../sidecar/work/engine/demand-options.ts";
 
 type DeepPartial<T> = { readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K] };
 

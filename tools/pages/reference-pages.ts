@@ -9,7 +9,7 @@ import ts from "typescript";
 import { problemStatus } from "../../sidecar/http/refusal.ts";
 import { problemDescriptions } from "../../sidecar/http/problem-description.ts";
 import type { TargetRefusal } from "../../sidecar/work/engine/held-lease.ts";
-import type { SystemCode } from "../../sidecar/work/engine/index.ts";
+import type { SystemCode } from "../../sidecar/work/engine/item.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";

@@ -3,7 +3,7 @@ import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { encodeJson } from "../../http/json-bytes.ts";
 import { apiLimits } from "../../http/limits.ts";
 import { formatExactJson, parseExactJson } from "../../contract/exact-json.ts";
-import type { Attempt } from "../engine/index.ts";
+import type { Attempt } from "../engine/item.ts";
 import type {
   ApplicationErrorInfo,
   ItemInfo,

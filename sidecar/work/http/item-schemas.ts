@@ -1,6 +1,6 @@
 /** The JSON schemas of items that several routes share. */
 import { apiLimits } from "../../http/limits.ts";
-import { itemStates } from "../engine/index.ts";
+import { itemStates } from "../engine/item.ts";
 import { reasonCodes } from "./reason-code.ts";
 
 /** Tickets are opaque to clients. */

@@ -10,7 +10,7 @@ import { sendWithinBudget } from "../../http/program-budget.ts";
 import { notConfigured, type Result } from "../../http/refusal.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../http/schemas.ts";
 import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import { historyLayout } from "../engine/index.ts";
+import { historyLayout } from "../engine/queue-history.ts";
 import type { ItemAction, OwnQueueService, RowQuery } from "../own-queue-service.ts";
 import { payloadBytesOf } from "./item-json.ts";
 import { itemStateSchema, ticketSchema } from "./item-schemas.ts";

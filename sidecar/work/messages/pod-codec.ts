@@ -14,7 +14,7 @@ import {
   type Version,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { SlabAllocator } from "../../../runtime/pure/slab-allocator.ts";
-import { isTicket } from "../engine/index.ts";
+import { isTicket } from "../engine/ticket.ts";
 import { isCounter, isTime, isValidInfo, isValidRecord } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
 

@@ -7,7 +7,9 @@ import {
   type RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
-import { countErrorChars, isTicket, largestPayloadBytes, maxErrorChars } from "../engine/index.ts";
+import { countErrorChars } from "../engine/item-attempts.ts";
+import { largestPayloadBytes, maxErrorChars } from "../engine/limits.ts";
+import { isTicket } from "../engine/ticket.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
 /** @returns bytes that the caller owns. */

@@ -8,7 +8,8 @@
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, QueueVersion } from "../../../runtime/pure/queue-term.ts";
-import { countErrorChars, type DemandQueue } from "../engine/index.ts";
+import type { DemandQueue } from "../engine/demand-queue.ts";
+import { countErrorChars } from "../engine/item-attempts.ts";
 import { recordAt } from "./replica-log.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */

@@ -9,16 +9,12 @@ import type {
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../../runtime/pure/queue-term.ts";
-import {
-  type DemandEffect,
-  type DemandInput,
-  type DemandQueue,
-  type DemandReply,
-  type ItemInfo,
-  itemMessageOf,
-  parseTicket,
-  type WorkRefusal,
-} from "../engine/index.ts";
+import type { DemandEffect, DemandInput, DemandReply } from "../engine/demand-events.ts";
+import type { DemandQueue } from "../engine/demand-queue.ts";
+import { itemMessageOf } from "../engine/item-record.ts";
+import type { ItemInfo } from "../engine/item.ts";
+import type { WorkRefusal } from "../engine/refusal.ts";
+import { parseTicket } from "../engine/ticket.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import type { ReplicaLog } from "./replica-log.ts";

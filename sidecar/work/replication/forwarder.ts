@@ -9,17 +9,13 @@ import type {
 import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
-import {
-  type DemandInput,
-  type DemandOptions,
-  type DemandReply,
-  itemOfMessage,
-  itemStates,
-  type Tickets,
-  validateItem,
-  type WorkRefusal,
-  type WorkRefusalCode,
-} from "../engine/index.ts";
+import type { DemandInput, DemandReply } from "../engine/demand-events.ts";
+import type { DemandOptions } from "../engine/demand-options.ts";
+import { itemOfMessage } from "../engine/item-record.ts";
+import { validateItem } from "../engine/item-validation.ts";
+import { itemStates } from "../engine/item.ts";
+import type { WorkRefusal, WorkRefusalCode } from "../engine/refusal.ts";
+import type { Tickets } from "../engine/ticket.ts";
 import type { QueuePodEffect } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 

@@ -3,7 +3,8 @@ import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replicati
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
 import type { TermNotice } from "../../../runtime/pure/term-authority.ts";
-import type { DemandEffect, DemandInput, ItemInfo } from "../engine/index.ts";
+import type { DemandEffect, DemandInput } from "../engine/demand-events.ts";
+import type { ItemInfo } from "../engine/item.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;

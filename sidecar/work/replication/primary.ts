@@ -9,7 +9,9 @@ import {
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
 import { memberOf } from "../../../runtime/pure/term-messages.ts";
-import { type DemandEffect, type DemandQueue, UncommittedEffects } from "../engine/index.ts";
+import type { DemandEffect } from "../engine/demand-events.ts";
+import type { DemandQueue } from "../engine/demand-queue.ts";
+import { UncommittedEffects } from "../engine/uncommitted-effects.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";

@@ -85,12 +85,10 @@ import {
   type TermRequest,
 } from "../../../runtime/pure/queue-term.ts";
 import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
-import {
-  type DemandQueue,
-  type TicketParts,
-  UncommittedEffects,
-  type WorkRefusal,
-} from "../engine/index.ts";
+import type { DemandQueue } from "../engine/demand-queue.ts";
+import type { WorkRefusal } from "../engine/refusal.ts";
+import type { TicketParts } from "../engine/ticket.ts";
+import { UncommittedEffects } from "../engine/uncommitted-effects.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 import type {
   Outgoing,

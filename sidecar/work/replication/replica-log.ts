@@ -35,13 +35,9 @@ import {
   type QueueVersion,
   type Term,
 } from "../../../runtime/pure/queue-term.ts";
-import {
-  type DemandQueue,
-  type QueueNumbers,
-  type TicketParts,
-  volumeRefusals,
-  type WorkRefusal,
-} from "../engine/index.ts";
+import type { DemandQueue, QueueNumbers } from "../engine/demand-queue.ts";
+import { volumeRefusals, type WorkRefusal } from "../engine/refusal.ts";
+import type { TicketParts } from "../engine/ticket.ts";
 
 /** A failed write is repeated after this time, and one that takes longer counts as failing. */
 const retryMs = 5_000;

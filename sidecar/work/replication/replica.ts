@@ -2,7 +2,7 @@
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../../runtime/pure/queue-term.ts";
-import type { DemandQueue } from "../engine/index.ts";
+import type { DemandQueue } from "../engine/demand-queue.ts";
 import {
   recordAt,
   type ReplicaLog,

@@ -17,7 +17,8 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { RecentMap } from "../../../runtime/pure/recent-map.ts";
 import { type Refusal, refusal, type Result } from "../../http/refusal.ts";
 import type { Demands } from "../demands.ts";
-import { itemOfMessage, parseTicket } from "../engine/index.ts";
+import { itemOfMessage } from "../engine/item-record.ts";
+import { parseTicket } from "../engine/ticket.ts";
 import type { HostComponents } from "../host-components.ts";
 import { explanationOf, type QueueRequest, refusalOf } from "../messages/queue-messages.ts";
 import type {

@@ -1,10 +1,8 @@
 /** The checkers. They see only what programs and workers see. */
-import type {
-  DemandOptions,
-  DemandReply,
-  ItemInfo,
-  PulledItem,
-} from "../../../sidecar/work/engine/index.ts";
+import type { PulledItem } from "../../../sidecar/work/engine/capability-events.ts";
+import type { DemandReply } from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { ItemInfo } from "../../../sidecar/work/engine/item.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
 

@@ -5,7 +5,8 @@ import {
   ToProviderSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
-import { DemandQueue, Tickets } from "../../../sidecar/work/engine/index.ts";
+import { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
+import { Tickets } from "../../../sidecar/work/engine/ticket.ts";
 import {
   QueuePod,
   type QueuePodEffect,

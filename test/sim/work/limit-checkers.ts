@@ -1,5 +1,8 @@
 /** Promises about numbers: providers, credit, slots, queues. */
-import type { CapabilityInput, PulledItem } from "../../../sidecar/work/engine/index.ts";
+import type {
+  CapabilityInput,
+  PulledItem,
+} from "../../../sidecar/work/engine/capability-events.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,

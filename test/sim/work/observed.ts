@@ -1,14 +1,13 @@
 /** What checkers see: every turn of an engine, its inputs and effects, with the engine itself. */
 import type {
-  DemandEffect,
   CapabilityEffect,
   CapabilityInput,
-  CapabilityPool,
-  DemandOptions,
-  DemandQueue,
-  CapabilityOptions,
-  WorkPeer,
-} from "../../../sidecar/work/engine/index.ts";
+} from "../../../sidecar/work/engine/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/engine/capability-options.ts";
+import type { CapabilityPool } from "../../../sidecar/work/engine/capability-pool.ts";
+import type { DemandEffect, WorkPeer } from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
 import type {
   QueuePodEffect,
   QueuePodInput,

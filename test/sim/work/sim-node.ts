@@ -4,20 +4,22 @@
  */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { ToDemandSchema, ToProviderSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import {
-  type CapabilityEffect,
-  type CapabilityInput,
-  type CapabilityOptions,
-  CapabilityPool,
-  type CapabilityReply,
-  type ContractComparer,
-  type DemandEffect,
-  type DemandOptions,
-  DemandQueue,
-  type DemandReply,
-  Tickets,
-  type WorkPeer,
-} from "../../../sidecar/work/engine/index.ts";
+import type {
+  CapabilityEffect,
+  CapabilityInput,
+  CapabilityReply,
+} from "../../../sidecar/work/engine/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/engine/capability-options.ts";
+import { CapabilityPool } from "../../../sidecar/work/engine/capability-pool.ts";
+import type {
+  DemandEffect,
+  DemandReply,
+  WorkPeer,
+} from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
+import type { ContractComparer } from "../../../sidecar/work/engine/ports.ts";
+import { Tickets } from "../../../sidecar/work/engine/ticket.ts";
 import {
   type QueuePodEffect,
   type QueuePodInput,

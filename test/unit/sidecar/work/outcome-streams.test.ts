@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { OutcomeEvent } from "../../../../sidecar/work/work-service.ts";
-import type { ItemInfo, OutcomeEntry } from "../../../../sidecar/work/engine/index.ts";
+import type { ItemInfo } from "../../../../sidecar/work/engine/item.ts";
+import type { OutcomeEntry } from "../../../../sidecar/work/engine/snapshot.ts";
 import { OutcomeStreams } from "../../../../sidecar/work/outcome-streams.ts";
 
 class Source {

@@ -2,7 +2,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { CapabilityEffect, Settlement } from "../../../../../sidecar/work/engine/index.ts";
+import type {
+  CapabilityEffect,
+  Settlement,
+} from "../../../../../sidecar/work/engine/capability-events.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
 /** What was said to each channel in a tick: the message, and how many leases it names. */

@@ -1,7 +1,7 @@
 /** The four verbs and the heartbeat at the provider. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Settlement } from "../../../../../sidecar/work/engine/index.ts";
+import type { Settlement } from "../../../../../sidecar/work/engine/capability-events.ts";
 import { LeaseTokenWriter } from "../../../../../sidecar/work/engine/ticket.ts";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { ApplicationErrorSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { DeadSelection } from "../../../../../sidecar/work/engine/index.ts";
+import type { DeadSelection } from "../../../../../sidecar/work/engine/demand-events.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** A queue of five dead items, which died one second after the other. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { demandSettings } from "../../../../../resources/settings/index.ts";
-import { demandOptions } from "../../../../../sidecar/work/engine/index.ts";
+import { demandOptions } from "../../../../../sidecar/work/engine/demand-options.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { settingsOf } from "../../../../support/engine-options.ts";
 

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { DemandEffect } from "../../../../../sidecar/work/engine/index.ts";
+import type { DemandEffect } from "../../../../../sidecar/work/engine/demand-events.ts";
 import { DemandRig, type RigProvider, rigLease, sentTo } from "../../../../support/demand-rig.ts";
 
 /** Messages of one kind to a channel, by the sequences of the items that they name. */

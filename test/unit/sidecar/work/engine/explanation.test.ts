@@ -1,7 +1,7 @@
 /** Each reason, when it is told and when it is not. */
 import { describe, expect, test } from "vitest";
 import { NotReadyKind } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Reason } from "../../../../../sidecar/work/engine/index.ts";
+import type { Reason } from "../../../../../sidecar/work/engine/explanation.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { queueOptions } from "../../../../support/engine-options.ts";
 

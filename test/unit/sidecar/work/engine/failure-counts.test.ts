@@ -2,7 +2,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { searchItems } from "../../../../../sidecar/work/engine/index.ts";
+import { searchItems } from "../../../../../sidecar/work/engine/item-search.ts";
 import { encodeItem } from "../../../../../sidecar/work/messages/record-codec.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { recordsOf } from "../../../../support/queue-steps.ts";

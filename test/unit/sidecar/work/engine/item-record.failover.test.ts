@@ -7,7 +7,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { ItemSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { AddOptions } from "../../../../../sidecar/work/engine/index.ts";
+import type { AddOptions } from "../../../../../sidecar/work/engine/demand-events.ts";
 import { ItemStore } from "../../../../../sidecar/work/engine/item-store.ts";
 import type {
   EndedItem,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ItemSearch, searchItems } from "../../../../../sidecar/work/engine/index.ts";
+import { type ItemSearch, searchItems } from "../../../../../sidecar/work/engine/item-search.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";
 

@@ -2,11 +2,11 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ToProviderSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import {
-  type CapabilityEffect,
-  type CapabilityInput,
-  CapabilityPool,
-} from "../../../../../sidecar/work/engine/index.ts";
+import type {
+  CapabilityEffect,
+  CapabilityInput,
+} from "../../../../../sidecar/work/engine/capability-events.ts";
+import { CapabilityPool } from "../../../../../sidecar/work/engine/capability-pool.ts";
 import { poolOptions } from "../../../../support/engine-options.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
 

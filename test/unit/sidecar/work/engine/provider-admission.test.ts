@@ -1,7 +1,7 @@
 /** Admission is the Demand's, and maxProviders is exact. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { ContractComparer } from "../../../../../sidecar/work/engine/index.ts";
+import type { ContractComparer } from "../../../../../sidecar/work/engine/ports.ts";
 import type { ContractComparison } from "../../../../../sidecar/contract/work-contract.ts";
 import {
   DemandRig,

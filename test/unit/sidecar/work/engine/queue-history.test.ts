@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { historyLayout, QueueHistory } from "../../../../../sidecar/work/engine/index.ts";
+import { historyLayout, QueueHistory } from "../../../../../sidecar/work/engine/queue-history.ts";
 
 /** The start of a step. */
 const epochMs = 1_800_000_000_000;

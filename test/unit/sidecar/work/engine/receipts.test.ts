@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { AddOrigin } from "../../../../../sidecar/work/engine/index.ts";
+import type { AddOrigin } from "../../../../../sidecar/work/engine/demand-events.ts";
 import { receiptLimits, Receipts } from "../../../../../sidecar/work/engine/receipts.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";

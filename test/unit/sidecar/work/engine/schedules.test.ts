@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextCronEpochMs } from "../../../../../runtime/calendar.ts";
-import type { Calendar } from "../../../../../sidecar/work/engine/index.ts";
+import type { Calendar } from "../../../../../sidecar/work/engine/ports.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";

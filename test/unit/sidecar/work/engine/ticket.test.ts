@@ -6,8 +6,9 @@ import {
   LeaseTokenSchema,
   TicketSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { leaseRefusal, Tickets } from "../../../../../sidecar/work/engine/index.ts";
 import {
+  leaseRefusal,
+  Tickets,
   LeaseTokenWriter,
   parseLeaseToken,
   isTicket,

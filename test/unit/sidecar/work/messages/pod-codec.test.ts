@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import { isTicket } from "../../../../../sidecar/work/engine/index.ts";
+import { isTicket } from "../../../../../sidecar/work/engine/ticket.ts";
 import {
   decodePodMessage,
   encodePodMessage,

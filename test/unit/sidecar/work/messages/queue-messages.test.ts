@@ -6,7 +6,8 @@ import type {
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
-import { largestPayloadBytes, Tickets } from "../../../../../sidecar/work/engine/index.ts";
+import { largestPayloadBytes } from "../../../../../sidecar/work/engine/limits.ts";
+import { Tickets } from "../../../../../sidecar/work/engine/ticket.ts";
 import {
   decodePodMessage,
   encodePodMessage,

@@ -8,12 +8,9 @@ import {
   reviewTerm,
   type Term,
 } from "../../../../../runtime/pure/queue-term.ts";
-import {
-  type AddOptions,
-  DemandQueue,
-  type DemandReply,
-  Tickets,
-} from "../../../../../sidecar/work/engine/index.ts";
+import type { AddOptions, DemandReply } from "../../../../../sidecar/work/engine/demand-events.ts";
+import { DemandQueue } from "../../../../../sidecar/work/engine/demand-queue.ts";
+import { Tickets } from "../../../../../sidecar/work/engine/ticket.ts";
 import {
   QueuePod,
   type QueuePodEffect,

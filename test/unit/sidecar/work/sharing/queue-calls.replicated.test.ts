@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Tickets } from "../../../../../sidecar/work/engine/index.ts";
+import { Tickets } from "../../../../../sidecar/work/engine/ticket.ts";
 import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
 const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };

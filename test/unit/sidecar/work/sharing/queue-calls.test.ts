@@ -7,7 +7,7 @@ import {
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/http/refusal.ts";
-import { Tickets } from "../../../../../sidecar/work/engine/index.ts";
+import { Tickets } from "../../../../../sidecar/work/engine/ticket.ts";
 import {
   encodeResponse,
   decodeRequest,
