@@ -1,15 +1,15 @@
 /** `spillway/relief`: relief nodes with hooks of your own, or with a database of your choice. */
 import type { LogLevel } from "../runtime/index.ts";
-import type { ReliefStore } from "../sidecar/store/relief-store.ts";
+import type { ReliefStore } from "../sidecar/sessions/store/relief-store.ts";
 
-export { type StoreCheck, storeContract } from "../sidecar/store/store-contract.ts";
+export { type StoreCheck, storeContract } from "../sidecar/sessions/store/store-contract.ts";
 export type {
   OpenStore,
   ReliefStore,
   StoreResult,
   StoreStatus,
   StoreWrite,
-} from "../sidecar/store/relief-store.ts";
+} from "../sidecar/sessions/store/relief-store.ts";
 
 /** A session that has been created. */
 export interface ArrivedSession {

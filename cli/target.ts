@@ -7,7 +7,7 @@ import {
   type ClusterFlags,
   kubeconfigOf,
   parseNamespace,
-} from "./cluster-flags.ts";
+} from "./commands/cluster-flags.ts";
 import { isNodeFile } from "./run/node-file.ts";
 import { nodeEndpoint } from "./run/node-status.ts";
 import type { HostEnvironment } from "./host-environment.ts";

@@ -1,5 +1,5 @@
 import type { Metrics, RootLogger } from "../runtime/index.ts";
-import { packageVersion } from "../runtime/package-version.ts";
+import { packageVersion } from "../runtime/process/package-version.ts";
 import type { OperatorConfig } from "./config.ts";
 import type { ControlPlane } from "./control/index.ts";
 import {

@@ -7,7 +7,7 @@
  * Exit codes: 0 after a graceful shutdown, 1 after a failure or lost leadership, 2 if it refused to
  * start.
  */
-import "../runtime/small-start.ts";
+import "../runtime/process/small-start.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
 import { ConfigError, type OperatorConfig, readConfig } from "./config.ts";
 import { Operator } from "./operator.ts";

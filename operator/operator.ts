@@ -6,7 +6,7 @@
  * and the process exits.
  */
 import { createMetrics, type Logger, type RootLogger, Shutdown } from "../runtime/index.ts";
-import { memoryLimitBytes } from "../runtime/memory-limit.ts";
+import { memoryLimitBytes } from "../runtime/process/memory-limit.ts";
 import {
   wildcardAddress,
   type ApiServerConfig,

@@ -1,8 +1,8 @@
 /** The schema of `apps.yaml`: the local programs that take the place of a cluster's pods. */
 import { z } from "zod";
-import { resourceNamePattern } from "./resource.ts";
-import { refusedWith, tooMany } from "./rule.ts";
-import { labelMap } from "./selector.ts";
+import { resourceNamePattern } from "./schema/resource.ts";
+import { refusedWith, tooMany } from "./schema/rule.ts";
+import { labelMap } from "./schema/selector.ts";
 
 /** The maximum number of replicas in a folder. Each has a sidecar, which takes about 100 MB. */
 export const maxReplicasPerFolder = 64;

@@ -1,12 +1,12 @@
 /** Validates a parsed document against a schema. */
 import type { z } from "zod";
 import { appsFile } from "./apps.ts";
-import { capabilityResource } from "./capability.ts";
-import { demandResource, standaloneDemandResource } from "./demand.ts";
+import { capabilityResource } from "./demand/capability.ts";
+import { demandResource, standaloneDemandResource } from "./demand/demand.ts";
 import { nodeFile } from "./node-file.ts";
 import { type FieldRefusal, refusalsOf } from "./refusal.ts";
-import { type SchemaDocument, schemaDocument, documentAt } from "./schema-document.ts";
-import { sessionTierResource } from "./session-tier.ts";
+import { type SchemaDocument, schemaDocument, documentAt } from "./schema/schema-document.ts";
+import { sessionTierResource } from "./tier/session-tier.ts";
 
 /** The typed value, or at least one refusal. Refusals are in the order of the schema. */
 export type Checked<T> =

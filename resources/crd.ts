@@ -6,11 +6,11 @@
  */
 import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
-import { redisDefaultKeyword } from "./redis.ts";
-import { apiGroup } from "./resource.ts";
-import type { SchemaDocument } from "./schema-document.ts";
-import { orderKeyword } from "./order.ts";
-import { exampleKeyword, formatKeyword, rangeKeyword } from "./string-format.ts";
+import { redisDefaultKeyword } from "./tier/redis.ts";
+import { apiGroup } from "./schema/resource.ts";
+import type { SchemaDocument } from "./schema/schema-document.ts";
+import { orderKeyword } from "./schema/order.ts";
+import { exampleKeyword, formatKeyword, rangeKeyword } from "./schema/string-format.ts";
 
 interface KindNames {
   readonly plural: string;

@@ -7,33 +7,37 @@
  * structural: it has no unions, every list, map and string has a limit, and every field has a
  * description.
  */
-export { defaultRedisPort, redisVariables } from "./redis.ts";
-export { apiGroup, apiVersion, resourceNamePattern } from "./resource.ts";
+export { defaultRedisPort, redisVariables } from "./tier/redis.ts";
+export { apiGroup, apiVersion, resourceNamePattern } from "./schema/resource.ts";
 export { maxReplicasPerFolder } from "./apps.ts";
 export type { App, Restart } from "./apps.ts";
-export type { Capability } from "./capability.ts";
-export type { Contract, ProtobufContract } from "./contract.ts";
-export { maxDescriptorSetBytes } from "./contract.ts";
-export type { CapabilityStatus } from "./capability-status.ts";
+export type { Capability } from "./demand/capability.ts";
+export type { Contract, ProtobufContract } from "./demand/contract.ts";
+export { maxDescriptorSetBytes } from "./demand/contract.ts";
+export type { CapabilityStatus } from "./demand/capability-status.ts";
 export { conditionReasons, conditionTypes } from "./conditions.ts";
 export type { ConditionReason, ConditionType } from "./conditions.ts";
-export { dedicatedPodCount } from "./dedicated-queue.ts";
-export type { Demand } from "./demand.ts";
-export { type DemandStatus, readStoredTerm, type StoredTerm } from "./demand-status.ts";
+export { dedicatedPodCount } from "./demand/dedicated-queue.ts";
+export type { Demand } from "./demand/demand.ts";
+export { type DemandStatus, readStoredTerm, type StoredTerm } from "./demand/demand-status.ts";
 export { check, schemas } from "./check.ts";
 export type { Checked } from "./check.ts";
 export { customResourceDefinition, definedKinds, resourcePlurals } from "./crd.ts";
 export type { CustomResourceDefinition, DefinedKind } from "./crd.ts";
-export { durationMs } from "./duration.ts";
-export { cpuFormat, millicores, quantityFormat } from "./quantity.ts";
-export { reliefCpuRequest, type ReliefPodOptions, systemPriorityPrefix } from "./relief-pods.ts";
+export { durationMs } from "./schema/duration.ts";
+export { cpuFormat, millicores, quantityFormat } from "./schema/quantity.ts";
+export {
+  reliefCpuRequest,
+  type ReliefPodOptions,
+  systemPriorityPrefix,
+} from "./tier/relief-pods.ts";
 export { namespaceQuotaPercent } from "./namespace-quota.ts";
 export { quantityBytes } from "./settings/index.ts";
 export { sidecarResource } from "./sidecar-resource.ts";
-export type { RuleMessage } from "./rule.ts";
+export type { RuleMessage } from "./schema/rule.ts";
 export { formatFieldPath, formatRefusal } from "./refusal.ts";
 export type { FieldRefusal } from "./refusal.ts";
-export type { FieldPath } from "./schema-document.ts";
+export type { FieldPath } from "./schema/schema-document.ts";
 export {
   isLossShown,
   formatItemLoss,
@@ -42,13 +46,13 @@ export {
   formatSessionLoss,
 } from "./losses.ts";
 export type { ItemLoss, SessionLoss } from "./losses.ts";
-export { nearestName } from "./nearest-name.ts";
+export { nearestName } from "./schema/nearest-name.ts";
 export type { NodeFile } from "./node-file.ts";
-export { selects } from "./selector.ts";
-export type { Selector } from "./selector.ts";
-export type { SessionTier } from "./session-tier.ts";
-export type { SessionTierStatus } from "./session-tier-status.ts";
-export { matchesExpression } from "./string-format.ts";
+export { selects } from "./schema/selector.ts";
+export type { Selector } from "./schema/selector.ts";
+export type { SessionTier } from "./tier/session-tier.ts";
+export type { SessionTierStatus } from "./tier/session-tier-status.ts";
+export { matchesExpression } from "./schema/string-format.ts";
 export { maxSum } from "./status.ts";
 export type { Condition } from "./status.ts";
 export { storedKinds } from "./stored.ts";

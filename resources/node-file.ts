@@ -1,9 +1,9 @@
 /** The schema of the file from which `spillway run` starts one node. */
 import { z } from "zod";
-import { refusedWith } from "./rule.ts";
-import { labelMap } from "./selector.ts";
-import { portPattern } from "./session-tier.ts";
-import { exampleKeyword, formattedField, type StringFormat } from "./string-format.ts";
+import { refusedWith } from "./schema/rule.ts";
+import { labelMap } from "./schema/selector.ts";
+import { portPattern } from "./tier/session-tier.ts";
+import { exampleKeyword, formattedField, type StringFormat } from "./schema/string-format.ts";
 
 const nameFormat: StringFormat = {
   pattern: /^[-A-Za-z0-9.]+$/,

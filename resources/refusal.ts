@@ -4,18 +4,23 @@
  */
 import type { z } from "zod";
 import { jsonNameForm } from "../runtime/pure/contract-names.ts";
-import { pathFormat } from "./capability.ts";
-import { base64Format, dataKeyFormat, messageNameFormat, objectNameFormat } from "./contract.ts";
-import { scheduleNameFormat } from "./demand-limits.ts";
-import { durationFormat } from "./duration.ts";
-import { nearestName } from "./nearest-name.ts";
-import { quantityFormat } from "./quantity.ts";
-import { tagPathFormat } from "./redis.ts";
-import { annotationKeyFormat, resourceNamePattern } from "./resource.ts";
-import { labelKeyFormat, labelValueFormat } from "./selector.ts";
-import { hashSeedFormat } from "./session-tier.ts";
-import { exampleKeyword, type StringFormat } from "./string-format.ts";
-import { documentAt, type FieldPath, type SchemaDocument } from "./schema-document.ts";
+import { pathFormat } from "./demand/capability.ts";
+import {
+  base64Format,
+  dataKeyFormat,
+  messageNameFormat,
+  objectNameFormat,
+} from "./demand/contract.ts";
+import { scheduleNameFormat } from "./demand/demand-limits.ts";
+import { durationFormat } from "./schema/duration.ts";
+import { nearestName } from "./schema/nearest-name.ts";
+import { quantityFormat } from "./schema/quantity.ts";
+import { tagPathFormat } from "./tier/redis.ts";
+import { annotationKeyFormat, resourceNamePattern } from "./schema/resource.ts";
+import { labelKeyFormat, labelValueFormat } from "./schema/selector.ts";
+import { hashSeedFormat } from "./tier/session-tier.ts";
+import { exampleKeyword, type StringFormat } from "./schema/string-format.ts";
+import { documentAt, type FieldPath, type SchemaDocument } from "./schema/schema-document.ts";
 
 /** One validation error. */
 export interface FieldRefusal {

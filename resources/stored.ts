@@ -4,14 +4,14 @@
  * rules, so a refusal is a result here, not an exception.
  */
 import { z } from "zod";
-import type { Capability } from "./capability.ts";
-import { type CapabilityStatus, capabilityStatus } from "./capability-status.ts";
+import type { Capability } from "./demand/capability.ts";
+import { type CapabilityStatus, capabilityStatus } from "./demand/capability-status.ts";
 import { check, type Checkable, schemas } from "./check.ts";
-import type { Demand } from "./demand.ts";
-import { type DemandStatus, demandStatus } from "./demand-status.ts";
+import type { Demand } from "./demand/demand.ts";
+import { type DemandStatus, demandStatus } from "./demand/demand-status.ts";
 import type { FieldRefusal } from "./refusal.ts";
-import type { SessionTier } from "./session-tier.ts";
-import { type SessionTierStatus, sessionTierStatus } from "./session-tier-status.ts";
+import type { SessionTier } from "./tier/session-tier.ts";
+import { type SessionTierStatus, sessionTierStatus } from "./tier/session-tier-status.ts";
 import { type StatusAsStored, type WithConditions, withKnownConditions } from "./status.ts";
 
 const stringMap = z.record(z.string(), z.string()).default({});

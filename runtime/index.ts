@@ -6,9 +6,9 @@ export { realClock, realRandom, realTimers, realWallClock } from "./clock.ts";
 export type { Timers, WallClock } from "./clock.ts";
 export { formatDuration, maxDurationMs, parseDuration } from "./duration.ts";
 export type { ParsedDuration } from "./duration.ts";
-export { Health } from "./health.ts";
-export type { Readiness } from "./health.ts";
-export { createLogger, silentLogger } from "./logger.ts";
+export { Health } from "./observe/health.ts";
+export type { Readiness } from "./observe/health.ts";
+export { createLogger, silentLogger } from "./observe/logger.ts";
 export type {
   LogFields,
   LogLevel,
@@ -16,8 +16,8 @@ export type {
   Logger,
   LoggerOptions,
   RootLogger,
-} from "./logger.ts";
-export { createMetrics, declareMetrics, maxSeriesPerMetric } from "./metrics.ts";
+} from "./observe/logger.ts";
+export { createMetrics, declareMetrics, maxSeriesPerMetric } from "./observe/metrics.ts";
 export type {
   Counter,
   Gauge,
@@ -27,10 +27,10 @@ export type {
   MetricSet,
   Metrics,
   MetricsOptions,
-} from "./metrics.ts";
+} from "./observe/metrics.ts";
 export { RuntimeError } from "./runtime-error.ts";
 export type { RuntimeErrorCode } from "./runtime-error.ts";
-export { Scheduler } from "./scheduler.ts";
-export type { SchedulerOptions } from "./scheduler.ts";
-export { Shutdown } from "./shutdown.ts";
-export type { ShutdownComponents, ShutdownStep } from "./shutdown.ts";
+export { Scheduler } from "./engine/scheduler.ts";
+export type { SchedulerOptions } from "./engine/scheduler.ts";
+export { Shutdown } from "./process/shutdown.ts";
+export type { ShutdownComponents, ShutdownStep } from "./process/shutdown.ts";

@@ -26,11 +26,11 @@
  *
  * Exit codes: 0 graceful shutdown, 1 failure, 2 invalid arguments.
  */
-import { finishStartup } from "../runtime/small-start.ts";
+import { finishStartup } from "../runtime/process/small-start.ts";
 import { AgentError } from "./peers/agent/index.ts";
 import { type AgentArguments, readAgentArguments } from "./process/agent-arguments.ts";
 import { DiscoveryAgent } from "./process/agent-process.ts";
-import { ApiError } from "./http/api-error.ts";
+import { ApiError } from "./http/problems/api-error.ts";
 import { ControlError } from "./control/index.ts";
 import { MulticastError } from "./peers/multicast/index.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";

@@ -7,14 +7,14 @@
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
  */
-import { finishStartup } from "../runtime/small-start.ts";
-import type { MemoryAlarm } from "../runtime/memory-alarm.ts";
+import { finishStartup } from "../runtime/process/small-start.ts";
+import type { MemoryAlarm } from "../runtime/process/memory-alarm.ts";
 import { Socket } from "node:net";
-import { ApiError } from "./http/api-error.ts";
+import { ApiError } from "./http/problems/api-error.ts";
 import { type Arguments, readArguments } from "./process/arguments.ts";
 import { ConfigError } from "./process/config.ts";
 import { NodeError } from "./node/index.ts";
-import { signalProgram, watchParent } from "../runtime/parent-pipe.ts";
+import { signalProgram, watchParent } from "../runtime/process/parent-pipe.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
 import { startFromFile } from "./process/file-source.ts";
 import type { Sidecar } from "./process/sidecar.ts";

@@ -3,15 +3,15 @@
  * that they are read by. Made from the schemas, so that a setting is declared once.
  */
 import { schemas } from "../resources/index.ts";
-import type { SchemaDocument } from "../resources/schema-document.ts";
-import { maxProvidersOfOwnQueue } from "../resources/demand.ts";
-import { durationFormat } from "../resources/duration.ts";
-import { orderKeyword } from "../resources/order.ts";
-import { quantityFormat } from "../resources/quantity.ts";
-import { redisDefaultKeyword } from "../resources/redis.ts";
+import type { SchemaDocument } from "../resources/schema/schema-document.ts";
+import { maxProvidersOfOwnQueue } from "../resources/demand/demand.ts";
+import { durationFormat } from "../resources/schema/duration.ts";
+import { orderKeyword } from "../resources/schema/order.ts";
+import { quantityFormat } from "../resources/schema/quantity.ts";
+import { redisDefaultKeyword } from "../resources/tier/redis.ts";
 import type { Field } from "../resources/settings/field.ts";
 import { quantityBytes } from "../resources/settings/quantity-bytes.ts";
-import { formatKeyword, rangeKeyword } from "../resources/string-format.ts";
+import { formatKeyword, rangeKeyword } from "../resources/schema/string-format.ts";
 import { parseDurationMs } from "../runtime/pure/duration-format.ts";
 
 /** Parts of a spec that a sidecar is told otherwise, or does not carry out. */

@@ -10,21 +10,21 @@ import {
   type StoredSessionTier,
   storedKinds,
 } from "../../resources/index.ts";
-import { queryPods } from "./query-pods.ts";
-import { ClusterAccess } from "./cluster-access.ts";
+import { queryPods } from "./access/query-pods.ts";
+import { ClusterAccess } from "./access/cluster-access.ts";
 import { ClusterError } from "./cluster-error.ts";
 import {
   canRespond,
   clusterStatus,
   type ClusterStatus,
   type ObservedNamespace,
-} from "./cluster-status.ts";
-import { isPodOfDemand } from "./demand-pods.ts";
-import { assertNamespaceExists } from "./namespace-exists.ts";
-import { podEndpoint } from "./pod-endpoint.ts";
+} from "./status/cluster-status.ts";
+import { isPodOfDemand } from "./status/demand-pods.ts";
+import { assertNamespaceExists } from "./access/namespace-exists.ts";
+import { podEndpoint } from "./access/pod-endpoint.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
-import { needlesslySharedNodes } from "./shared-nodes.ts";
-import { strandedClaims } from "./stranded-claims.ts";
+import { needlesslySharedNodes } from "./status/shared-nodes.ts";
+import { strandedClaims } from "./status/stranded-claims.ts";
 
 export interface NamespaceOptions {
   /** Its existence is checked only if nothing is found in it. */

@@ -5,7 +5,7 @@
  * Invariant: this module stores nothing in the cluster, and has only the permissions of the user's
  * kubeconfig. Imported by `cli`.
  */
-export { type CheckLine, formatCheckLines } from "./check-line.ts";
+export { type CheckLine, formatCheckLines } from "./check/check-line.ts";
 export { ClusterError, type ClusterErrorCode } from "./cluster-error.ts";
 export {
   ClusterNamespace,
@@ -17,9 +17,9 @@ export {
   clusterStatus,
   type ClusterStatus,
   whyUnreachable,
-} from "./cluster-status.ts";
-export { isPodOfDemand } from "./demand-pods.ts";
-export { readInjectionSettings } from "./injection-settings.ts";
-export { maxQueriedPods } from "./query-pods.ts";
+} from "./status/cluster-status.ts";
+export { isPodOfDemand } from "./status/demand-pods.ts";
+export { readInjectionSettings } from "./access/injection-settings.ts";
+export { maxQueriedPods } from "./access/query-pods.ts";
 export { hasFinished } from "./resources.ts";
-export { type CheckOptions, runChecks } from "./run-checks.ts";
+export { type CheckOptions, runChecks } from "./check/run-checks.ts";

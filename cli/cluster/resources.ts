@@ -6,7 +6,7 @@ import {
   resourceType,
 } from "../../operator/kubernetes/index.ts";
 import { apiGroup, type Condition, type Selector } from "../../resources/index.ts";
-import type { InstalledBinding, InstalledPolicy } from "./policy-checks.ts";
+import type { InstalledBinding, InstalledPolicy } from "./check/policy-checks.ts";
 
 /** An event in the core group, which the role `view` may read. */
 export type DatedEvent = Pick<Event, "metadata" | "eventTime" | "series">;

@@ -1,5 +1,5 @@
 /** Builds the rows of Demands, queues and workers from the sidecars' reports. No I/O. */
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import {
   type ObservedSidecar,
   type ReportedActivity,

@@ -4,7 +4,7 @@
  * The steps of all pods begin at the same times of the wall clock. A step is the sum over the pods
  * that know it: partial if some do not, and unknown if none does. History ends with its pod.
  */
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import type { ReportedActivity, ReportedStep } from "../inspect/index.ts";
 import type { DemandRow, FailureGroup, HistoryPoint } from "./api.ts";
 

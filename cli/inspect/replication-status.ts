@@ -1,5 +1,5 @@
 /** What the pods of a Demand with `durability: Replicated` report of their one queue. No I/O. */
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 
 /** The newest term that a pod knows. */

@@ -2,7 +2,7 @@
 import { fromJson } from "@bufbuild/protobuf";
 import { z } from "zod";
 import { DemandReportSchema } from "../../proto/gen/spillway/queues/v1/report_pb.ts";
-import { type DemandReport, demandReportOf } from "../../runtime/pure/demand-report.ts";
+import { type DemandReport, demandReportOf } from "../../sidecar/reports/demand-report.ts";
 import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 
 const count = z.number().default(0);

@@ -1,5 +1,5 @@
 /** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
   replicationOf,

@@ -8,7 +8,7 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
-import { appsFileName } from "./apps-file.ts";
+import { appsFileName } from "./load/apps-file.ts";
 import { LocalError } from "./local-error.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 

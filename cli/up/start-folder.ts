@@ -32,22 +32,28 @@ import { mkdirSync, existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { processStartTime } from "../../runtime/process-start-time.ts";
-import { removeAbandoned } from "./abandoned.ts";
-import { makeClusterCredentials, makeNodeCredentials } from "./credentials.ts";
-import { bootId, killLeftovers, isAlive } from "./leftovers.ts";
-import { reserveDiscoveryPort } from "./discovery-port.ts";
+import { processStartTime } from "../../runtime/process/process-start-time.ts";
+import { removeAbandoned } from "./state/abandoned.ts";
+import { makeClusterCredentials, makeNodeCredentials } from "./state/credentials.ts";
+import { bootId, killLeftovers, isAlive } from "./state/leftovers.ts";
+import { reserveDiscoveryPort } from "./supervise/discovery-port.ts";
 import { unusedStateWarning } from "./folder-name.ts";
-import { loadFolder, needsRelief, outlivesRun } from "./load-folder.ts";
+import { loadFolder, needsRelief, outlivesRun } from "./load/load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
-import { makePrivateFolder } from "./private-folder.ts";
-import { isPortFree, planPorts, planRedisPorts } from "./port-plan.ts";
-import { Replica, type ReplicaPlan } from "./replica.ts";
-import { awaitReadiness } from "./sidecar-client.ts";
-import type { CompilerEnvironment } from "./proto-files.ts";
-import { planDedicated, planReliefs, planReplicas, recordOf, type RunContext } from "./run-plan.ts";
-import { readRunRecord, writeRunRecord } from "./run-record.ts";
+import { makePrivateFolder } from "./state/private-folder.ts";
+import { isPortFree, planPorts, planRedisPorts } from "./supervise/port-plan.ts";
+import { Replica, type ReplicaPlan } from "./supervise/replica.ts";
+import { awaitReadiness } from "./supervise/sidecar-client.ts";
+import type { CompilerEnvironment } from "./load/proto-files.ts";
+import {
+  planDedicated,
+  planReliefs,
+  planReplicas,
+  recordOf,
+  type RunContext,
+} from "./supervise/run-plan.ts";
+import { readRunRecord, writeRunRecord } from "./state/run-record.ts";
 import { RunningFolder } from "./running-folder.ts";
 import {
   memoryFolderOf,
@@ -56,7 +62,7 @@ import {
   stateFolderCandidates,
   type StateRoots,
   replaceFile,
-} from "./state-folder.ts";
+} from "./state/state-folder.ts";
 
 export interface UpOptions {
   /** The path as the user gave it. */

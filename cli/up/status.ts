@@ -4,12 +4,12 @@ import { isLossShown } from "../../resources/index.ts";
 import { fetchReport, type SidecarEndpoint, type SidecarReport } from "../inspect/index.ts";
 import { type FolderStatus, folderStatus } from "./folder-status.ts";
 import { nameFolder } from "./folder-name.ts";
-import { bootId, isAlive } from "./leftovers.ts";
-import { isCrashLooping } from "./restart-policy.ts";
-import { readRunRecord, type RecordedProgram, type RunRecord } from "./run-record.ts";
+import { bootId, isAlive } from "./state/leftovers.ts";
+import { isCrashLooping } from "./supervise/restart-policy.ts";
+import { readRunRecord, type RecordedProgram, type RunRecord } from "./state/run-record.ts";
 import { LocalError } from "./local-error.ts";
-import { localEndpoint, unreadyReasons } from "./sidecar-client.ts";
-import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state-folder.ts";
+import { localEndpoint, unreadyReasons } from "./supervise/sidecar-client.ts";
+import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state/state-folder.ts";
 
 /**
  * The record of the `up` that runs a folder, or undefined if none does.

@@ -7,17 +7,17 @@
  * It makes no decisions about resources.
  */
 export { controlLimits } from "./control-limits.ts";
-export { CertificateAuthority, controlServerName } from "./certificate-authority.ts";
+export { CertificateAuthority, controlServerName } from "./identity/certificate-authority.ts";
 export type {
   CaComponents,
   CaOptions,
   IssuedLeaf,
   LeafSubject,
   RotationResult,
-} from "./certificate-authority.ts";
-export { defaultRotationPolicy } from "./ca-state.ts";
-export type { RotationPolicy, RotationStep } from "./ca-state.ts";
-export type { CertifiedListener } from "./certified-listeners.ts";
+} from "./identity/certificate-authority.ts";
+export { defaultRotationPolicy } from "./identity/ca-state.ts";
+export type { RotationPolicy, RotationStep } from "./identity/ca-state.ts";
+export type { CertifiedListener } from "./identity/certified-listeners.ts";
 export { ControlPlane } from "./control-plane.ts";
 export type { ControlPlaneComponents, ControlPlaneOptions } from "./control-plane.ts";
 export { ControlError } from "./control-error.ts";
@@ -31,7 +31,7 @@ export {
   retainedTier,
   noDescriptors,
   sharedTier,
-} from "./desired-resource.ts";
+} from "./config/desired-resource.ts";
 export type {
   DescriptorSetBytes,
   DesiredCapability,
@@ -39,15 +39,15 @@ export type {
   DesiredTier,
   ResolvedResource,
   UnresolvedResource,
-} from "./desired-resource.ts";
+} from "./config/desired-resource.ts";
 export {
   type AssignedPod,
   firstByName,
   type NamespaceTrust,
   type PodAssignment,
-} from "./pod-assignment.ts";
-export { tokenAudience } from "./pod-identity.ts";
-export type { PodIdentity } from "./pod-identity.ts";
+} from "./config/pod-assignment.ts";
+export { tokenAudience } from "./identity/pod-identity.ts";
+export type { PodIdentity } from "./identity/pod-identity.ts";
 export type { SecretStore, StoredSecret, TokenReviews, TokenReviewStatus } from "./ports.ts";
-export type { SidecarState } from "./sidecar-state.ts";
-export type { PreviousStart } from "./sidecar-state.ts";
+export type { SidecarState } from "./hub/sidecar-state.ts";
+export type { PreviousStart } from "./hub/sidecar-state.ts";

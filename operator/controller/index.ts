@@ -4,21 +4,21 @@
  *
  * This module decides nothing about a resource (`operator/reconcile` does) and opens no listener.
  */
-export { DiscoveryAgents } from "./discovery-agents.ts";
+export { DiscoveryAgents } from "./loops/discovery-agents.ts";
 export { InjectionSettingsCache, type InjectionSettingsComponents } from "./injection-settings.ts";
 export { caSecret, tokenReviews } from "./kubernetes-ports.ts";
 export {
   type MissingSidecarsComponents,
   MissingSidecarsLoop,
   type MissingSidecarsOptions,
-} from "./missing-sidecars-loop.ts";
+} from "./loops/missing-sidecars-loop.ts";
 export { OperatorLoops, type OperatorLoopsComponents } from "./operator-loops.ts";
 export type { Sidecars, SidecarState } from "./ports.ts";
 export { type SidecarPlane, ControlPlaneSidecars } from "./control-plane-sidecars.ts";
-export { TrustBundle, type TrustTarget } from "./trust-bundle.ts";
+export { TrustBundle, type TrustTarget } from "./trust/trust-bundle.ts";
 export {
   discoveryAgentTarget,
   injectionTarget,
   isTrustPublished,
   webhookTarget,
-} from "./trust-targets.ts";
+} from "./trust/trust-targets.ts";

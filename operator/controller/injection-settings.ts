@@ -8,7 +8,7 @@ import {
   type RuntimeMetrics,
   type RuntimeDependencies,
 } from "../kubernetes/index.ts";
-import { slimMetadata } from "./slim-metadata.ts";
+import { slimMetadata } from "./cache/slim-metadata.ts";
 
 /** The ConfigMap with the settings of injection. */
 export interface InjectionMap extends ApiObject {

@@ -5,10 +5,14 @@
  * Invariant: PURE. Each field of the sidecar and each refusal message is defined once. Imported by
  * `operator/controller`, `cli` and main.
  */
-export type { AddOperation, Addition } from "./addition.ts";
-export { dedicatedObjects, type DedicatedQueue, dedicatedWorkloadOf } from "./dedicated-set.ts";
+export type { AddOperation, Addition } from "./template/addition.ts";
+export {
+  dedicatedObjects,
+  type DedicatedQueue,
+  dedicatedWorkloadOf,
+} from "./workloads/dedicated-set.ts";
 export type { Format } from "./format.ts";
-export { injectedPod, injectionAdditions, injectionPatch } from "./injected-pod.ts";
+export { injectedPod, injectionAdditions, injectionPatch } from "./template/injected-pod.ts";
 export { installation, installedPolicies, admissionManifests } from "./installation.ts";
 export { at, isObject, type Json, type JsonObject, listAt, stringsAt } from "./json.ts";
 export {
@@ -17,22 +21,22 @@ export {
   lacksSidecar,
   optedIn,
   type ObservedPod,
-} from "./lacks-sidecar.ts";
-export { misplacedIn } from "./misplaced.ts";
-export { sidecarArgument, sidecarName, trustBundleVariable } from "./sidecar-container.ts";
+} from "./rules/lacks-sidecar.ts";
+export { misplacedIn } from "./rules/misplaced.ts";
+export { sidecarArgument, sidecarName, trustBundleVariable } from "./template/sidecar-container.ts";
 export { type InjectionScope, excludedNamespaces } from "./injection-scope.ts";
-export { type PodLocation, podLocations } from "./pod-locations.ts";
-export { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
-export { metadataPolicies } from "./metadata-policies.ts";
+export { type PodLocation, podLocations } from "./rules/pod-locations.ts";
+export { injectionPolicy, sidecarPolicy } from "./policies/injection-policy.ts";
+export { metadataPolicies } from "./policies/metadata-policies.ts";
 export { controlledPodLabels, namespaceLabels, podAnnotations } from "./metadata-keys.ts";
-export { mutatingParamKeeper, validatingParamKeeper } from "./param-keepers.ts";
-export { refusalsOf } from "./refusals.ts";
+export { mutatingParamKeeper, validatingParamKeeper } from "./policies/param-keepers.ts";
+export { refusalsOf } from "./rules/refusals.ts";
 export {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
   operatorRelayPolicy,
   operatorReliefPolicy,
-} from "./relief-policies.ts";
+} from "./policies/relief-policies.ts";
 export {
   relayDeployment,
   relayDeploymentName,
@@ -41,6 +45,6 @@ export {
   reliefPodNames,
   reliefSetName,
   type ReliefStorage,
-} from "./relief-set.ts";
+} from "./workloads/relief-set.ts";
 export { installationFormats, type InjectionSettings, settingFormats } from "./settings.ts";
 export { mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";

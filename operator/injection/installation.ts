@@ -16,11 +16,11 @@ import {
   operatorDeletionPolicy,
   operatorRelayPolicy,
   operatorReliefPolicy,
-} from "./relief-policies.ts";
-import { injectionPolicy, sidecarPolicy } from "./injection-policy.ts";
-import { metadataPolicies } from "./metadata-policies.ts";
+} from "./policies/relief-policies.ts";
+import { injectionPolicy, sidecarPolicy } from "./policies/injection-policy.ts";
+import { metadataPolicies } from "./policies/metadata-policies.ts";
 import type { InjectionScope } from "./injection-scope.ts";
-import { paramKeepers } from "./param-keepers.ts";
+import { paramKeepers } from "./policies/param-keepers.ts";
 import { mutatingWebhook } from "./webhook.ts";
 
 /** The admission policies of every installation, each followed by its binding. */

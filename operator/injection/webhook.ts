@@ -2,7 +2,7 @@
 import type { Manifest } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { type InjectionScope, namespaceExpressions } from "./injection-scope.ts";
-import { lacksParts, noMirror, optInSelectors } from "./opt-in.ts";
+import { lacksParts, noMirror, optInSelectors } from "./template/opt-in.ts";
 
 export interface WebhookOptions extends InjectionScope {
   /** Name of the Service. @default "spillway-webhook" */

@@ -8,7 +8,7 @@ import type { Backoff } from "../../runtime/pure/backoff.ts";
 import { WorkQueue, type QueueEffect, type RunOutcome } from "./core/work-queue.ts";
 import type { ResultLabel, RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
-import { Scheduler } from "../../runtime/scheduler.ts";
+import { Scheduler } from "../../runtime/engine/scheduler.ts";
 
 /** The result of a reconcile. If the reconcile throws instead, it is retried with backoff. */
 export interface ReconcileResult {

@@ -7,7 +7,7 @@ import { isNamespaceTerminating } from "./api-error.ts";
 import { EventSeries, type EventWrite } from "./core/event-series.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
-import { Scheduler } from "../../runtime/scheduler.ts";
+import { Scheduler } from "../../runtime/engine/scheduler.ts";
 import { resourceType, type ApiObject } from "./resource-type.ts";
 
 export interface ObjectReference {

@@ -3,7 +3,7 @@
  * `/readyz?verbose` lists the result of each check.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { CachedMetrics, type MetricsSource } from "../../runtime/cached-metrics.ts";
+import { CachedMetrics, type MetricsSource } from "../../runtime/observe/cached-metrics.ts";
 import { guardListener } from "../../runtime/listener/index.ts";
 import { isLoopback, mayBeWebPage } from "../../runtime/web-pages.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "./core/lease-elector.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
-import { Scheduler } from "../../runtime/scheduler.ts";
+import { Scheduler } from "../../runtime/engine/scheduler.ts";
 import { resourceType, type ApiObject } from "./resource-type.ts";
 import { SleepDetector } from "./sleep-detector.ts";
 

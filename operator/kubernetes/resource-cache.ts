@@ -15,7 +15,7 @@ import {
 import { ObjectStore, type Indexes, type StoreChange } from "./core/object-store.ts";
 import type { RuntimeMetrics } from "./metrics.ts";
 import type { RuntimeDependencies } from "./dependencies.ts";
-import { Scheduler } from "../../runtime/scheduler.ts";
+import { Scheduler } from "../../runtime/engine/scheduler.ts";
 import { type ApiObject, keyOf, type ObjectMeta, type ResourceType } from "./resource-type.ts";
 
 export interface ResourceCacheOptions<T extends ApiObject> extends Selection, ListWatchOptions {

@@ -1,6 +1,6 @@
 /** Garbage collector tuning for a process that holds much data and is mostly idle. */
 import { setFlagsFromString } from "node:v8";
-import { garbageCollector } from "../../runtime/garbage-collector.ts";
+import { garbageCollector } from "../../runtime/process/garbage-collector.ts";
 
 /** How far the heap may grow beyond the live data before the next full collection. */
 const growingPercent = 30;

@@ -1,4 +1,4 @@
-import { IndexedHeap } from "../../runtime/pure/indexed-heap.ts";
+import { IndexedHeap } from "../../runtime/pure/collections/indexed-heap.ts";
 
 /** A member of a `DelayQueue`. Its fields may be changed only while it is not queued. */
 export interface DelayQueueMember {

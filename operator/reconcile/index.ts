@@ -9,13 +9,13 @@ export {
   type CapabilityOutcome,
   type ObservedCapability,
   reconcileCapability,
-} from "./capability.ts";
-export type { ObservedDedicatedPods } from "./dedicated-pods.ts";
-export { reconcileDemand } from "./demand.ts";
-export { failoverEvents, lossOfTerm } from "./replicated-demand.ts";
-export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./ring.ts";
-export { type StuckPods, stuckReliefPods } from "./stuck-relief-pods.ts";
-export { type ObservedRelays, reconcileTier } from "./session-tier.ts";
+} from "./scaling/capability.ts";
+export type { ObservedDedicatedPods } from "./demand/dedicated-pods.ts";
+export { reconcileDemand } from "./demand/demand.ts";
+export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
+export { isChangingZone, type ReliefPod, nextRing, type Ring, initialRing } from "./tier/ring.ts";
+export { type StuckPods, stuckReliefPods } from "./tier/stuck-relief-pods.ts";
+export { type ObservedRelays, reconcileTier } from "./tier/session-tier.ts";
 export { parseLabelSelector } from "./label-selector.ts";
 export { type MissingCounts, type MissingPod, MissingSidecars } from "./missing-sidecars.ts";
 export type {
@@ -45,7 +45,7 @@ export {
   selectedPods,
   workOfRoute,
 } from "./route.ts";
-export { releaseCandidates } from "./scaling.ts";
-export type { ObservedScaling, ScalingState, ScaleTarget } from "./scaling.ts";
+export { releaseCandidates } from "./scaling/scaling.ts";
+export type { ObservedScaling, ScalingState, ScaleTarget } from "./scaling/scaling.ts";
 export { deepEqual, type WritableStatus } from "./status-difference.ts";
 export { type DueWrite, type StatusRates, StatusSchedule, statusRates } from "./status-schedule.ts";

@@ -26,8 +26,8 @@
  * again. Nothing here has to survive the process: a new leader computes every status again, and
  * writes those that differ.
  *
- * `operator/controller/status-writer.ts` carries out the writes. It limits their concurrency, and
- * divides the 20 count writes a second among the kinds.
+ * `operator/controller/loops/status-writer.ts` carries out the writes. It limits their concurrency,
+ * and divides the 20 count writes a second among the kinds.
  */
 import { TokenBucket } from "../../runtime/pure/token-bucket.ts";
 import { DelayQueue, type DelayQueueMember } from "./delay-queue.ts";

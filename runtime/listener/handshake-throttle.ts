@@ -8,8 +8,8 @@ import type { Socket } from "node:net";
 import { setImmediate as nextTick, setTimeout as sleep } from "node:timers/promises";
 import type { Server } from "node:tls";
 import { networkOf } from "../pure/client-network.ts";
-import { FairQueue } from "../pure/fair-queue.ts";
-import { RecentMap } from "../pure/recent-map.ts";
+import { FairQueue } from "../pure/collections/fair-queue.ts";
+import { RecentMap } from "../pure/collections/recent-map.ts";
 import {
   checkTlsInternals,
   type NativeReader,

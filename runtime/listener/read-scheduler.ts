@@ -8,7 +8,7 @@ import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 import { networkOf } from "../pure/client-network.ts";
-import { FairQueue } from "../pure/fair-queue.ts";
+import { FairQueue } from "../pure/collections/fair-queue.ts";
 import { checkTlsInternals, underlyingStream } from "./node-internals.ts";
 
 /** The time for reading in one tick. The remaining reads wait for the next tick. */

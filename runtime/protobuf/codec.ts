@@ -7,7 +7,7 @@
  * are refused, a field with another wire type is skipped, unknown fields are dropped, and a message
  * field that occurs twice is not merged.
  */
-import { SlabAllocator } from "../pure/slab-allocator.ts";
+import { SlabAllocator } from "../pure/collections/slab-allocator.ts";
 import { WireReader, WireWriter } from "./wire-cursors.ts";
 
 /** Any object with some of the fields of a message. Its other properties are not encoded. */

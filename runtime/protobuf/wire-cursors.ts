@@ -1,7 +1,7 @@
 /** The protobuf wire format, as the generated codecs read and write it. See codec.ts. */
 import { isUtf8 } from "node:buffer";
 import { maxMessageValues } from "../pure/read-message.ts";
-import type { SlabAllocator } from "../pure/slab-allocator.ts";
+import type { SlabAllocator } from "../pure/collections/slab-allocator.ts";
 
 /** Up to this length, a loop over the characters is faster than a call into `Buffer`. */
 const maxShortLength = 12;

@@ -29,5 +29,5 @@ export function assertNever(value: never): never {
   throw new Error(`unreachable: ${JSON.stringify(value)}`);
 }
 
-/** The level of the memory alarm. `runtime/memory-alarm.ts` says what each one means. */
+/** The level of the memory alarm. `runtime/process/memory-alarm.ts` says what each one means. */
 export type MemoryLevel = "ok" | "high" | "critical";

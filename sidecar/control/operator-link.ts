@@ -1,4 +1,4 @@
-import type { AuthorityLink, PodStatus, TermNotice } from "../../runtime/pure/term-authority.ts";
+import type { AuthorityLink, PodStatus, TermNotice } from "../terms/term-authority.ts";
 
 /**
  * The link to the operator as the authority of replicated queues. It does not depend on a stream,

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Identity } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { type Health, type Logger, realTimers, realWallClock } from "../../runtime/index.ts";
-import { expiredAt, identityInPem } from "../../runtime/pem-identity.ts";
+import { expiredAt, identityInPem } from "../../runtime/identity/pem-identity.ts";
 import type { CredentialOptions } from "../peers/transport/webtransport/index.ts";
 
 export interface FollowComponents {

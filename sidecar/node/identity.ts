@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { NodeConfig } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { selfSigned } from "../../runtime/certificate.ts";
+import { selfSigned } from "../../runtime/identity/certificate.ts";
 import type { Logger } from "../../runtime/index.ts";
 import type { CredentialOptions } from "../peers/transport/webtransport/index.ts";
 import { type AnnouncementKey, announcementKey } from "../peers/signed-announcement.ts";

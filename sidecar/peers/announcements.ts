@@ -12,8 +12,8 @@ import {
 } from "./discovery/index.ts";
 import { assertNever, type Clock, type Random } from "../../runtime/pure/ports.ts";
 import type { Logger, Timers, WallClock } from "../../runtime/index.ts";
-import { EnginePump } from "../../runtime/engine-pump.ts";
-import { LogThrottle } from "../../runtime/log-throttle.ts";
+import { EnginePump } from "../../runtime/engine/engine-pump.ts";
+import { LogThrottle } from "../../runtime/observe/log-throttle.ts";
 import {
   type AnnouncementKey,
   verifyAnnouncement,

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { GossipSchema, type Rumor } from "../../proto/gen/spillway/discovery/v1/gossip_pb.ts";
-import { EnginePump } from "../../runtime/engine-pump.ts";
+import { EnginePump } from "../../runtime/engine/engine-pump.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import type { Health, Logger, Timers } from "../../runtime/index.ts";
 import { isNodeId } from "../../runtime/pure/node-id.ts";

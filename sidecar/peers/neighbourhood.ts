@@ -21,7 +21,7 @@ import {
 import type { Logger, Timers } from "../../runtime/index.ts";
 import type { PeerConnection, PeerTransport } from "./transport/ports.ts";
 import { TransportError, type TransportErrorCode } from "./transport/index.ts";
-import { EnginePump } from "../../runtime/engine-pump.ts";
+import { EnginePump } from "../../runtime/engine/engine-pump.ts";
 import { Channels } from "./channels.ts";
 import { decodePeerAnnouncement } from "./peer-announcement.ts";
 import { errorMessage } from "../../runtime/error-message.ts";

@@ -1,23 +1,23 @@
 /** All HTTP routes of the application API. */
-import type { AppRoutes } from "../http/app-server.ts";
-import { batchRoute } from "../work/http/batch-route.ts";
-import { acceptBytes, acceptJson, acceptPayloads } from "../http/body-parsers.ts";
-import { parseBatchBody, parseSettleBody } from "../http/json-body.ts";
-import { capabilityRoutes, pullRoute } from "../work/http/capability-routes.ts";
-import { contractRoutes } from "../work/http/contract-routes.ts";
-import { discardItemsRoute, redriveItemsRoute } from "../work/http/dead-item-routes.ts";
-import { demandRoutes } from "../work/http/demand-routes.ts";
-import { addRoute, itemRoutes } from "../work/http/item-routes.ts";
-import { completeRoute, leaseRoutes, settleRoute } from "../work/http/lease-routes.ts";
-import { PresenceRegistry } from "../work/http/presence-registry.ts";
-import { Settler } from "../work/http/settlements.ts";
-import { eventsRoute } from "../sessions/http/events-route.ts";
-import { listSessionsRoute } from "../sessions/http/list-route.ts";
-import { searchRoute } from "../sessions/http/search-route.ts";
-import { sessionRoutes, writeSessionRoute } from "../sessions/http/session-routes.ts";
+import type { AppRoutes } from "../http/server/app-server.ts";
+import { batchRoute } from "../work/api/http/batch-route.ts";
+import { acceptBytes, acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
+import { parseBatchBody, parseSettleBody } from "../http/bodies/json-body.ts";
+import { capabilityRoutes, pullRoute } from "../work/api/http/capability-routes.ts";
+import { contractRoutes } from "../work/api/http/contract-routes.ts";
+import { discardItemsRoute, redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
+import { demandRoutes } from "../work/api/http/demand-routes.ts";
+import { addRoute, itemRoutes } from "../work/api/http/item-routes.ts";
+import { completeRoute, leaseRoutes, settleRoute } from "../work/api/http/lease-routes.ts";
+import { PresenceRegistry } from "../work/api/http/presence-registry.ts";
+import { Settler } from "../work/api/http/settlements.ts";
+import { eventsRoute } from "../sessions/api/http/events-route.ts";
+import { listSessionsRoute } from "../sessions/api/http/list-route.ts";
+import { searchRoute } from "../sessions/api/http/search-route.ts";
+import { sessionRoutes, writeSessionRoute } from "../sessions/api/http/session-routes.ts";
 import type { SessionContext } from "../sessions/session-service.ts";
-import { tierRoutes } from "../sessions/http/tier-routes.ts";
-import type { WorkContext } from "../work/http/work-context.ts";
+import { tierRoutes } from "../sessions/api/http/tier-routes.ts";
+import type { WorkContext } from "../work/api/http/work-context.ts";
 import { opsTokenRoute, type OpsTokens } from "./ops-tokens.ts";
 
 /** Registers the routes in one Fastify scope for each way of parsing a body. */

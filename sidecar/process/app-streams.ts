@@ -2,11 +2,11 @@
 import type { Logger, Timers } from "../../runtime/index.ts";
 import { type StreamRoute, streamRoute } from "../http/grpc/server-call.ts";
 import type { NodeService } from "../node/ports.ts";
-import { sessionsMethod } from "../sessions/streams/method.ts";
-import { sessionsHandler } from "../sessions/streams/sessions-stream.ts";
-import { produceMethod, workMethod } from "../work/streams/methods.ts";
-import { produceHandler, type ProducerNames } from "../work/streams/produce-stream.ts";
-import { workHandler } from "../work/streams/work-stream.ts";
+import { sessionsMethod } from "../sessions/api/grpc/method.ts";
+import { sessionsHandler } from "../sessions/api/grpc/sessions-stream.ts";
+import { produceMethod, workMethod } from "../work/api/grpc/methods.ts";
+import { produceHandler, type ProducerNames } from "../work/api/grpc/produce-stream.ts";
+import { workHandler } from "../work/api/grpc/work-stream.ts";
 
 export interface AppStreamComponents {
   /** Its services are read when a stream opens, which is after the first configuration. */

@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { parseArgs } from "node:util";
 import type { OperatorSourceOptions } from "./operator-source.ts";
-import { packageVersion } from "../../runtime/package-version.ts";
+import { packageVersion } from "../../runtime/process/package-version.ts";
 import { quantityBytes } from "../../resources/settings/index.ts";
 import type { LogLevel } from "../../runtime/index.ts";
 

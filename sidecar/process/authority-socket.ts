@@ -15,9 +15,9 @@ import {
   TermNoticeSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { MemberSchema } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { Member } from "../../runtime/pure/queue-term.ts";
-import type { AuthorityLink, PodStatus, TermNotice } from "../../runtime/pure/term-authority.ts";
-import { noticeFromMessage, statusToMessage } from "../../runtime/pure/term-messages.ts";
+import type { Member } from "../terms/queue-term.ts";
+import type { AuthorityLink, PodStatus, TermNotice } from "../terms/term-authority.ts";
+import { noticeFromMessage, statusToMessage } from "../terms/term-messages.ts";
 
 export class AuthoritySocket implements AuthorityLink {
   readonly #path: string;

@@ -6,7 +6,7 @@ import {
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { type Logger, realTimers, type RootLogger, type Timers } from "../../runtime/index.ts";
-import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
+import type { MemoryAlarm } from "../../runtime/process/memory-alarm.ts";
 import { AuthoritySocket } from "./authority-socket.ts";
 import { readNodeConfig, watchNodeConfig } from "./config.ts";
 import { Resources } from "./resources.ts";

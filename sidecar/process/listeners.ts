@@ -2,11 +2,11 @@
 import { OpsServer } from "./ops-server.ts";
 import { OpsTokens } from "./ops-tokens.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
-import { AppServer } from "../http/app-server.ts";
+import { AppServer } from "../http/server/app-server.ts";
 import { appRoutes } from "./app-routes.ts";
 import { appStreams } from "./app-streams.ts";
-import { AdminServer } from "../http/admin-server.ts";
-import { createProgramBudget } from "../http/program-budget.ts";
+import { AdminServer } from "../http/server/admin-server.ts";
+import { createProgramBudget } from "../http/server/program-budget.ts";
 import type { NodeService } from "../node/ports.ts";
 import {
   type Health,
@@ -16,7 +16,7 @@ import {
   realTimers,
   type Shutdown,
 } from "../../runtime/index.ts";
-import { packageVersion } from "../../runtime/package-version.ts";
+import { packageVersion } from "../../runtime/process/package-version.ts";
 
 export interface HostPort {
   readonly host: string;

@@ -1,25 +1,30 @@
 import type { FastifyInstance } from "fastify";
-import { acceptJson, acceptPayloads } from "../http/body-parsers.ts";
-import { listCapabilitiesRoute } from "../work/http/capability-routes.ts";
-import { redriveItemsRoute } from "../work/http/dead-item-routes.ts";
-import { listDemandsRoute } from "../work/http/demand-routes.ts";
-import { closeServer, createServer, listenOn, type ServerComponents } from "../http/http-server.ts";
-import { addRoute, explainRoute } from "../work/http/item-routes.ts";
-import { activityRoute, ownItemRoutes } from "../work/http/own-queue-routes.ts";
-import { refuseUnconfigured, sendProblem } from "../http/problem.ts";
-import type { BudgetContext } from "../http/program-budget.ts";
+import { acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
+import { listCapabilitiesRoute } from "../work/api/http/capability-routes.ts";
+import { redriveItemsRoute } from "../work/api/http/dead-item-routes.ts";
+import { listDemandsRoute } from "../work/api/http/demand-routes.ts";
+import {
+  closeServer,
+  createServer,
+  listenOn,
+  type ServerComponents,
+} from "../http/server/http-server.ts";
+import { addRoute, explainRoute } from "../work/api/http/item-routes.ts";
+import { activityRoute, ownItemRoutes } from "../work/api/http/own-queue-routes.ts";
+import { refuseUnconfigured, sendProblem } from "../http/problems/problem.ts";
+import type { BudgetContext } from "../http/server/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
-import { paginate, type PageQuery } from "../http/page.ts";
+import { paginate, type PageQuery } from "../http/bodies/page.ts";
 import type { NodeService } from "../node/ports.ts";
-import { pageQuerySchema } from "../http/schemas.ts";
-import { explainSessionRoute } from "../sessions/http/explain-session-route.ts";
-import { listSessionsRoute } from "../sessions/http/list-route.ts";
-import { listIndexesRoute, searchRoute } from "../sessions/http/search-route.ts";
-import { tierRoutes } from "../sessions/http/tier-routes.ts";
+import { pageQuerySchema } from "../http/bodies/schemas.ts";
+import { explainSessionRoute } from "../sessions/api/http/explain-session-route.ts";
+import { listSessionsRoute } from "../sessions/api/http/list-route.ts";
+import { listIndexesRoute, searchRoute } from "../sessions/api/http/search-route.ts";
+import { tierRoutes } from "../sessions/api/http/tier-routes.ts";
 import { type OpsTokens, requireOpsToken } from "./ops-tokens.ts";
 import { ringRoutes } from "./ring-routes.ts";
-import { listenOnSocket } from "../http/unix-socket.ts";
-import { refuseWebPages } from "../http/web-pages.ts";
+import { listenOnSocket } from "../http/server/unix-socket.ts";
+import { refuseWebPages } from "../http/server/web-pages.ts";
 
 export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly node: NodeService;

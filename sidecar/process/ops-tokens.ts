@@ -9,9 +9,9 @@
 import { createHmac, randomBytes } from "node:crypto";
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../../runtime/pure/ports.ts";
-import { hasBearerToken } from "../http/app-server.ts";
-import { sendProblem } from "../http/problem.ts";
-import { jsonResponse } from "../http/response-schemas.ts";
+import { hasBearerToken } from "../http/server/app-server.ts";
+import { sendProblem } from "../http/problems/problem.ts";
+import { jsonResponse } from "../http/bodies/response-schemas.ts";
 
 const lifetimeSeconds = 15 * 60;
 

@@ -1,9 +1,9 @@
 /** The routes of the operations listener behind `spillway ring`. */
 import type { FastifyInstance } from "fastify";
-import { sendProblem } from "../http/problem.ts";
-import { closedObject, nameSchema } from "../http/schemas.ts";
+import { sendProblem } from "../http/problems/problem.ts";
+import { closedObject, nameSchema } from "../http/bodies/schemas.ts";
 import type { NodeService } from "../node/ports.ts";
-import type { MembershipRequest } from "../ring/ring-admin.ts";
+import type { MembershipRequest } from "../sessions/membership/ring-admin.ts";
 
 const body = closedObject(
   {

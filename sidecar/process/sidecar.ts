@@ -16,7 +16,7 @@ import {
   type RootLogger,
   Shutdown,
 } from "../../runtime/index.ts";
-import type { MemoryAlarm } from "../../runtime/memory-alarm.ts";
+import type { MemoryAlarm } from "../../runtime/process/memory-alarm.ts";
 import { apiMetrics } from "../http/metrics.ts";
 import {
   type NodeResources,
@@ -26,8 +26,8 @@ import {
 } from "../node/index.ts";
 import type { NodeService } from "../node/ports.ts";
 import type { RedisAddressOf } from "../sessions/tier-state.ts";
-import { Deliveries } from "../work/http/deliveries.ts";
-import { isAcceptedByOwnUser } from "../work/http/own-listener.ts";
+import { Deliveries } from "../work/api/push/deliveries.ts";
+import { isAcceptedByOwnUser } from "../work/api/push/own-listener.ts";
 import { type HostPort, listenerCloseTimeoutMs, Listeners } from "./listeners.ts";
 import { unconfiguredNode } from "./unconfigured-node.ts";
 

@@ -29,8 +29,8 @@ import {
 import { parseEndpoint } from "../../runtime/endpoint.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { NodeError } from "../../runtime/node-error.ts";
-import { identityInPem, type PemIdentity } from "../../runtime/pem-identity.ts";
-import { whyNotPrivate } from "../../runtime/private-folder.ts";
+import { identityInPem, type PemIdentity } from "../../runtime/identity/pem-identity.ts";
+import { whyNotPrivate } from "../../runtime/process/private-folder.ts";
 import { certificateNameOf, isOfService } from "../../runtime/pure/node-id.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import { tryLockFile } from "../sessions/shm/index.ts";

@@ -1,5 +1,5 @@
 import type { NodeService } from "../node/ports.ts";
-import { notConfigured, type Result } from "../http/refusal.ts";
+import { notConfigured, type Result } from "../refusals/refusal.ts";
 import type { Health } from "../../runtime/index.ts";
 
 /** A node without a configuration, which refuses every call. */

@@ -1,8 +1,15 @@
 /** Makes a sidecar refuse new items when memory is short, so that it is not killed. */
-import { type GarbageCollector, garbageCollector } from "../../runtime/garbage-collector.ts";
+import {
+  type GarbageCollector,
+  garbageCollector,
+} from "../../runtime/process/garbage-collector.ts";
 import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
-import { type MemoryAlarm, MemoryMonitor, readMemoryUse } from "../../runtime/memory-alarm.ts";
-import { memoryLimitBytes } from "../../runtime/memory-limit.ts";
+import {
+  type MemoryAlarm,
+  MemoryMonitor,
+  readMemoryUse,
+} from "../../runtime/process/memory-alarm.ts";
+import { memoryLimitBytes } from "../../runtime/process/memory-limit.ts";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const warnEveryMs = 60_000;

@@ -6,22 +6,26 @@
 import "./check-node.ts";
 export { busy } from "../sessions/table/index.ts";
 export { CML } from "./cml.ts";
-export { Capability } from "./capability.ts";
-export { Demand } from "./demand.ts";
+export { Capability } from "./work/capability.ts";
+export { Demand } from "./work/demand.ts";
 export { SdkError } from "./sdk-error.ts";
 export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
-export { RejectError, RetryableError } from "./work-error.ts";
-export type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
+export { RejectError, RetryableError } from "./work/work-error.ts";
+export type {
+  CapabilityFunction,
+  CapabilityOptions,
+  WorkContext,
+} from "./work/capability-options.ts";
 export type { CloseOptions } from "./close-options.ts";
 export type { Config, Credentials, ListenOptions, MulticastOptions, SdkLogger } from "./config.ts";
 export type {
   ContractOptions,
   JsonContractOptions,
   ProtobufContractOptions,
-} from "./contract-options.ts";
-export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./demand.ts";
-export type { DemandOptions } from "./demand-options.ts";
-export type { ApplicationError, Outcome, SystemError } from "./outcome.ts";
+} from "./work/contract-options.ts";
+export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./work/demand.ts";
+export type { DemandOptions } from "./work/demand-options.ts";
+export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
 export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";
 export type { TierSessionEvent, TierSessionListener } from "./sessions/tier-events.ts";
@@ -40,6 +44,6 @@ export type {
   SessionsToRevoke,
 } from "../sessions/session-values.ts";
 export type { ItemRefusal, SdkErrorCode } from "./sdk-error.ts";
-export type { Ticket } from "./ticket.ts";
+export type { Ticket } from "./work/ticket.ts";
 export type { SdkWarning, WarningCode, WarningListener } from "./warning.ts";
-export type { WorkErrorOptions } from "./work-error.ts";
+export type { WorkErrorOptions } from "./work/work-error.ts";

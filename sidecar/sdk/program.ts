@@ -4,7 +4,7 @@ import { EmbeddedBackend } from "./embedded-backend/index.ts";
 import { openNode } from "./embedded-backend/open-node.ts";
 import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { WarningListener } from "./warning.ts";
-import type { WorkBackend } from "./work-backend.ts";
+import type { WorkBackend } from "./work/work-backend.ts";
 
 /** A counted reference to the backend. */
 export interface BackendHold {

@@ -18,7 +18,7 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import type { Sidecar } from "../process/sidecar.ts";
 import { removeTables, type StandaloneNode, startStandalone } from "../process/standalone.ts";
-import type { MembershipRequest, RingMember } from "../ring/ring-admin.ts";
+import type { MembershipRequest, RingMember } from "../sessions/membership/ring-admin.ts";
 import type { SdkLogger } from "./config.ts";
 import { nodeLogger } from "./node-logger.ts";
 import { SdkError } from "./sdk-error.ts";

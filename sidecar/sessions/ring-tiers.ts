@@ -6,21 +6,21 @@ import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
 import { type SessionTierSettings, readTierSettings } from "../../resources/settings/index.ts";
 import type { Health } from "../../runtime/index.ts";
-import { type Result, refusal } from "../http/refusal.ts";
+import { type Result, refusal } from "../refusals/refusal.ts";
 import type { GossipHost } from "../peers/gossip-host.ts";
 import { NamedChannels } from "../peers/named-channels.ts";
-import { membersOf } from "../ring/engine/index.ts";
-import { RingAdmin } from "../ring/ring-admin.ts";
+import { membersOf } from "./ring/index.ts";
+import { RingAdmin } from "./membership/ring-admin.ts";
 import {
   RingHost,
   type RingHostComponents,
   type RingOptions,
   ringService,
-} from "../ring/ring-host.ts";
-import { isIntact } from "../store/flushed-file.ts";
+} from "./membership/ring-host.ts";
+import { isIntact } from "./store/flushed-file.ts";
 import type { SessionService, TierSessions } from "./session-service.ts";
 import type { TierView } from "./session-values.ts";
-import { storePathOf } from "./store-path.ts";
+import { storePathOf } from "./relief/store-path.ts";
 import type { TierResource } from "./tier-state.ts";
 import type { Tiers } from "./tiers.ts";
 

@@ -4,7 +4,7 @@
  */
 import { maxDurationMs } from "../../runtime/index.ts";
 import { apiLimits } from "../http/limits.ts";
-import { type Refusal, refusal, type Result } from "../http/refusal.ts";
+import { type Refusal, refusal, type Result } from "../refusals/refusal.ts";
 import { handlePattern } from "./session-handles.ts";
 import type { SessionsToRevoke } from "./session-values.ts";
 

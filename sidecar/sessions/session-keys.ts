@@ -3,9 +3,9 @@
  * neither a key nor a relief pod's disk lets anyone sign in.
  */
 import { hash } from "node:crypto";
-import { RecentMap } from "../../runtime/pure/recent-map.ts";
-import { keyBytes } from "../store/record-bytes.ts";
-import { maxPrefixes } from "../store/records/index.ts";
+import { RecentMap } from "../../runtime/pure/collections/recent-map.ts";
+import { keyBytes } from "./store/record-bytes.ts";
+import { maxPrefixes } from "./store/records/index.ts";
 import { type HashSeed, TableKey } from "./table/index.ts";
 
 /** The bytes of a key that come from SHA-256. The other 8 are the table's hash. */

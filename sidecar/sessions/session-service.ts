@@ -1,6 +1,6 @@
 /** The interface through which the HTTP routes and the gRPC stream use sessions. */
 import type { ByteBudget } from "../../runtime/byte-budget.ts";
-import type { Result } from "../http/refusal.ts";
+import type { Result } from "../refusals/refusal.ts";
 import type { TierSearch } from "./search/tier-search.ts";
 import type {
   RevokedSessions,

@@ -1,5 +1,5 @@
 /** The arguments, results and events of the calls in session-service.ts. */
-import type { EventKind } from "./engine/messages.ts";
+import type { EventKind } from "./protocol/messages.ts";
 
 /** The result of a read. */
 export interface SessionView {

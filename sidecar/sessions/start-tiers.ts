@@ -8,8 +8,8 @@ import {
   realWallClock,
   type RootLogger,
 } from "../../runtime/index.ts";
-import type { OpenStore } from "../store/relief-store.ts";
-import type { TierNetwork } from "./sharing/reliefs.ts";
+import type { OpenStore } from "./store/relief-store.ts";
+import type { TierNetwork } from "./relief/reliefs.ts";
 import { collectTierMetrics } from "./metrics.ts";
 import type { PrimaryListener } from "./session-values.ts";
 import type { RedisAddressOf, TierResource } from "./tier-state.ts";

@@ -1,9 +1,9 @@
 import type { SessionTierSettings } from "../../resources/settings/index.ts";
 import type { NodeFilter } from "../peers/named-channels.ts";
-import type { Epoch } from "../ring/engine/index.ts";
-import type { MemberNodes } from "../ring/member-channels.ts";
-import type { RingOptions } from "../ring/ring-host.ts";
-import type { ReliefStats } from "./engine/relief-engine.ts";
+import type { Epoch } from "./ring/index.ts";
+import type { MemberNodes } from "./membership/member-channels.ts";
+import type { RingOptions } from "./membership/ring-host.ts";
+import type { ReliefStats } from "./protocol/relief-engine.ts";
 import type { SessionLifetime } from "./table/index.ts";
 
 /** Why the table of a tier is not as configured. */

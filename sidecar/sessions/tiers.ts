@@ -1,15 +1,15 @@
 /** The session tiers of which this node is a front, a relay or a relief pod. */
 import { realHostClock } from "../../runtime/clock.ts";
-import { type Result, refusal } from "../http/refusal.ts";
-import type { OpenStore } from "../store/relief-store.ts";
-import { PodSessions } from "./pod-sessions.ts";
-import { RedisListener } from "./redis/listener.ts";
+import { type Result, refusal } from "../refusals/refusal.ts";
+import type { OpenStore } from "./store/relief-store.ts";
+import { PodSessions } from "./local/pod-sessions.ts";
+import { RedisListener } from "./api/redis/listener.ts";
 import type { SessionService, TierSessions } from "./session-service.ts";
 import type { PrimaryListener, TierView } from "./session-values.ts";
-import { Relays } from "./sharing/relays.ts";
-import { Reliefs, type TierNetwork } from "./sharing/reliefs.ts";
-import { SharedTier, type SharedTierOptions } from "./sharing/shared-tier.ts";
-import { type TierComponents, TierHost } from "./tier-host.ts";
+import { Relays } from "./relief/relays.ts";
+import { Reliefs, type TierNetwork } from "./relief/reliefs.ts";
+import { SharedTier, type SharedTierOptions } from "./front/shared-tier.ts";
+import { type TierComponents, TierHost } from "./local/tier-host.ts";
 import {
   isServer,
   type RedisAddressOf,

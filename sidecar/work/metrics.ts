@@ -1,7 +1,7 @@
 /** The metrics of a node's queues, pools and peers. */
-import type { ScheduleStatus } from "./engine/schedules.ts";
-import type { DemandSnapshot, DemandTotals, ItemTimes } from "./engine/snapshot.ts";
-import type { ReplicationReport } from "../../runtime/pure/demand-report.ts";
+import type { ScheduleStatus } from "./items/schedules.ts";
+import type { DemandSnapshot, DemandTotals, ItemTimes } from "./core/snapshot.ts";
+import type { ReplicationReport } from "../reports/demand-report.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
 

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
-import { readRunRecord } from "../../cli/up/run-record.ts";
+import { readRunRecord } from "../../cli/up/state/run-record.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Json } from "../support/manifests.ts";
 import { type FolderStatus, repository, runCli } from "../support/running-folder.ts";

@@ -4,7 +4,7 @@
  */
 import { beforeAll, expect, test } from "vitest";
 import { check, type DefinedKind, schemas } from "../../resources/index.ts";
-import { documentAt, type SchemaDocument } from "../../resources/schema-document.ts";
+import { documentAt, type SchemaDocument } from "../../resources/schema/schema-document.ts";
 import {
   capabilityManifest,
   demandManifest,

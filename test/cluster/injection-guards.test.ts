@@ -4,7 +4,7 @@
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import { admissionManifests, type Json, mutatingWebhook } from "../../operator/injection/index.ts";
-import { checkWebhook } from "../../cli/cluster/injection-checks.ts";
+import { checkWebhook } from "../../cli/cluster/check/injection-checks.ts";
 import type { InstalledWebhook } from "../../cli/cluster/resources.ts";
 import { eventually } from "../support/eventually.ts";
 import { plainPod } from "../support/injection-settings.ts";

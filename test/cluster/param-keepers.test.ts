@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { admissionManifests, sidecarName } from "../../operator/injection/index.ts";
-import { paramKeepers } from "../../operator/injection/param-keepers.ts";
+import { paramKeepers } from "../../operator/injection/policies/param-keepers.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings, plainPod } from "../support/injection-settings.ts";
 import { operatorIdentity } from "./installed.ts";

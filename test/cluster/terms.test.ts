@@ -1,7 +1,7 @@
 /** The terms of replicated queues in a real API server, with real operators and sidecars. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { demands, transformDemand } from "../../operator/controller/cached-resource.ts";
-import { TermStore, versionOf } from "../../operator/controller/term-store.ts";
+import { demands, transformDemand } from "../../operator/controller/cache/cached-resource.ts";
+import { TermStore, versionOf } from "../../operator/controller/terms/term-store.ts";
 import {
   ApiClient,
   kubeconfigCredentials,

@@ -11,7 +11,7 @@
 import { appendFileSync } from "node:fs";
 import { SdkError, SessionCacheManager } from "../../sidecar/sdk/index.ts";
 import type { SessionEntry } from "../../sidecar/sdk/sessions/managed-sessions.ts";
-import { unavailable } from "../../sidecar/sessions/sharing/result-refusals.ts";
+import { unavailable } from "../../sidecar/sessions/front/result-refusals.ts";
 import { eventually } from "../support/eventually.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { type Action, machineNowMs, type RecordedOperation } from "./history.ts";

@@ -5,7 +5,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { packageVersion } from "../../runtime/package-version.ts";
+import { packageVersion } from "../../runtime/process/package-version.ts";
 import { clusterCache, clusterScripts } from "../cluster/programs-folder.ts";
 import { top } from "../tidy/tree.ts";
 import { runProgram } from "./run-program.ts";

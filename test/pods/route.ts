@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { exampleFolder } from "./installed.ts";
 import { askSidecar, type PodName } from "./inside-pod.ts";
 import { apply } from "./program-pods.ts";

@@ -1,7 +1,7 @@
 /** An AppServer over a MemoryNode with a contract of pictures, for tests of the HTTP interfaces. */
 import { onTestFinished } from "vitest";
 import { apiMetrics } from "../../sidecar/http/metrics.ts";
-import type { AppServer, AppServerOptions } from "../../sidecar/http/app-server.ts";
+import type { AppServer, AppServerOptions } from "../../sidecar/http/server/app-server.ts";
 import { createMetrics } from "../../runtime/index.ts";
 import { appServerOf, type ServerDependencies } from "./app-server.ts";
 import { descriptorSetOf } from "./descriptor-set.ts";

@@ -3,8 +3,8 @@ import {
   AppServer,
   type AppServerOptions,
   type AppServerComponents,
-} from "../../sidecar/http/app-server.ts";
-import { createProgramBudget } from "../../sidecar/http/program-budget.ts";
+} from "../../sidecar/http/server/app-server.ts";
+import { createProgramBudget } from "../../sidecar/http/server/program-budget.ts";
 import { appRoutes } from "../../sidecar/process/app-routes.ts";
 import { appStreams } from "../../sidecar/process/app-streams.ts";
 import { OpsTokens } from "../../sidecar/process/ops-tokens.ts";

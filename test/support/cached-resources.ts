@@ -6,7 +6,7 @@ import {
   transformCapability,
   transformDemand,
   transformTier,
-} from "../../operator/controller/cached-resource.ts";
+} from "../../operator/controller/cache/cached-resource.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";
 
 function metadata(name: string): Json {

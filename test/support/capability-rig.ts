@@ -14,10 +14,10 @@ import type {
   CapabilityReply,
   PulledItem,
   Settlement,
-} from "../../sidecar/work/engine/capability-events.ts";
-import type { CapabilityOptions } from "../../sidecar/work/engine/capability-options.ts";
-import { CapabilityPool } from "../../sidecar/work/engine/capability-pool.ts";
-import type { Tickets } from "../../sidecar/work/engine/ticket.ts";
+} from "../../sidecar/work/provider/capability-events.ts";
+import type { CapabilityOptions } from "../../sidecar/work/provider/capability-options.ts";
+import { CapabilityPool } from "../../sidecar/work/provider/capability-pool.ts";
+import type { Tickets } from "../../sidecar/work/core/ticket.ts";
 import { rigContract, rigTickets } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
 

@@ -1,11 +1,11 @@
 /** Creates certificates for tests in this process: one CA and its leaf certificates. */
-import type { CertificateName } from "../../runtime/certificate-name.ts";
+import type { CertificateName } from "../../runtime/identity/certificate-name.ts";
 import {
   createCa,
   type IssuedCertificate,
   issueLeaf,
   selfSigned,
-} from "../../runtime/certificate.ts";
+} from "../../runtime/identity/certificate.ts";
 
 const hourMs = 3_600_000;
 

@@ -12,7 +12,7 @@ import {
   ReportSchema,
 } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { createMetrics } from "../../runtime/index.ts";
-import type { TermNotice } from "../../runtime/pure/term-authority.ts";
+import type { TermNotice } from "../../sidecar/terms/term-authority.ts";
 import { eventually } from "./eventually.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
 import { capabilityManifest, demandManifest, type Json, tierManifest } from "./manifests.ts";

@@ -16,11 +16,11 @@ import type {
   DemandInput,
   DemandReply,
   WorkPeer,
-} from "../../sidecar/work/engine/demand-events.ts";
-import { DemandQueue } from "../../sidecar/work/engine/demand-queue.ts";
-import type { ItemInfo } from "../../sidecar/work/engine/item.ts";
-import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/engine/ports.ts";
-import { Tickets } from "../../sidecar/work/engine/ticket.ts";
+} from "../../sidecar/work/queue/demand-events.ts";
+import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
+import type { ItemInfo } from "../../sidecar/work/core/item.ts";
+import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/core/ports.ts";
+import { Tickets } from "../../sidecar/work/core/ticket.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
 

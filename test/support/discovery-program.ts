@@ -20,7 +20,7 @@ import {
 } from "../../sidecar/peers/discovery/index.ts";
 import { MulticastGroupMember, multicastMetrics } from "../../sidecar/peers/multicast/index.ts";
 import { Announcements } from "../../sidecar/peers/announcements.ts";
-import { EnginePump } from "../../runtime/engine-pump.ts";
+import { EnginePump } from "../../runtime/engine/engine-pump.ts";
 import {
   createMetrics,
   realClock,

@@ -10,8 +10,8 @@ import {
 import {
   capabilityOptions,
   type CapabilityOptions,
-} from "../../sidecar/work/engine/capability-options.ts";
-import { demandOptions, type DemandOptions } from "../../sidecar/work/engine/demand-options.ts";
+} from "../../sidecar/work/provider/capability-options.ts";
+import { demandOptions, type DemandOptions } from "../../sidecar/work/items/demand-options.ts";
 
 type DeepPartial<T> = { readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K] };
 

@@ -1,7 +1,7 @@
 /** Builds the Secret of a CA that is due for rotation. */
 import { randomBytes } from "node:crypto";
-import { encodeCaState } from "../../operator/control/ca-state.ts";
-import { createCa } from "../../runtime/certificate.ts";
+import { encodeCaState } from "../../operator/control/identity/ca-state.ts";
+import { createCa } from "../../runtime/identity/certificate.ts";
 
 const dayMs = 86_400_000;
 

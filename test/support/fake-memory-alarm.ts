@@ -1,4 +1,4 @@
-import type { MemoryAlarm, MemorySample } from "../../runtime/memory-alarm.ts";
+import type { MemoryAlarm, MemorySample } from "../../runtime/process/memory-alarm.ts";
 import type { MemoryLevel } from "../../runtime/pure/ports.ts";
 
 /** The alarm of a sidecar with 80 MiB, set by the test. */

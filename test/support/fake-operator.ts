@@ -25,8 +25,8 @@ import type {
   DescriptorSet,
   Resource,
 } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { issueForRequest, issueServer } from "../../runtime/certificate-for-request.ts";
-import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { issueForRequest, issueServer } from "../../runtime/identity/certificate-for-request.ts";
+import { createCa, type IssuedCertificate } from "../../runtime/identity/certificate.ts";
 import { Outbox } from "../../sidecar/control/outbox.ts";
 
 const hourMs = 3_600_000;

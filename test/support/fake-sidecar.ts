@@ -10,7 +10,7 @@ import { type AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { parse } from "yaml";
-import { signalProgram, watchParent } from "../../runtime/parent-pipe.ts";
+import { signalProgram, watchParent } from "../../runtime/process/parent-pipe.ts";
 import type { Json } from "./manifests.ts";
 
 const { values } = parseArgs({

@@ -14,7 +14,7 @@ import {
 import type { ClientStream, Endpoint, StreamListener } from "../../sidecar/sdk/client-stream.ts";
 import type { BackendHold, Host } from "../../sidecar/sdk/program.ts";
 import type { SdkWarning } from "../../sidecar/sdk/warning.ts";
-import type { WorkBackend } from "../../sidecar/sdk/work-backend.ts";
+import type { WorkBackend } from "../../sidecar/sdk/work/work-backend.ts";
 
 abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> {
   closed = false;

@@ -1,10 +1,10 @@
 /** Runs the ControlHub without sockets. The test acts as its sidecars. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { ControlHub } from "../../operator/control/control-hub.ts";
-import type { HubEffect, HubInput, StreamId } from "../../operator/control/hub-messages.ts";
-import type { HubOptions } from "../../operator/control/hub-options.ts";
-import type { PodAssignment } from "../../operator/control/pod-assignment.ts";
-import type { ResponseKind } from "../../operator/control/attachment.ts";
+import { ControlHub } from "../../operator/control/hub/control-hub.ts";
+import type { HubEffect, HubInput, StreamId } from "../../operator/control/hub/hub-messages.ts";
+import type { HubOptions } from "../../operator/control/hub/hub-options.ts";
+import type { PodAssignment } from "../../operator/control/config/pod-assignment.ts";
+import type { ResponseKind } from "../../operator/control/hub/attachment.ts";
 import {
   AttachRequestSchema,
   HelloSchema,

@@ -1,12 +1,12 @@
 /** The authority of replicated queues, for several nodes in one process. */
 import { realClock, realTimers, realWallClock } from "../../runtime/index.ts";
-import type { DemandPod, Term, TermDecision } from "../../runtime/pure/queue-term.ts";
+import type { DemandPod, Term, TermDecision } from "../../sidecar/terms/queue-term.ts";
 import {
   type AuthorityLink,
   noticeFor,
   TermAuthority,
   type TermNotice,
-} from "../../runtime/pure/term-authority.ts";
+} from "../../sidecar/terms/term-authority.ts";
 
 const realTime = {
   nowMs: () => realClock.nowMs(),

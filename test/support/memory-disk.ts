@@ -1,5 +1,5 @@
 /** A write-ahead log in memory, which outlives the nodes that use it. */
-import type { ChangedItems, QueueStore } from "../../sidecar/work/host-components.ts";
+import type { ChangedItems, QueueStore } from "../../sidecar/work/host/host-components.ts";
 
 type Entry = { readonly key: string; readonly bytes: Uint8Array; readonly writtenAtMs: number };
 

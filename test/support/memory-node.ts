@@ -3,7 +3,7 @@
  * expiry, peers or retries. Tests of the APIs in front of a node use it.
  */
 import type { NodeService } from "../../sidecar/node/ports.ts";
-import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts";
+import type { Result, ProblemCode, Refusal } from "../../sidecar/refusals/refusal.ts";
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
 import type {
   AddOptions,
@@ -23,9 +23,9 @@ import type {
   Unsubscribe,
   SettlementResult,
   WorkService,
-} from "../../sidecar/work/work-service.ts";
+} from "../../sidecar/work/service/work-service.ts";
 import { type ResolvedContract, resolveContract } from "../../sidecar/contract/contract.ts";
-import type { DemandReport } from "../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { MemorySessions } from "./memory-sessions.ts";
 
 /** Mutable half of an item. */

@@ -1,5 +1,5 @@
 /** An in-memory SessionService with one tier, `web`. Tests advance its clock. */
-import type { Result, ProblemCode, Refusal } from "../../sidecar/http/refusal.ts";
+import type { Result, ProblemCode, Refusal } from "../../sidecar/refusals/refusal.ts";
 import type { SessionService, TierSessions } from "../../sidecar/sessions/session-service.ts";
 import type {
   RevokedSessions,

@@ -12,7 +12,7 @@ import {
   type MulticastSettings,
 } from "../../sidecar/peers/multicast/index.ts";
 import { Announcements, type AnnouncementsOptions } from "../../sidecar/peers/announcements.ts";
-import { EnginePump } from "../../runtime/engine-pump.ts";
+import { EnginePump } from "../../runtime/engine/engine-pump.ts";
 import {
   createMetrics,
   realClock,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Registry } from "prom-client";
 import { RuntimeMetrics } from "../../operator/kubernetes/index.ts";
 import type { MetricDeclaration } from "../../runtime/index.ts";
-import { addProcessMetrics } from "../../runtime/metrics.ts";
+import { addProcessMetrics } from "../../runtime/observe/metrics.ts";
 import type { ToolRun } from "../tidy/run-tool.ts";
 import { paths, top } from "../tidy/tree.ts";
 

@@ -1,9 +1,9 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
 import type { Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { AddOptions } from "../../sidecar/work/engine/demand-events.ts";
-import type { DemandQueue } from "../../sidecar/work/engine/demand-queue.ts";
-import type { ItemState } from "../../sidecar/work/engine/item.ts";
+import type { AddOptions } from "../../sidecar/work/queue/demand-events.ts";
+import type { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
+import type { ItemState } from "../../sidecar/work/core/item.ts";
 import { DemandRig, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 

@@ -1,6 +1,6 @@
 /** A peer that opens HTTP/2 with a certificate, and then sends any bytes that a test gives it. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
-import type { IssuedCertificate } from "../../runtime/certificate.ts";
+import type { IssuedCertificate } from "../../runtime/identity/certificate.ts";
 import { sessionPath } from "../../sidecar/peers/transport/webtransport/limits.ts";
 
 /** The credentials and request headers of a raw peer. */

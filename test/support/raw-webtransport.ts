@@ -4,7 +4,7 @@
  */
 import { randomBytes, X509Certificate } from "node:crypto";
 import type { ReadableStream, WritableStream } from "node:stream/web";
-import type { IssuedCertificate } from "../../runtime/certificate.ts";
+import type { IssuedCertificate } from "../../runtime/identity/certificate.ts";
 import { loadPackage } from "../../sidecar/peers/transport/webtransport/load-package.ts";
 import { selfSignedLeaf } from "./certificates.ts";
 

@@ -1,9 +1,13 @@
 /** Pods with one replicated Demand `echo`, and a worker: whole nodes on fake time. */
 import type { Logger } from "../../runtime/index.ts";
 import { silentLogger } from "../../runtime/index.ts";
-import type { Result } from "../../sidecar/http/refusal.ts";
+import type { Result } from "../../sidecar/refusals/refusal.ts";
 import { createWorkService } from "../../sidecar/work/node.ts";
-import type { AddOptions, OutcomeEvent, Settlement } from "../../sidecar/work/work-service.ts";
+import type {
+  AddOptions,
+  OutcomeEvent,
+  Settlement,
+} from "../../sidecar/work/service/work-service.ts";
 import { type ClusterNode, type ClusterNodeSpec, NodeCluster } from "./node-cluster.ts";
 
 /** A node with the API that its program sees. */

@@ -4,11 +4,11 @@
  *     node run-up.ts FOLDER [--json] -- SIDECAR COMMAND
  */
 import type { readHostEnvironment } from "../../cli/host-environment.ts";
-import type { runUp } from "../../cli/up-command.ts";
+import type { runUp } from "../../cli/commands/up-command.ts";
 
 const dist = (path: string): Promise<unknown> =>
   import(new URL(`../../dist/${path}`, import.meta.url).href);
-const up = (await dist("cli/up-command.js")) as { runUp: typeof runUp };
+const up = (await dist("cli/commands/up-command.js")) as { runUp: typeof runUp };
 const environment = (await dist("cli/host-environment.js")) as {
   readHostEnvironment: typeof readHostEnvironment;
 };

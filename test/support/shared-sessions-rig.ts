@@ -10,7 +10,7 @@ import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import type { PrimaryListener } from "../../sidecar/sessions/session-values.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import type { SharedTierResource, Participants } from "../../sidecar/sessions/tier-state.ts";
-import type { OpenStore } from "../../sidecar/store/relief-store.ts";
+import type { OpenStore } from "../../sidecar/sessions/store/relief-store.ts";
 import { type ClusterNode, NodeCluster, port } from "./node-cluster.ts";
 import { shmTable } from "./shm-folder.ts";
 import { temporaryFolder } from "./temporary-folder.ts";

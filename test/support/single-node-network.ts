@@ -1,6 +1,6 @@
 /** The network of a node that has no neighbours. Its channels connect only to itself. */
 import { Channels } from "../../sidecar/peers/channels.ts";
-import type { TierNetwork } from "../../sidecar/sessions/sharing/reliefs.ts";
+import type { TierNetwork } from "../../sidecar/sessions/relief/reliefs.ts";
 import {
   type Logger,
   realClock,

@@ -5,7 +5,7 @@ import { mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { stringify } from "yaml";
-import { makeCertificates } from "../../cli/certs-command.ts";
+import { makeCertificates } from "../../cli/commands/certs-command.ts";
 import { apiVersion } from "../../resources/index.ts";
 import { eventually } from "./eventually.ts";
 import { reservePort } from "./ports.ts";

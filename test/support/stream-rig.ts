@@ -12,7 +12,7 @@ import { ByteBudget } from "../../runtime/byte-budget.ts";
 import { createLogger, createMetrics, Health } from "../../runtime/index.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import { startNode } from "../../sidecar/node/index.ts";
-import type { WorkResources } from "../../sidecar/work/work-resource.ts";
+import type { WorkResources } from "../../sidecar/work/service/work-resource.ts";
 import { appServerOf } from "./app-server.ts";
 import { createTestCluster } from "./certificates.ts";
 import { settingsOf } from "./engine-options.ts";

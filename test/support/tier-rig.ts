@@ -1,7 +1,7 @@
 /** Runs the session tiers of a node on real shared memory, with fake time. */
 import { dirname } from "node:path";
 import { onTestFinished } from "vitest";
-import type { Result } from "../../sidecar/http/refusal.ts";
+import type { Result } from "../../sidecar/refusals/refusal.ts";
 import type { TierSessions } from "../../sidecar/sessions/session-service.ts";
 import { Tiers } from "../../sidecar/sessions/tiers.ts";
 import { Health, realTimers, silentLogger } from "../../runtime/index.ts";

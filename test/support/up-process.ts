@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
 import { nameFolder } from "../../cli/up/folder-name.ts";
-import { memoryFolderOf } from "../../cli/up/state-folder.ts";
+import { memoryFolderOf } from "../../cli/up/state/state-folder.ts";
 import { eventually } from "./eventually.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));

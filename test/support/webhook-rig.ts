@@ -2,8 +2,8 @@
 import { Agent, request as httpsRequest } from "node:https";
 import { connect, type TLSSocket } from "node:tls";
 import { realClock, realTimers, createMetrics, silentLogger } from "../../runtime/index.ts";
-import { issueServer } from "../../runtime/certificate-for-request.ts";
-import { createCa, type IssuedCertificate } from "../../runtime/certificate.ts";
+import { issueServer } from "../../runtime/identity/certificate-for-request.ts";
+import { createCa, type IssuedCertificate } from "../../runtime/identity/certificate.ts";
 import {
   type PodRequest,
   type AdmissionDecision,

@@ -15,13 +15,13 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { stringify } from "yaml";
-import { stableUptimeMs } from "../../cli/up/restart-policy.ts";
+import { stableUptimeMs } from "../../cli/up/supervise/restart-policy.ts";
 import {
   type ProcessIdentity,
   type RecordedProgram,
   readRunRecord,
-} from "../../cli/up/run-record.ts";
-import { stateFoldersIn } from "../../cli/up/state-folder.ts";
+} from "../../cli/up/state/run-record.ts";
+import { stateFoldersIn } from "../../cli/up/state/state-folder.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Json } from "../support/manifests.ts";
 import { repository } from "../support/running-folder.ts";

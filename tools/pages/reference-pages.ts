@@ -6,10 +6,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { format } from "node:util";
 import ts from "typescript";
-import { problemStatus } from "../../sidecar/http/refusal.ts";
-import { problemDescriptions } from "../../sidecar/http/problem-description.ts";
-import type { TargetRefusal } from "../../sidecar/work/engine/held-lease.ts";
-import type { SystemCode } from "../../sidecar/work/engine/item.ts";
+import { problemStatus } from "../../sidecar/refusals/refusal.ts";
+import { problemDescriptions } from "../../sidecar/http/problems/problem-description.ts";
+import type { TargetRefusal } from "../../sidecar/work/provider/held-lease.ts";
+import type { SystemCode } from "../../sidecar/work/core/item.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";
@@ -128,7 +128,7 @@ ${table(
 \`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
 \`nodeId\` is the node whose queue has the item.
 
-${wordTable("sidecar/work/http/reason-code.ts", "reasonCodes")}
+${wordTable("sidecar/work/service/reason-code.ts", "reasonCodes")}
 
 ## Problems of a folder or a namespace
 

@@ -1,8 +1,8 @@
 /** A rate limit on the time that the operator spends decoding the contracts of one namespace. */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { TokenBucket } from "../../../runtime/pure/token-bucket.ts";
-import { RecentMap } from "../../../runtime/pure/recent-map.ts";
-import { LaterError } from "../rejections.ts";
+import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
+import { LaterError } from "../loops/rejections.ts";
 
 /**
  * Milliseconds of decoding: in a burst, and in each second after it. One descriptor set may take a

@@ -1,6 +1,6 @@
 /** An estimate of the operator's memory for an object in a cache. */
 import type { ApiObject } from "../../kubernetes/index.ts";
-import { Serialized } from "../serialized.ts";
+import { Serialized } from "../cache/serialized.ts";
 
 /** An object's entries in indexes and queues, and the state that the loops have for it. */
 const objectBytes = 2_560;

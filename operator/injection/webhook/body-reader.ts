@@ -8,8 +8,8 @@ import type { IncomingMessage } from "node:http";
 import { setImmediate as nextTurn, setTimeout as rest } from "node:timers/promises";
 import type { Timers } from "../../../runtime/index.ts";
 import { networkOf } from "../../../runtime/pure/client-network.ts";
-import { ByteBuffer } from "../../../runtime/pure/byte-buffer.ts";
-import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
+import { ByteBuffer } from "../../../runtime/pure/collections/byte-buffer.ts";
+import { FairQueue } from "../../../runtime/pure/collections/fair-queue.ts";
 
 /** A review that takes longer is followed by a pause. An ordinary pod takes less. */
 const slowReviewMs = 2;

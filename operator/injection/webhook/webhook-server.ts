@@ -2,7 +2,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import type { IssuedCertificate } from "../../../runtime/certificate.ts";
+import type { IssuedCertificate } from "../../../runtime/identity/certificate.ts";
 import type { Logger, Metrics, Timers } from "../../../runtime/index.ts";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { webhookPath } from "../index.ts";

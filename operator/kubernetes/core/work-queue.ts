@@ -18,8 +18,8 @@
  * that have not started, because the next leader lists everything again.
  */
 import { backoffCeilingMs, type Backoff } from "../../../runtime/pure/backoff.ts";
-import { FairQueue } from "../../../runtime/pure/fair-queue.ts";
-import { IndexedHeap } from "../../../runtime/pure/indexed-heap.ts";
+import { FairQueue } from "../../../runtime/pure/collections/fair-queue.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Rate, TokenBucket } from "../../../runtime/pure/token-bucket.ts";
 
 export interface WorkQueueOptions {

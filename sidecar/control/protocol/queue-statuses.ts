@@ -3,8 +3,8 @@ import {
   type QueueStatuses as StatusesMessage,
   QueueStatusesSchema,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { PodStatus } from "../../../runtime/pure/term-authority.ts";
-import { statusToMessage } from "../../../runtime/pure/term-messages.ts";
+import type { PodStatus } from "../../terms/term-authority.ts";
+import { statusToMessage } from "../../terms/term-messages.ts";
 import { controlLimits } from "./control-limits.ts";
 
 /**

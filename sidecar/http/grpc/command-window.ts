@@ -2,7 +2,7 @@
  * Flow control: limits the pending commands of a stream, and so the memory that a program can pin.
  */
 import { apiLimits } from "../limits.ts";
-import type { Refusal } from "../refusal.ts";
+import type { Refusal } from "../../refusals/refusal.ts";
 
 const { windowCommands, windowBytes } = apiLimits;
 

@@ -11,9 +11,9 @@ import {
 } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
-import type { StreamRegistry } from "../event-stream.ts";
+import type { StreamRegistry } from "../server/event-stream.ts";
 import { apiLimits } from "../limits.ts";
-import { type Refusal, shuttingDown } from "../refusal.ts";
+import { type Refusal, shuttingDown } from "../../refusals/refusal.ts";
 import type { CallComponents, StreamRoute } from "./server-call.ts";
 import { PreAuthThrottle } from "./pre-auth-throttle.ts";
 import { maxSessionMemory, encodeTrailers } from "./wire.ts";

@@ -4,7 +4,7 @@ import {
   type Refusal as RefusalMessage,
   RefusalSchema,
 } from "../../../proto/gen/spillway/app/v1/refusal_pb.ts";
-import type { Refusal, Result } from "../refusal.ts";
+import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { ServerStream, StreamHandler } from "./stream.ts";
 
 /** Serves a stream that has been opened. */

@@ -14,10 +14,10 @@
 import type { ServerHttp2Stream } from "node:http2";
 import type { ByteHolder } from "../../../runtime/byte-budget.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
-import type { ServerComponents } from "../http-server.ts";
+import type { ServerComponents } from "../server/http-server.ts";
 import { apiLimits } from "../limits.ts";
-import type { BudgetContext } from "../program-budget.ts";
-import type { Refusal } from "../refusal.ts";
+import type { BudgetContext } from "../server/program-budget.ts";
+import type { Refusal } from "../../refusals/refusal.ts";
 import { BatchQueue } from "./batch-queue.ts";
 import type { ServerStream, StreamHandler, StreamMethod } from "./stream.ts";
 import { MessageReader, encodeTrailers, writeMessage } from "./wire.ts";

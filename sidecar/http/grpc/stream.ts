@@ -4,7 +4,7 @@
  */
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Codec, Init } from "../../../runtime/protobuf/codec.ts";
-import type { Refusal } from "../refusal.ts";
+import type { Refusal } from "../../refusals/refusal.ts";
 
 /** The sidecar's end of a stream. */
 export interface ServerStream<Event> {

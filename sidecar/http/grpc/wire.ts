@@ -6,7 +6,7 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
 import type { Writable } from "node:stream";
-import { problemStatus, type Refusal } from "../refusal.ts";
+import { problemStatus, type Refusal } from "../../refusals/refusal.ts";
 
 /** The largest message in either direction. */
 export const maxMessageBytes = 16 * 1_048_576;

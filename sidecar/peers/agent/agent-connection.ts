@@ -5,8 +5,11 @@ import {
   type ReconnectorInput,
 } from "../discovery/index.ts";
 import { assertNever, type Clock, type Random } from "../../../runtime/pure/ports.ts";
-import { discoveryAgentRole, serverNameOfRole } from "../../../runtime/certificate-name.ts";
-import { EnginePump } from "../../../runtime/engine-pump.ts";
+import {
+  discoveryAgentRole,
+  serverNameOfRole,
+} from "../../../runtime/identity/certificate-name.ts";
+import { EnginePump } from "../../../runtime/engine/engine-pump.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
 import { type AgentSecurity, onCertificateExpiry, peerOf, tlsOptionsOf } from "./agent-security.ts";
 import { agentLimits } from "./limits.ts";

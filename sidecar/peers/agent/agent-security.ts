@@ -2,7 +2,10 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import { constants } from "node:crypto";
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
-import { type CertificateName, nameInSubjectAltName } from "../../../runtime/certificate-name.ts";
+import {
+  type CertificateName,
+  nameInSubjectAltName,
+} from "../../../runtime/identity/certificate-name.ts";
 import { realWallClock, type Timers } from "../../../runtime/index.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 

@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type ConnectionId, PacketRelay, type RelayEffect } from "../discovery/index.ts";
 import { assertNever, type Clock } from "../../../runtime/pure/ports.ts";
-import { EnginePump } from "../../../runtime/engine-pump.ts";
+import { EnginePump } from "../../../runtime/engine/engine-pump.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
 import { type ConnectionAdmission, guardListener } from "../../../runtime/listener/index.ts";
 import { announcedOrigin } from "../signed-announcement.ts";

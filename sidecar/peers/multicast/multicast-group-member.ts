@@ -1,7 +1,7 @@
 import { networkInterfaces } from "node:os";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Handles, Logger, Timers } from "../../../runtime/index.ts";
-import { LogThrottle } from "../../../runtime/log-throttle.ts";
+import { LogThrottle } from "../../../runtime/observe/log-throttle.ts";
 import type { multicastMetrics } from "./metrics.ts";
 import {
   dialableAddresses,

@@ -2,7 +2,7 @@
 import type { NodeService } from "../../node/ports.ts";
 import type { ResolvedConfig } from "../config.ts";
 import type { WarningListener } from "../warning.ts";
-import type { CapabilitySpec, DemandSpec } from "../work-backend.ts";
+import type { CapabilitySpec, DemandSpec } from "../work/work-backend.ts";
 
 /** `CML.Config` in embedded mode. */
 export type EmbeddedConfig = Extract<ResolvedConfig, { readonly mode: "embedded" }>;

@@ -1,7 +1,7 @@
 import { createHash, X509Certificate } from "node:crypto";
-import type { CertificateName } from "../../../runtime/certificate-name.ts";
+import type { CertificateName } from "../../../runtime/identity/certificate-name.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
-import { identityInPem, type PemIdentity } from "../../../runtime/pem-identity.ts";
+import { identityInPem, type PemIdentity } from "../../../runtime/identity/pem-identity.ts";
 import type { Credentials } from "../config.ts";
 import { SdkError } from "../sdk-error.ts";
 

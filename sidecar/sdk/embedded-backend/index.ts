@@ -5,10 +5,10 @@
  */
 import { setMaxListeners } from "node:events";
 import { realTimers as timers } from "../../../runtime/clock.ts";
-import type { WorkService } from "../../work/work-service.ts";
+import type { WorkService } from "../../work/service/work-service.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { WarningListener } from "../warning.ts";
-import type { CapabilitySpec, DemandSpec, WorkBackend } from "../work-backend.ts";
+import type { CapabilitySpec, DemandSpec, WorkBackend } from "../work/work-backend.ts";
 import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs, OpenNode } from "./embedded-node.ts";
 import { LocalStream } from "./local-stream.ts";
 
@@ -40,7 +40,7 @@ export class EmbeddedBackend implements WorkBackend {
     register(this.#demands, spec, "Demand");
     const ready = async () => {
       const context = { work: await this.#configured(), timers, names: new Map() };
-      const { produceHandler } = await import("../../work/streams/produce-stream.ts");
+      const { produceHandler } = await import("../../work/api/grpc/produce-stream.ts");
       return (stream: Parameters<typeof produceHandler>[0]) => produceHandler(stream, context);
     };
     return {
@@ -53,7 +53,7 @@ export class EmbeddedBackend implements WorkBackend {
     register(this.#capabilities, spec, "Capability");
     const ready = async () => {
       const context = { work: await this.#configured(), timers };
-      const { workHandler } = await import("../../work/streams/work-stream.ts");
+      const { workHandler } = await import("../../work/api/grpc/work-stream.ts");
       return (stream: Parameters<typeof workHandler>[0]) => workHandler(stream, context);
     };
     return {

@@ -3,7 +3,7 @@ import { setImmediate as nextTick } from "node:timers/promises";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { BatchQueue } from "../../http/grpc/batch-queue.ts";
 import type { ServerStream, StreamHandler } from "../../http/grpc/stream.ts";
-import type { Refusal } from "../../http/refusal.ts";
+import type { Refusal } from "../../refusals/refusal.ts";
 import type { ClientStream, ClientStreamEnd, StreamListener } from "../client-stream.ts";
 
 /** Makes the handler of a stream. */

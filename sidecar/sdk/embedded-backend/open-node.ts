@@ -6,12 +6,12 @@ import {
   NodeConfigSchema,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { Incompatible, StartNodeComponents, NodeResources } from "../../node/index.ts";
-import type { ContractSource } from "../../work/work-resource.ts";
+import type { ContractSource } from "../../work/service/work-resource.ts";
 import type { MulticastSettings, NodeSettings } from "../config.ts";
 import { nodeLogger } from "../node-logger.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { SdkWarning, WarningListener } from "../warning.ts";
-import type { ContractSpec } from "../work-backend.ts";
+import type { ContractSpec } from "../work/work-backend.ts";
 import type { EmbeddedConfig, EmbeddedNode, EmbeddedSpecs } from "./embedded-node.ts";
 import { identityOf, type EmbeddedIdentity } from "./identity.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";

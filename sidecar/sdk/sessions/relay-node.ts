@@ -9,7 +9,7 @@ import { resolve } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { parseEndpoint } from "../../../runtime/endpoint.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
-import { tryPrivateFolder } from "../../../runtime/private-folder.ts";
+import { tryPrivateFolder } from "../../../runtime/process/private-folder.ts";
 import { standaloneSockets } from "../../../runtime/standalone-sockets.ts";
 import type { Sidecar } from "../../process/sidecar.ts";
 import type { StandaloneNode } from "../../process/standalone.ts";

@@ -32,7 +32,7 @@ import type {
   TierListener,
 } from "../../sessions/session-values.ts";
 import type { RemovalListener, SharedTable } from "../../sessions/shm/index.ts";
-import { sessionsMethod } from "../../sessions/streams/method.ts";
+import { sessionsMethod } from "../../sessions/api/grpc/method.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
 import { grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";

@@ -8,7 +8,7 @@ import {
   type SessionLifetime,
 } from "../../sessions/table/index.ts";
 import type { RemovalListener, SharedTable, retryWhileBusy } from "../../sessions/shm/index.ts";
-import { listTable, revokeInTable } from "../../sessions/listed-sessions.ts";
+import { listTable, revokeInTable } from "../../sessions/local/listed-sessions.ts";
 import { handleOf } from "../../sessions/session-handles.ts";
 import { SessionKeys } from "../../sessions/session-keys.ts";
 import type {

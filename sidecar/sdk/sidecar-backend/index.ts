@@ -1,5 +1,5 @@
-import { produceMethod, workMethod } from "../../work/streams/methods.ts";
-import type { WorkBackend } from "../work-backend.ts";
+import { produceMethod, workMethod } from "../../work/api/grpc/methods.ts";
+import type { WorkBackend } from "../work/work-backend.ts";
 import { grpcEndpoint } from "./grpc-stream.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** Decodes the value of a record for an index. */
-import { decodeHash } from "../engine/hash-value.ts";
-import { tagAt } from "../engine/value-paths.ts";
+import { decodeHash } from "../protocol/hash-value.ts";
+import { tagAt } from "../protocol/value-paths.ts";
 import { fromLatin1, toLatin1 } from "../session-keys.ts";
 import { type Document, type Path, type Schema, valuesIn } from "./engine/index.ts";
 

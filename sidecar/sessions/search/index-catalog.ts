@@ -8,12 +8,12 @@ import {
   type SessionTierSettings,
 } from "../../../resources/settings/index.ts";
 import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
-import { refusal, type Result } from "../../http/refusal.ts";
+import { refusal, type Result } from "../../refusals/refusal.ts";
 import { toLatin1 } from "../session-keys.ts";
 import { revokedId } from "../session-refusals.ts";
-import type { FrontHost } from "../sharing/front-host.ts";
-import { refusalOf } from "../sharing/result-refusals.ts";
-import { decodeWith } from "../sharing/wire.ts";
+import type { FrontHost } from "../front/front-host.ts";
+import { refusalOf } from "../front/result-refusals.ts";
+import { decodeWith } from "../wire/wire.ts";
 import { searchLimits } from "./engine/index.ts";
 import { readIndex } from "./scan-codec.ts";
 import { type IndexSource, schemaOf, type SearchTier } from "./search-plan.ts";

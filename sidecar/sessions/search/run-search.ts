@@ -1,11 +1,11 @@
 /** A front's side of one search. tier-search.ts has the protocol. */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import { refusal, type Refusal, type Result } from "../../http/refusal.ts";
+import { refusal, type Refusal, type Result } from "../../refusals/refusal.ts";
 import { handleOf } from "../session-handles.ts";
 import { fromLatin1 } from "../session-keys.ts";
-import type { FrontHost } from "../sharing/front-host.ts";
-import { sessionsUnavailable } from "../sharing/result-refusals.ts";
+import type { FrontHost } from "../front/front-host.ts";
+import { sessionsUnavailable } from "../front/result-refusals.ts";
 import { documentOf, type StoredDocument } from "./documents.ts";
 import {
   type AggregateRequest,

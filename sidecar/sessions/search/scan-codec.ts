@@ -2,8 +2,8 @@
 import { scanPageCodec, scanRequestCodec } from "../../../proto/gen/codecs/sessions-search.ts";
 import type * as wire from "../../../proto/gen/spillway/sessions/v1/search_pb.ts";
 import type { Init } from "../../../runtime/protobuf/codec.ts";
-import type { SessionRecord } from "../../store/records/index.ts";
-import { decodeWith, malformed, valid } from "../sharing/wire.ts";
+import type { SessionRecord } from "../store/records/index.ts";
+import { decodeWith, malformed, valid } from "../wire/wire.ts";
 import type { Assignment, Cell, ScanPage } from "./engine/index.ts";
 import type { IndexSource, SearchSource } from "./search-plan.ts";
 

@@ -4,11 +4,11 @@
  */
 import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
 import type { Timers } from "../../../runtime/index.ts";
-import { Scheduler } from "../../../runtime/scheduler.ts";
-import { type Owner, ringOf } from "../../ring/engine/index.ts";
-import { type Entry, partitionOf, type RecordStore } from "../../store/records/index.ts";
-import type { CallResult } from "../engine/messages.ts";
-import { isAlive } from "../engine/next-record.ts";
+import { Scheduler } from "../../../runtime/engine/scheduler.ts";
+import { type Owner, ringOf } from "../ring/index.ts";
+import { type Entry, partitionOf, type RecordStore } from "../store/records/index.ts";
+import type { CallResult } from "../protocol/messages.ts";
+import { isAlive } from "../protocol/next-record.ts";
 import { type Match, match } from "./engine/index.ts";
 import {
   cellBytesOf,

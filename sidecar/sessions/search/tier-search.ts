@@ -25,7 +25,7 @@
  * epoch changes, the scan starts again. Beyond a limit the search is refused, and never returns a
  * part.
  */
-import { refusal, type Result } from "../../http/refusal.ts";
+import { refusal, type Result } from "../../refusals/refusal.ts";
 import type { Request, Schema } from "./engine/index.ts";
 import { IndexCatalog } from "./index-catalog.ts";
 import { type Found, type SearchComponents, SearchRun } from "./run-search.ts";

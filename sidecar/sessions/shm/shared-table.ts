@@ -19,7 +19,7 @@ import {
   type WriteLifetime,
 } from "../table/index.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
-import { driftFactor } from "../engine/timing.ts";
+import { driftFactor } from "../protocol/timing.ts";
 import type { Attachment } from "./attachment.ts";
 import { ShmError } from "./shm-error.ts";
 import { type OutdatedTable, type SharedTableOptions, TableOpener } from "./table-opener.ts";

@@ -1,7 +1,7 @@
 /**
  * A table as the cache of sessions that pods share. One process, the sidecar, writes the entries.
- * Programs read them without it, also while it is paused or dead. `engine/relief-engine.ts` has the
- * protocol that this serves.
+ * Programs read them without it, also while it is paused or dead. `protocol/relief-engine.ts` has
+ * the protocol that this serves.
  *
  * **Leases.** The table has a *lease word* for each relief pod: the time until which that pod's
  * entries may be used. All times of the cache are on the host's monotonic clock, which a reader

@@ -7,9 +7,9 @@
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { Member, QueueVersion } from "../../../runtime/pure/queue-term.ts";
-import type { DemandQueue } from "../engine/demand-queue.ts";
-import { countErrorChars } from "../engine/item-attempts.ts";
+import type { Member, QueueVersion } from "../../terms/queue-term.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import { countErrorChars } from "../items/item-attempts.ts";
 import { recordAt } from "./replica-log.ts";
 
 /** The limits of one message. A single larger record gets a message of its own. */

@@ -6,15 +6,15 @@ import type {
   ForwardedAdd,
   Results,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { Member } from "../../../runtime/pure/queue-term.ts";
-import type { DemandEffect, DemandInput, DemandReply } from "../engine/demand-events.ts";
-import type { DemandQueue } from "../engine/demand-queue.ts";
-import { itemMessageOf } from "../engine/item-record.ts";
-import type { ItemInfo } from "../engine/item.ts";
-import type { WorkRefusal } from "../engine/refusal.ts";
-import { parseTicket } from "../engine/ticket.ts";
+import type { Member } from "../../terms/queue-term.ts";
+import type { DemandEffect, DemandInput, DemandReply } from "../queue/demand-events.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import { itemMessageOf } from "../queue/item-record.ts";
+import type { ItemInfo } from "../core/item.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import { parseTicket } from "../core/ticket.ts";
 import type { Outgoing } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import type { ReplicaLog } from "./replica-log.ts";

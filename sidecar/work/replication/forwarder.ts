@@ -6,16 +6,16 @@ import type {
   ForwardedAdd,
   Results,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import { ChurnMap } from "../../../runtime/pure/churn-map.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
-import { SequenceMap } from "../../../runtime/pure/sequence-map.ts";
-import type { DemandInput, DemandReply } from "../engine/demand-events.ts";
-import type { DemandOptions } from "../engine/demand-options.ts";
-import { itemOfMessage } from "../engine/item-record.ts";
-import { validateItem } from "../engine/item-validation.ts";
-import { itemStates } from "../engine/item.ts";
-import type { WorkRefusal, WorkRefusalCode } from "../engine/refusal.ts";
-import type { Tickets } from "../engine/ticket.ts";
+import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import type { DemandInput, DemandReply } from "../queue/demand-events.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import { itemOfMessage } from "../queue/item-record.ts";
+import { validateItem } from "../queue/item-validation.ts";
+import { itemStates } from "../core/item.ts";
+import type { WorkRefusal, WorkRefusalCode } from "../core/refusal.ts";
+import type { Tickets } from "../core/ticket.ts";
 import type { QueuePodEffect } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 

@@ -1,10 +1,10 @@
 /** The inputs and effects of a `QueuePod`. */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
-import type { TermNotice } from "../../../runtime/pure/term-authority.ts";
-import type { DemandEffect, DemandInput } from "../engine/demand-events.ts";
-import type { ItemInfo } from "../engine/item.ts";
+import type { Member, TermRequest } from "../../terms/queue-term.ts";
+import type { TermNotice } from "../../terms/term-authority.ts";
+import type { DemandEffect, DemandInput } from "../queue/demand-events.ts";
+import type { ItemInfo } from "../core/item.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
 export type PodMessageKind = Exclude<PodMessage["kind"], { case: undefined }>;

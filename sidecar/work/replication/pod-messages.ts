@@ -4,7 +4,7 @@ import {
   type Term as TermMessage,
   TermSchema,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { Term } from "../../../runtime/pure/queue-term.ts";
+import type { Term } from "../../terms/queue-term.ts";
 
 /** The limits of one message. A single larger entry gets a message of its own. */
 const messageLimits = { entries: 500, bytes: 262_144 } as const;

@@ -7,11 +7,11 @@ import {
   type Member,
   type QueueVersion,
   type Term,
-} from "../../../runtime/pure/queue-term.ts";
-import { memberOf } from "../../../runtime/pure/term-messages.ts";
-import type { DemandEffect } from "../engine/demand-events.ts";
-import type { DemandQueue } from "../engine/demand-queue.ts";
-import { UncommittedEffects } from "../engine/uncommitted-effects.ts";
+} from "../../terms/queue-term.ts";
+import { memberOf } from "../../terms/term-messages.ts";
+import type { DemandEffect } from "../queue/demand-events.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
 import type { Outgoing, PrimaryInput } from "./pod-events.ts";

@@ -7,7 +7,7 @@
  * although none can tell a dead pod from a slow one.
  *
  * **Terms.** A term names the primary, which has the `DemandQueue`, and at most one backup. An
- * authority stores it (runtime/pure/queue-term.ts). A pod asks for the next term and names the one
+ * authority stores it (sidecar/terms/queue-term.ts). A pod asks for the next term and names the one
  * that it knows, so of two requests only one succeeds. Every message carries the sender's term.
  *
  * **Replication.** The primary holds the effects of each tick until the backup has confirmed that
@@ -15,7 +15,8 @@
  * nothing more, so a primary that was replaced cannot act, whatever its clock says. Changes are
  * batched and pipelined (backup-stream.ts), and applied in whole ticks (replica.ts). Grants are
  * records, so the next primary continues the same queue, with the same numbers and leases. Workers
- * follow the term, and count a lease from its last acknowledged renewal (engine/lease-renewal.ts).
+ * follow the term, and count a lease from its last acknowledged renewal
+ * (provider/lease-renewal.ts).
  *
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
  * the term changes, and it may take over, because the authority may have agreed unheard. A
@@ -36,7 +37,7 @@
  * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges so.
  *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
- * the (id, number) of engine/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
+ * the (id, number) of items/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits.
  *
  * **Disks.** Dedicated pods may also store the queue on disks (replica-log.ts).
@@ -83,12 +84,12 @@ import {
   type PodReport,
   type Term,
   type TermRequest,
-} from "../../../runtime/pure/queue-term.ts";
-import { termFromMessage } from "../../../runtime/pure/term-messages.ts";
-import type { DemandQueue } from "../engine/demand-queue.ts";
-import type { WorkRefusal } from "../engine/refusal.ts";
-import type { TicketParts } from "../engine/ticket.ts";
-import { UncommittedEffects } from "../engine/uncommitted-effects.ts";
+} from "../../terms/queue-term.ts";
+import { termFromMessage } from "../../terms/term-messages.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { TicketParts } from "../core/ticket.ts";
+import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
 import { Forwarder, type ForwarderComponents } from "./forwarder.ts";
 import type {
   Outgoing,

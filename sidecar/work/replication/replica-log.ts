@@ -1,6 +1,6 @@
 /**
  * The queue on a disk, with `durability: Disk` or `queue.dedicated.storage`. This file decides what
- * is written, and sidecar/work/replica-on-disk.ts writes it.
+ * is written, and sidecar/work/host/log-slots.ts writes it.
  *
  * **Commit.** A primary holds the effects of a tick, and a backup its confirmation, until the disk
  * has the tick. So the disks of a term's members have every change committed in it.
@@ -13,7 +13,7 @@
  * before it reports. If a term names one of its predecessors, it has every committed change, and
  * nothing more can be committed without that member. So it acts like a proposed backup: it may take
  * over, and the same queue continues with its leases. If no pod is in that position, the authority
- * waits for both disks, and names the newer (runtime/pure/queue-term.ts).
+ * waits for both disks, and names the newer (sidecar/terms/queue-term.ts).
  *
  * **Failures.** A failed write is repeated. Meanwhile a backup confirms nothing, so the primary
  * continues without it. A primary refuses adds and changes places with its backup. If it has none,
@@ -29,15 +29,10 @@ import type {
   Record as QueueRecord,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import {
-  isSameMember,
-  type Member,
-  type QueueVersion,
-  type Term,
-} from "../../../runtime/pure/queue-term.ts";
-import type { DemandQueue, QueueNumbers } from "../engine/demand-queue.ts";
-import { volumeRefusals, type WorkRefusal } from "../engine/refusal.ts";
-import type { TicketParts } from "../engine/ticket.ts";
+import { isSameMember, type Member, type QueueVersion, type Term } from "../../terms/queue-term.ts";
+import type { DemandQueue, QueueNumbers } from "../queue/demand-queue.ts";
+import { volumeRefusals, type WorkRefusal } from "../core/refusal.ts";
+import type { TicketParts } from "../core/ticket.ts";
 
 /** A failed write is repeated after this time, and one that takes longer counts as failing. */
 const retryMs = 5_000;

@@ -1,8 +1,8 @@
 /** A pod's replica of the queue, and its end of the stream that backup-stream.ts sends. */
 import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { QueueVersion, Term } from "../../../runtime/pure/queue-term.ts";
-import type { DemandQueue } from "../engine/demand-queue.ts";
+import type { QueueVersion, Term } from "../../terms/queue-term.ts";
+import type { DemandQueue } from "../queue/demand-queue.ts";
 import {
   recordAt,
   type ReplicaLog,

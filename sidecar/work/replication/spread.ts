@@ -12,9 +12,9 @@
  * Source: D. Thaler, C. Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998
  * (rendezvous hashing).
  */
-import type { DemandPod, Member, Term } from "../../../runtime/pure/queue-term.ts";
-import type { TermNotice } from "../../../runtime/pure/term-authority.ts";
-import { memberOf } from "../../../runtime/pure/term-messages.ts";
+import type { DemandPod, Member, Term } from "../../terms/queue-term.ts";
+import type { TermNotice } from "../../terms/term-authority.ts";
+import { memberOf } from "../../terms/term-messages.ts";
 
 /** The steps of a rollout seldom take longer. */
 const defaultCalmMs = 60_000;

@@ -10,8 +10,8 @@ import {
   ReportSchema,
   TermNoticeSchema,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { TermRequest } from "../../../runtime/pure/queue-term.ts";
-import type { PodStatus, TermNotice } from "../../../runtime/pure/term-authority.ts";
+import type { TermRequest } from "../../../sidecar/terms/queue-term.ts";
+import type { PodStatus, TermNotice } from "../../../sidecar/terms/term-authority.ts";
 import {
   type ControllerRig,
   controllerRig,

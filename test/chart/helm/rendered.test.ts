@@ -13,7 +13,7 @@ import {
 import { readConfig } from "../../../operator/config.ts";
 import type { AccessOptions } from "../../../operator/manifests/index.ts";
 import { customResourceDefinition, definedKinds } from "../../../resources/index.ts";
-import { packageVersion } from "../../../runtime/package-version.ts";
+import { packageVersion } from "../../../runtime/process/package-version.ts";
 import { resolveContract } from "../../../sidecar/contract/contract.ts";
 import type { Json } from "../../support/manifests.ts";
 import { chartFolder, idOf, objectsOf, rendered, tryHelm } from "./helm.ts";

@@ -1,11 +1,11 @@
 /** The contract suite's driver for the TypeScript SDK. */
 import { once } from "node:events";
-import { Capability } from "../../../sidecar/sdk/capability.ts";
-import type { WorkContext } from "../../../sidecar/sdk/capability-options.ts";
-import { Demand } from "../../../sidecar/sdk/demand.ts";
-import type { Outcome } from "../../../sidecar/sdk/outcome.ts";
-import type { Ticket } from "../../../sidecar/sdk/ticket.ts";
-import { RejectError, RetryableError } from "../../../sidecar/sdk/work-error.ts";
+import { Capability } from "../../../sidecar/sdk/work/capability.ts";
+import type { WorkContext } from "../../../sidecar/sdk/work/capability-options.ts";
+import { Demand } from "../../../sidecar/sdk/work/demand.ts";
+import type { Outcome } from "../../../sidecar/sdk/work/outcome.ts";
+import type { Ticket } from "../../../sidecar/sdk/work/ticket.ts";
+import { RejectError, RetryableError } from "../../../sidecar/sdk/work/work-error.ts";
 import { sidecarHost } from "../../support/sdk-host.ts";
 import type { Driver, DriverSetup, Ending, Task } from "./driver.ts";
 

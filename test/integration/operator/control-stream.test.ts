@@ -12,7 +12,7 @@ import {
 } from "../../../operator/control/index.ts";
 import { controlLimits } from "../../../operator/control/control-limits.ts";
 import { RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { createCertificateRequest } from "../../../runtime/certificate-request.ts";
+import { createCertificateRequest } from "../../../runtime/identity/certificate-request.ts";
 import {
   createMetrics,
   type Metrics,

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
-import { type IssuedCertificate, issueLeaf } from "../../../runtime/certificate.ts";
+import { type IssuedCertificate, issueLeaf } from "../../../runtime/identity/certificate.ts";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
 import { ConnectionManager, type ConnectionEnd } from "../../../sidecar/peers/transport/index.ts";
 import { createWebTransportFactory } from "../../../sidecar/peers/transport/webtransport/index.ts";

@@ -5,8 +5,8 @@
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
-import type { CertificateName } from "../../../runtime/certificate-name.ts";
-import type { IssuedCertificate } from "../../../runtime/certificate.ts";
+import type { CertificateName } from "../../../runtime/identity/certificate-name.ts";
+import type { IssuedCertificate } from "../../../runtime/identity/certificate.ts";
 import { silentLogger } from "../../../runtime/index.ts";
 import type { RawConnection, RawListener } from "../../../sidecar/peers/transport/index.ts";
 import {

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { formatFailure, isRefusal } from "../../../cli/exit-code.ts";
 import { createOutput, startFolder } from "../../../cli/up/index.ts";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
-import { stateFolderCandidates } from "../../../cli/up/state-folder.ts";
+import { stateFolderCandidates } from "../../../cli/up/state/state-folder.ts";
 import { type FolderContent, imagesProto, twoApps } from "../../support/example-folder.ts";
 import { demandManifest } from "../../support/manifests.ts";
 import { prepareUp, type UpFolders } from "../../support/up-folder.ts";

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { stringify } from "yaml";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
-import { memoryFolderOf } from "../../../cli/up/state-folder.ts";
+import { memoryFolderOf } from "../../../cli/up/state/state-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
 import { demandManifest, tierManifest } from "../../support/manifests.ts";

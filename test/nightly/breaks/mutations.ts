@@ -1,8 +1,8 @@
 /** Plausible bugs that no short simulation catches. `checker` is the unit test file that does. */
 import type { SourceBreak } from "../../sim/breaks/install-break.ts";
 
-const log = "sidecar/store/write-ahead-log.ts";
-const powerCutTest = "test/unit/sidecar/store/write-ahead-log.power-cut.test.ts";
+const log = "sidecar/work/log/write-ahead-log.ts";
+const powerCutTest = "test/unit/sidecar/work/log/write-ahead-log.power-cut.test.ts";
 
 export const mutations: readonly SourceBreak[] = [
   {
@@ -36,22 +36,22 @@ export const mutations: readonly SourceBreak[] = [
   {
     // Both layout mutations change the writer and the reader alike, so a round trip still passes.
     name: "log-layout-changes",
-    checker: "test/unit/sidecar/store/write-ahead-log.layout.test.ts",
-    file: "sidecar/store/log-frames.ts",
+    checker: "test/unit/sidecar/work/log/write-ahead-log.layout.test.ts",
+    file: "sidecar/work/log/log-frames.ts",
     from: "const tombstone = 0xffff_ffff;",
     to: "const tombstone = 0xffff_fffe;",
   },
   {
     name: "record-layout-changes",
-    checker: "test/unit/sidecar/store/record-bytes.layout.test.ts",
-    file: "sidecar/store/record-bytes.ts",
+    checker: "test/unit/sidecar/sessions/store/record-bytes.layout.test.ts",
+    file: "sidecar/sessions/store/record-bytes.ts",
     from: "expiresAt: 24,\n  hardExpiresAt: 32,",
     to: "expiresAt: 32,\n  hardExpiresAt: 24,",
   },
   {
     name: "failover-loses-the-deadline",
-    checker: "test/unit/sidecar/work/engine/item-record.failover.test.ts",
-    file: "sidecar/work/engine/item-record.ts",
+    checker: "test/unit/sidecar/work/queue/item-record.failover.test.ts",
+    file: "sidecar/work/queue/item-record.ts",
     from: "nowMs + clampMs(record.deadlineInMs)",
     to: "Infinity",
   },
@@ -64,8 +64,8 @@ export const mutations: readonly SourceBreak[] = [
   },
   {
     name: "closed-front-loses-its-lease-early",
-    checker: "test/unit/sidecar/sessions/engine/leases.test.ts",
-    file: "sidecar/sessions/engine/leases.ts",
+    checker: "test/unit/sidecar/sessions/protocol/leases.test.ts",
+    file: "sidecar/sessions/protocol/leases.ts",
     from: "return isOpen || leaseEndMs > nowMs;",
     to: "return isOpen || leaseEndMs > nowMs + 500;",
   },

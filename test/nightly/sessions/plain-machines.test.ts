@@ -11,7 +11,7 @@ import {
 import { once } from "node:events";
 import { connect } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { makeCertificates } from "../../../cli/certs-command.ts";
+import { makeCertificates } from "../../../cli/commands/certs-command.ts";
 import { apiVersion } from "../../../resources/index.ts";
 import { type RelayOptions, SessionCacheManager } from "../../../sidecar/sdk/index.ts";
 import { eventually } from "../../support/eventually.ts";

@@ -5,8 +5,8 @@
  */
 import { expect, onTestFinished, test } from "vitest";
 import type { SessionCacheManager } from "../../../sidecar/sdk/index.ts";
-import { decodeRecord } from "../../../sidecar/store/record-bytes.ts";
-import { revisionBytes } from "../../../sidecar/store/valkey-store.ts";
+import { decodeRecord } from "../../../sidecar/sessions/store/record-bytes.ts";
+import { revisionBytes } from "../../../sidecar/sessions/store/valkey-store.ts";
 import { findViolation } from "../../linearizability/checker.ts";
 import type { Action, Operation } from "../../linearizability/history.ts";
 import { eventually } from "../../support/eventually.ts";

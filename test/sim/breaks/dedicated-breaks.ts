@@ -29,7 +29,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "other-disk-is-not-awaited",
     checker: "queue-lost",
-    file: "runtime/pure/queue-term.ts",
+    file: "sidecar/terms/queue-term.ts",
     from: "candidates.length < diskCount",
     to: "false",
   },

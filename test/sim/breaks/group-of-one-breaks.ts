@@ -1,7 +1,6 @@
 import type { SourceBreak } from "./install-break.ts";
 
 const folder = "sidecar/work/replication/";
-const engine = "sidecar/work/engine/";
 
 /** Each takes a rule of `Memory` and `Disk` away, and names the checker that has to notice. */
 export const groupOfOneBreaks: readonly SourceBreak[] = [
@@ -29,70 +28,70 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "ended-is-not-on-the-disk",
     checker: "every-ticket",
-    file: `${engine}item-store.ts`,
+    file: "sidecar/work/items/item-store.ts",
     from: "    expectState(item, item.outcome === undefined);\n    this.#changed?.add(item.sequence);\n",
     to: "    expectState(item, item.outcome === undefined);\n",
   },
   {
     name: "outcomes-stay",
     checker: "every-ticket",
-    file: `${engine}restore.ts`,
+    file: "sidecar/work/queue/restore.ts",
     from: "if (end === undefined || outcome === undefined) return;",
     to: "return;",
   },
   {
     name: "drained-with-open-items",
     checker: "every-ticket",
-    file: `${engine}demand-queue.ts`,
+    file: "sidecar/work/queue/demand-queue.ts",
     from: " && this.openItems === 0",
     to: "",
   },
   {
     name: "key-is-not-restored",
     checker: "one-ticket",
-    file: `${engine}item-record.ts`,
+    file: "sidecar/work/queue/item-record.ts",
     from: "      idempotencyKey: record.idempotencyKey,\n",
     to: "",
   },
   {
     name: "retained-key-is-not-restored",
     checker: "one-ticket",
-    file: `${engine}restore.ts`,
+    file: "sidecar/work/queue/restore.ts",
     from: "store.retainedKeys.restore(restored);",
     to: "continue;",
   },
   {
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
-    file: `${engine}restore.ts`,
+    file: "sidecar/work/queue/restore.ts",
     from: "  // Priority aging continues from the previous primary.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
   },
   {
     name: "position-not-recorded",
     checker: "key-order",
-    file: `${engine}item-record.ts`,
+    file: "sidecar/work/queue/item-record.ts",
     from: "    position: item.position,\n",
     to: "    position: 0,\n",
   },
   {
     name: "schedule-is-not-restored",
     checker: "schedule",
-    file: `${engine}restore.ts`,
+    file: "sidecar/work/queue/restore.ts",
     from: "schedules.restore(restored);",
     to: "continue;",
   },
   {
     name: "missed-time-is-skipped",
     checker: "schedule",
-    file: `${engine}schedules.ts`,
+    file: "sidecar/work/items/schedules.ts",
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = this.#calendar.nowEpochMs();",
   },
   {
     name: "interrupted-run-has-the-same-attempt",
     checker: "attempts",
-    file: `${engine}restore.ts`,
+    file: "sidecar/work/queue/restore.ts",
     from: "    item.interrupted += 1;\n",
     to: "",
   },
@@ -100,7 +99,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "leases-outlive-the-process",
     checker: "own-result",
     firstSeed: 800,
-    file: `${engine}capability-state.ts`,
+    file: "sidecar/work/provider/capability-state.ts",
     from: 'if (lease.phase !== "running") return;\n    this.leases.setPhase(lease, "ended");',
     to: `if (lease.phase !== "running") return;
       if (end.reason.endsWith("_LOST") && nowMs < lease.dueMs) return;
@@ -186,7 +185,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "draining-queue-admits-nobody",
     checker: "liveness",
-    file: `${engine}provider-admission.ts`,
+    file: "sidecar/work/queue/provider-admission.ts",
     from: "} else if (state.closed) {",
     to: "} else if (state.draining) {",
   },

@@ -1,6 +1,6 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const file = "sidecar/ring/engine/consensus.ts";
+const file = "sidecar/sessions/ring/consensus.ts";
 
 /**
  * Rules of the choice of epochs taken away, each with the checker that must notice. The recovery of

@@ -1,20 +1,18 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const room = "sidecar/work/engine/";
-
 /** Ways to damage receipts and the order of adds, each with the checker that has to notice. */
 export const repeatsBreaks: readonly SourceBreak[] = [
   {
     name: "receipt-not-in-the-record",
     checker: "one-item",
-    file: `${room}item-record.ts`,
+    file: "sidecar/work/queue/item-record.ts",
     from: 'producerId: receipt?.producerId ?? "",',
     to: 'producerId: "",',
   },
   {
     name: "receipt-goes-with-the-outcome",
     checker: "one-item",
-    file: `${room}receipts.ts`,
+    file: "sidecar/work/items/receipts.ts",
     from: "if (receipt?.isDetached !== true) return undefined;",
     to: "return undefined;",
   },
@@ -28,7 +26,7 @@ export const repeatsBreaks: readonly SourceBreak[] = [
   {
     name: "new-adds-overtake-waiting-ones",
     checker: "add-order",
-    file: `${room}demand-calls.ts`,
+    file: "sidecar/work/queue/demand-calls.ts",
     from: "this.#waiting.size === 0 && this.#canAdd(add)",
     to: "this.#canAdd(add)",
   },

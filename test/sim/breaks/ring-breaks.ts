@@ -1,6 +1,6 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const ring = "sidecar/ring/engine/";
+const ring = "sidecar/sessions/ring/";
 
 /**
  * Each rule of replication, restarts and fencing taken away, with the checker that must notice.
@@ -83,7 +83,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   {
     name: "later-expiry-is-not-newer",
     checker: "linearizable",
-    file: "sidecar/store/records/record.ts",
+    file: "sidecar/sessions/store/records/record.ts",
     from: "one.expiresAtMs - other.expiresAtMs",
     to: "0",
     firstSeed: 6,
@@ -91,7 +91,7 @@ export const ringBreaks: readonly SourceBreak[] = [
   {
     name: "no-record-wins",
     checker: "linearizable",
-    file: "sidecar/store/records/record.ts",
+    file: "sidecar/sessions/store/records/record.ts",
     from: "return one ?? other;",
     to: "return one && other;",
   },

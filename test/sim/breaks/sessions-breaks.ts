@@ -1,7 +1,7 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const engine = "sidecar/sessions/engine/";
-const ring = "sidecar/ring/engine/";
+const engine = "sidecar/sessions/protocol/";
+const ring = "sidecar/sessions/ring/";
 
 /**
  * Each rule of the protocol of shared sessions taken away, with the checker that must notice. Rules
@@ -193,7 +193,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
   {
     name: "version-before-term",
     checker: "linearizable",
-    file: "sidecar/store/records/record.ts",
+    file: "sidecar/sessions/store/records/record.ts",
     from: "(one.term ?? 0) - (other.term ?? 0) ||",
     to: "",
     firstSeed: 1_004,

@@ -1,6 +1,6 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const engine = "sidecar/sessions/engine/";
+const engine = "sidecar/sessions/protocol/";
 
 /**
  * Each rule for a tier with a Valkey taken away, with the checker that must notice. The real

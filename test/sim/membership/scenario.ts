@@ -15,7 +15,7 @@ import {
   membersOf,
   type RingChange,
   type RingEpoch,
-} from "../../../sidecar/ring/engine/index.ts";
+} from "../../../sidecar/sessions/ring/index.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimResult } from "../result.ts";
 import { type CancelEvent, World } from "../world.ts";

@@ -6,8 +6,8 @@
  * An item's progress is a *step*: 1 while its first run is open, 2 when that has ended, 3 after a
  * redrive, and so on. A restart must not take an item behind the step that was safe.
  */
-import type { DemandEffect } from "../../../sidecar/work/engine/demand-events.ts";
-import { parseTicket, type TicketParts } from "../../../sidecar/work/engine/ticket.ts";
+import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
+import { parseTicket, type TicketParts } from "../../../sidecar/work/core/ticket.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";

@@ -4,7 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { PodMessageSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
 import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { SimDisk } from "../replication/sim-disk.ts";

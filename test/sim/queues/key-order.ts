@@ -3,7 +3,7 @@
  * every item has ended that was added to its queue with the same key before it. A redrive counts as
  * adding the item again.
  */
-import type { DemandEffect } from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 

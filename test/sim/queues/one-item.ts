@@ -3,8 +3,8 @@
  * and those of one connection reach the queue in order. It judges from outside the queue, by what
  * producers and workers see. Every request names its add.
  */
-import type { PulledItem } from "../../../sidecar/work/engine/capability-events.ts";
-import type { DemandReply } from "../../../sidecar/work/engine/demand-events.ts";
+import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import { requestOf } from "../work/item-behaviour.ts";
 import { Violation } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";

@@ -2,7 +2,7 @@
  * One run of the simulation of repeated adds. Programs lose their connections. With `Disk`, their
  * sidecars also crash and continue from the disk, which is sometimes full.
  */
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { SimDisk } from "../replication/sim-disk.ts";

@@ -1,5 +1,5 @@
 /** The promises of a group of one about what it uses: no messages, no timers, and disk space. */
-import type { DemandEffect } from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 

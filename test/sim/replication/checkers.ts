@@ -1,8 +1,8 @@
 /** The checkers. They see only what programs and workers see. */
-import type { PulledItem } from "../../../sidecar/work/engine/capability-events.ts";
-import type { DemandReply } from "../../../sidecar/work/engine/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
-import type { ItemInfo } from "../../../sidecar/work/engine/item.ts";
+import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { ItemInfo } from "../../../sidecar/work/core/item.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
 

@@ -2,7 +2,7 @@
  * A Demand with `dedicated.storage`: a StatefulSet of two pods with disks, and producers that come
  * and go. No disk is ever lost, so the queue must survive everything, however the faults overlap.
  */
-import type { Term } from "../../../runtime/pure/queue-term.ts";
+import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import type { Cut } from "./partitioned-network.ts";
 import type { Dependencies } from "./dependencies.ts";

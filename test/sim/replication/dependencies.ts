@@ -1,6 +1,6 @@
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import type { CutNetwork } from "./partitioned-network.ts";

@@ -1,5 +1,5 @@
 /** A Demand whose pods are scaled in and out, down to none, replaced one by one, or run as Jobs. */
-import type { TermDecision } from "../../../runtime/pure/queue-term.ts";
+import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import { SimDemand } from "./sim-demand.ts";
 import type { SimPod } from "./sim-pod.ts";

@@ -5,7 +5,7 @@ import {
   type Member,
   type Term,
   type TermDecision,
-} from "../../../runtime/pure/queue-term.ts";
+} from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import type { Cut } from "./partitioned-network.ts";
 import { operatorId, SimOperator } from "./sim-operator.ts";

@@ -4,7 +4,7 @@ import type {
   ReplicaWritten,
   StoredReplica,
 } from "../../../sidecar/work/replication/index.ts";
-import { type Commit, LogSlots } from "../../../sidecar/work/replica-on-disk.ts";
+import { type Commit, LogSlots } from "../../../sidecar/work/host/log-slots.ts";
 import { silentLogger } from "../../../runtime/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";

@@ -6,8 +6,8 @@ import {
   type Term,
   type TermDecision,
   type TermRequest,
-} from "../../../runtime/pure/queue-term.ts";
-import { noticeFor, TermAuthority } from "../../../runtime/pure/term-authority.ts";
+} from "../../../sidecar/terms/queue-term.ts";
+import { noticeFor, TermAuthority } from "../../../sidecar/terms/term-authority.ts";
 import type { SimPod } from "./sim-pod.ts";
 import type { SimWorker } from "./sim-worker.ts";
 import type { Dependencies } from "./dependencies.ts";

@@ -4,15 +4,15 @@ import {
   type ToProvider,
   ToProviderSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Member, TermRequest } from "../../../runtime/pure/queue-term.ts";
-import { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
-import { Tickets } from "../../../sidecar/work/engine/ticket.ts";
+import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
+import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
+import { Tickets } from "../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
   type QueuePodEffect,
   type QueuePodInput,
 } from "../../../sidecar/work/replication/index.ts";
-import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/messages/pod-codec.ts";
+import { decodePodMessage, encodePodMessage } from "../../../sidecar/work/wire/pod-codec.ts";
 import { SimProcess } from "./partitioned-network.ts";
 import type { Call, Job } from "./checkers.ts";
 import {

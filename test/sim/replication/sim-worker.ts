@@ -4,15 +4,15 @@ import {
   ToDemandSchema,
   type ToProvider,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Term } from "../../../runtime/pure/queue-term.ts";
+import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityReply,
   Settlement,
   PulledItem,
-} from "../../../sidecar/work/engine/capability-events.ts";
-import { CapabilityPool } from "../../../sidecar/work/engine/capability-pool.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
+import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import { poolOptions } from "../../support/engine-options.ts";
 import { SimProcess } from "./partitioned-network.ts";
 import { type ChannelEnd, SimPod } from "./sim-pod.ts";

@@ -1,6 +1,6 @@
 /** The volume of a simulated relief pod. */
-import type { Epoch, OwnerState } from "../../../sidecar/ring/engine/index.ts";
-import type { StateStore, TermStore } from "../../../sidecar/store/records/index.ts";
+import type { Epoch, OwnerState } from "../../../sidecar/sessions/ring/index.ts";
+import type { StateStore, TermStore } from "../../../sidecar/sessions/store/records/index.ts";
 import type { MemoryStore } from "./memory-store.ts";
 
 /** Everything is committed at once: a kill between two commits is the same as a lost input. */

@@ -1,6 +1,6 @@
 /** The checker `events`: a subscribed front gets the event of each write, or `missed` after it. */
-import type { Call, KeyEvent } from "../../../sidecar/sessions/engine/messages.ts";
-import type { RouterResult } from "../../../sidecar/sessions/engine/router.ts";
+import type { Call, KeyEvent } from "../../../sidecar/sessions/protocol/messages.ts";
+import type { RouterResult } from "../../../sidecar/sessions/protocol/router.ts";
 import type { World } from "../world.ts";
 
 /** A front notices a dead channel within this time. */

@@ -1,14 +1,14 @@
 /** A simulated pod that uses the tier: its sidecar, and the shared memory that outlives it. */
-import { membersOf } from "../../../sidecar/ring/engine/index.ts";
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
-import type { Call, FrontMessage } from "../../../sidecar/sessions/engine/messages.ts";
+import { membersOf } from "../../../sidecar/sessions/ring/index.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
+import type { Call, FrontMessage } from "../../../sidecar/sessions/protocol/messages.ts";
 import {
   type CacheEntry,
   Router,
   type RouterEffect,
   type RouterInput,
   type RouterResult,
-} from "../../../sidecar/sessions/engine/router.ts";
+} from "../../../sidecar/sessions/protocol/router.ts";
 import { Pipe, SimProcess } from "./network.ts";
 import type { ReliefPod, ReliefPods, Simulation } from "./relief-pods.ts";
 

@@ -7,7 +7,7 @@ import {
   type RecordStore,
   retainedUntilMs,
   type SessionRecord,
-} from "../../../sidecar/store/records/index.ts";
+} from "../../../sidecar/sessions/store/records/index.ts";
 
 /** Tells when an older record takes the place of a newer one. */
 export class MemoryStore implements RecordStore {

@@ -1,6 +1,6 @@
 /** Watches who is elected. Its checkers see a broken rule long before a program meets the harm. */
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
-import type { CacheEntry } from "../../../sidecar/sessions/engine/router.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
+import type { CacheEntry } from "../../../sidecar/sessions/protocol/router.ts";
 
 /** The latest primary of each partition. */
 export class Primaries {

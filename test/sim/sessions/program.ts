@@ -1,8 +1,8 @@
 /** A program that uses sessions through a front, one call at a time, and records a history. */
 import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
-import type { Call } from "../../../sidecar/sessions/engine/messages.ts";
-import type { Operation as RedisOperation } from "../../../sidecar/sessions/engine/operations.ts";
-import type { RouterResult } from "../../../sidecar/sessions/engine/router.ts";
+import type { Call } from "../../../sidecar/sessions/protocol/messages.ts";
+import type { Operation as RedisOperation } from "../../../sidecar/sessions/protocol/operations.ts";
+import type { RouterResult } from "../../../sidecar/sessions/protocol/router.ts";
 import type { Action, Operation } from "../../linearizability/history.ts";
 import type { Front } from "./front.ts";
 import type { Simulation } from "./relief-pods.ts";

@@ -1,12 +1,17 @@
 /** The relief pods of a simulated tier, and the operator that changes their members. */
-import { type Epoch, type Member, membersOf, ringOf } from "../../../sidecar/ring/engine/index.ts";
-import type { ReliefMessage } from "../../../sidecar/sessions/engine/messages.ts";
+import {
+  type Epoch,
+  type Member,
+  membersOf,
+  ringOf,
+} from "../../../sidecar/sessions/ring/index.ts";
+import type { ReliefMessage } from "../../../sidecar/sessions/protocol/messages.ts";
 import {
   type PeerMessage,
   type ReliefEffect,
   ReliefEngine,
   type ReliefInput,
-} from "../../../sidecar/sessions/engine/relief-engine.ts";
+} from "../../../sidecar/sessions/protocol/relief-engine.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { Disk } from "./disk.ts";

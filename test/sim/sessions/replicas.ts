@@ -1,7 +1,7 @@
 /** Watches the disks. It sees a lost write long before the last owner that has it is gone. */
 import { compareStamps, laterStamp, noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
-import { isMajority, ringOf } from "../../../sidecar/ring/engine/index.ts";
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
+import { isMajority, ringOf } from "../../../sidecar/sessions/ring/index.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import type { ReliefPods } from "./relief-pods.ts";
 
 /** The newest version of each key that a program could read. */

@@ -1,7 +1,7 @@
 /** Races the write of a reserved key against the revocation of its tag. */
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
-import type { Call } from "../../../sidecar/sessions/engine/messages.ts";
-import type { RouterResult } from "../../../sidecar/sessions/engine/router.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
+import type { Call } from "../../../sidecar/sessions/protocol/messages.ts";
+import type { RouterResult } from "../../../sidecar/sessions/protocol/router.ts";
 import type { Front } from "./front.ts";
 import type { Simulation } from "./relief-pods.ts";
 

@@ -26,7 +26,7 @@
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these.
  */
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import { findViolation } from "../../linearizability/checker.ts";
 import type { Operation } from "../../linearizability/history.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";

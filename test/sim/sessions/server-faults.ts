@@ -2,7 +2,7 @@
  * The faults of a simulated Valkey, and the promise for those that lose data: 5 s later no pod
  * serves a value that the server no longer has, and the history is linearizable from then on.
  */
-import { partitionOf } from "../../../sidecar/store/records/index.ts";
+import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import type { Operation } from "../../linearizability/history.ts";
 import type { Front } from "./front.ts";
 import { epochMsOf, type ReliefPod, type ReliefPods, type Simulation } from "./relief-pods.ts";

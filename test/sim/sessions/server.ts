@@ -1,11 +1,11 @@
 /** A simulated Valkey, and the connections of the relief pods to it. */
-import type { SessionRecord } from "../../../sidecar/store/records/index.ts";
+import type { SessionRecord } from "../../../sidecar/sessions/store/records/index.ts";
 import type {
   ServerEffect,
   ServerInput,
   ServerRequest,
   ServerResponse,
-} from "../../../sidecar/sessions/engine/backend.ts";
+} from "../../../sidecar/sessions/protocol/backend.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { type Network, SimProcess } from "./network.ts";

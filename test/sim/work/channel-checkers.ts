@@ -1,6 +1,6 @@
 /** Promises about what is said over links: before what, to answer what, never after the end. */
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { parseLeaseToken } from "../../../sidecar/work/engine/ticket.ts";
+import { parseLeaseToken } from "../../../sidecar/work/core/ticket.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import {
   type CapabilityTurn,

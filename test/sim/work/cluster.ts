@@ -6,7 +6,7 @@ import type {
   Candidate,
   CapabilityEffect,
   CapabilityReply,
-} from "../../../sidecar/work/engine/capability-events.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";

@@ -3,7 +3,7 @@
  * counts.
  */
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { ItemInfo } from "../../../sidecar/work/engine/item.ts";
+import type { ItemInfo } from "../../../sidecar/work/core/item.ts";
 import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import { deadTaken } from "./demand-effects.ts";

@@ -8,7 +8,7 @@ import type {
   SettledStatus,
   ToDemand,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { WorkPeer } from "../../../sidecar/work/engine/demand-events.ts";
+import type { WorkPeer } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import {
   type Cause,

@@ -2,7 +2,7 @@
 import type {
   CapabilityInput,
   PulledItem,
-} from "../../../sidecar/work/engine/capability-events.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,

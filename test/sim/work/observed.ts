@@ -2,12 +2,12 @@
 import type {
   CapabilityEffect,
   CapabilityInput,
-} from "../../../sidecar/work/engine/capability-events.ts";
-import type { CapabilityOptions } from "../../../sidecar/work/engine/capability-options.ts";
-import type { CapabilityPool } from "../../../sidecar/work/engine/capability-pool.ts";
-import type { DemandEffect, WorkPeer } from "../../../sidecar/work/engine/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
-import type { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
+import type { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
+import type { DemandEffect, WorkPeer } from "../../../sidecar/work/queue/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type {
   QueuePodEffect,
   QueuePodInput,

@@ -1,5 +1,5 @@
 /** A simulated producer beside a demand: adds items, cancels some, redrives dead ones. */
-import type { DemandReply } from "../../../sidecar/work/engine/demand-events.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { type ItemBehaviour, requestOf } from "./item-behaviour.ts";

@@ -1,5 +1,5 @@
 /** One run of the work simulation: a cluster made from a seed, faults for a while, then quiet. */
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
 import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";

@@ -8,18 +8,18 @@ import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityReply,
-} from "../../../sidecar/work/engine/capability-events.ts";
-import type { CapabilityOptions } from "../../../sidecar/work/engine/capability-options.ts";
-import { CapabilityPool } from "../../../sidecar/work/engine/capability-pool.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
+import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import type {
   DemandEffect,
   DemandReply,
   WorkPeer,
-} from "../../../sidecar/work/engine/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/engine/demand-options.ts";
-import { DemandQueue } from "../../../sidecar/work/engine/demand-queue.ts";
-import type { ContractComparer } from "../../../sidecar/work/engine/ports.ts";
-import { Tickets } from "../../../sidecar/work/engine/ticket.ts";
+} from "../../../sidecar/work/queue/demand-events.ts";
+import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
+import type { ContractComparer } from "../../../sidecar/work/core/ports.ts";
+import { Tickets } from "../../../sidecar/work/core/ticket.ts";
 import {
   type QueuePodEffect,
   type QueuePodInput,

@@ -1,5 +1,5 @@
 /**
- * Drives an engine in simulated time as runtime/batch-pump.ts does in real time: inputs are
+ * Drives an engine in simulated time as runtime/engine/batch-pump.ts does in real time: inputs are
  * gathered for a moment and given together. With `gatherMs` 0 every input comes in a turn of its
  * own, and what is due before it in another one.
  */

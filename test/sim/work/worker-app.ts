@@ -6,7 +6,7 @@ import type {
   CapabilityReply,
   PulledItem,
   Settlement,
-} from "../../../sidecar/work/engine/capability-events.ts";
+} from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { behaviourOf } from "./item-behaviour.ts";

@@ -175,7 +175,7 @@ const inspection: readonly Situation[] = [
     says: { status: ["NOT_ALL_ASKED", "sidecars were asked, so the numbers cover only those"] },
     next: "`kubectl get demands,capabilities` shows the numbers of all of them.",
     reproducedBy: {
-      file: "test/unit/cli/cluster/cluster-status.test.ts",
+      file: "test/unit/cli/cluster/status/cluster-status.test.ts",
       test: "problem: %s",
     },
   },

@@ -51,7 +51,7 @@ export const sessionSituations: readonly Situation[] = [
     },
     next: "Raise `spec.relief.expansion.memory`, enlarge their disks, or lower `spec.ttl.idle`. Users who are signed in stay signed in.",
     reproducedBy: {
-      file: "test/unit/operator/reconcile/session-tier.test.ts",
+      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
       test: "is Degraded with StorageFull once it reaches its capacity",
     },
   },
@@ -75,7 +75,7 @@ export const sessionSituations: readonly Situation[] = [
     says: { condition: "Degraded=True CopiesMissing", alert: "SpillwaySessionCopiesMissing" },
     next: "Look at the pods that the message names, and at the events of their StatefulSet. During a rollout this is normal.",
     reproducedBy: {
-      file: "test/unit/operator/reconcile/session-tier.test.ts",
+      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
       test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
   },
@@ -85,7 +85,7 @@ export const sessionSituations: readonly Situation[] = [
     says: { condition: "Ready=False NoPrimary", alert: "SpillwaySessionsWithoutPrimary" },
     next: "Bring back the pods that the message names. Do not delete the ones that still run.",
     reproducedBy: {
-      file: "test/unit/operator/reconcile/session-tier.test.ts",
+      file: "test/unit/operator/reconcile/tier/session-tier.test.ts",
       test: "is Degraded with one relief pod missing, and not Ready with two missing",
     },
   },

@@ -192,7 +192,7 @@ const attempts: readonly Situation[] = [
     says: { condition: "Ready=False NoEligiblePod" },
     next: "The next pod begins a new queue. With `queue.dedicated`, the queue outlives its producers.",
     reproducedBy: {
-      file: "test/unit/operator/reconcile/replicated-demand.test.ts",
+      file: "test/unit/operator/reconcile/demand/replicated-demand.test.ts",
       test: "a queue without a primary is not ready, and its items are unknown",
     },
   },
@@ -212,7 +212,7 @@ const resources: readonly Situation[] = [
     says: { condition: "Degraded=True DedicatedPodsMissing" },
     next: "Look at the message, and at the events of the Deployment or StatefulSet `DEMAND-queue` and its pods.",
     reproducedBy: {
-      file: "test/component/operator/controller/demand-loop.test.ts",
+      file: "test/component/operator/controller/loops/demand-loop.test.ts",
       test: "the conditions report why the dedicated pods cannot be created",
     },
   },
@@ -340,7 +340,7 @@ const scaling: readonly Situation[] = [
     says: { condition: "Progressing=False ScalingLimited" },
     next: "Raise `maxProviders` of the Demand. If the items share few ordering keys, use more keys. If `maxRunning` or `rateLimit` holds them back, raise that, or leave it.",
     reproducedBy: {
-      file: "test/unit/operator/reconcile/capability.test.ts",
+      file: "test/unit/operator/reconcile/scaling/capability.test.ts",
       test: "grows only to the queues' maxProviders, and reports ScalingLimited",
     },
   },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { capabilityStatus } from "../../../resources/capability-status.ts";
-import { demandStatus } from "../../../resources/demand-status.ts";
+import { capabilityStatus } from "../../../resources/demand/capability-status.ts";
+import { demandStatus } from "../../../resources/demand/demand-status.ts";
 
 const condition = {
   type: "Ready",

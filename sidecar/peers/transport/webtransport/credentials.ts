@@ -4,9 +4,9 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import {
   type CertificateName,
   nameInSubjectAltName,
-} from "../../../../runtime/certificate-name.ts";
-import { selfSigned } from "../../../../runtime/certificate.ts";
-import { splitCertificates } from "../../../../runtime/pem.ts";
+} from "../../../../runtime/identity/certificate-name.ts";
+import { selfSigned } from "../../../../runtime/identity/certificate.ts";
+import { splitCertificates } from "../../../../runtime/identity/pem.ts";
 import type { CertificateIdentity } from "../raw-connection.ts";
 import { TransportError } from "../transport-error.ts";
 import { errorMessage } from "../../../../runtime/error-message.ts";

@@ -1,5 +1,5 @@
 import type { PeerCertificate } from "node:tls";
-import { nameInSubjectAltName } from "../../../../runtime/certificate-name.ts";
+import { nameInSubjectAltName } from "../../../../runtime/identity/certificate-name.ts";
 import { realWallClock } from "../../../../runtime/clock.ts";
 import { certifiedName } from "../../../../runtime/pure/node-id.ts";
 import type { CertificateIdentity } from "../raw-connection.ts";

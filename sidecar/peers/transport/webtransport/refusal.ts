@@ -1,4 +1,4 @@
-import type { Logger } from "../../../../runtime/logger.ts";
+import type { Logger } from "../../../../runtime/observe/logger.ts";
 
 /**
  * Why this side refused or closed a connection at the level of TLS or WebTransport. The dialler

@@ -1,4 +1,4 @@
-import type { Logger } from "../../../../runtime/logger.ts";
+import type { Logger } from "../../../../runtime/observe/logger.ts";
 import type {
   RawConnection,
   RawConnectionFactory,

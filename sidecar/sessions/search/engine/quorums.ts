@@ -7,8 +7,8 @@
  * and its primary decides.
  */
 import type { NodeId } from "../../../../runtime/pure/ports.ts";
-import { type Epoch, ringOf } from "../../../ring/engine/index.ts";
-import { partitionCount, partitionOf } from "../../../store/records/index.ts";
+import { type Epoch, ringOf } from "../../ring/index.ts";
+import { partitionCount, partitionOf } from "../../store/records/index.ts";
 import type { Row } from "./results.ts";
 
 /** A record that matches at one owner. */
@@ -118,7 +118,8 @@ export class Quorums {
     const whole = [...reports].filter(([, { generations }]) => generations !== undefined);
     if (whole.length < this.#majorityOf(partition)) return;
     for (const [pod, { generations }] of whole) {
-      // A store that has been replaced may still run, and is in no majority (ring/engine/owner.ts).
+      // A store that has been replaced may still run, and is in no majority
+      // (sessions/ring/owner.ts).
       const own = generations?.get(pod) ?? 0;
       if (whole.every(([, other]) => (other.generations?.get(pod) ?? 0) <= own)) continue;
       this.fail({ pod, partitions: [partition], after: undefined });

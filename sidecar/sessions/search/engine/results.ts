@@ -2,7 +2,7 @@
  * Sorts and reduces the matches of a search. Rows are added and taken one at a time, so that the
  * caller can let other work run between them.
  */
-import { IndexedHeap } from "../../../../runtime/pure/indexed-heap.ts";
+import { IndexedHeap } from "../../../../runtime/pure/collections/indexed-heap.ts";
 import { numberOf } from "./arguments.ts";
 import type { Cell } from "./matching.ts";
 import type { AggregateRequest, Reducer, SortKey } from "./request.ts";

@@ -1,5 +1,5 @@
 /** The definition of an index: the arguments of FT.CREATE after its name. */
-import { stepsOf } from "../../engine/value-paths.ts";
+import { stepsOf } from "../../protocol/value-paths.ts";
 import { type Argument, Arguments, refuse, searchLimits } from "./arguments.ts";
 
 /** A hash field's name, or a JSONPath. `steps` are those of the latter, and `null` is `[*]`. */

@@ -5,11 +5,11 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nameFolder } from "../../../../cli/up/folder-name.ts";
-import { bootId } from "../../../../cli/up/leftovers.ts";
-import { type RunRecord, writeRunRecord } from "../../../../cli/up/run-record.ts";
-import { stateFolderCandidates } from "../../../../cli/up/state-folder.ts";
+import { bootId } from "../../../../cli/up/state/leftovers.ts";
+import { type RunRecord, writeRunRecord } from "../../../../cli/up/state/run-record.ts";
+import { stateFolderCandidates } from "../../../../cli/up/state/state-folder.ts";
 import { findRun, folderEndpoints, statusOf } from "../../../../cli/up/status.ts";
-import { processStartTime } from "../../../../runtime/process-start-time.ts";
+import { processStartTime } from "../../../../runtime/process/process-start-time.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { facts, withFacts } from "../../../support/message-facts.ts";
 

@@ -1,7 +1,7 @@
 /** A namespace tries to make the operator keep what its room does not count. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
-import { ClusterCache } from "../../../../operator/controller/cluster-cache.ts";
+import { ClusterCache } from "../../../../operator/controller/cache/cluster-cache.ts";
 import {
   controllerRig,
   shopCapability,

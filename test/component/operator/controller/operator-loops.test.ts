@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { CachedPod } from "../../../../operator/controller/cluster-objects.ts";
+import type { CachedPod } from "../../../../operator/controller/cache/cluster-objects.ts";
 import { ReportSchema } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import {
   type ControllerRig,

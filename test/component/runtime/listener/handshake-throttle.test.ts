@@ -3,7 +3,7 @@ import { type AddressInfo, connect as connectTcp, type Socket } from "node:net";
 import { setImmediate as turnOver } from "node:timers/promises";
 import { connect as connectTls, createServer, type TLSSocket } from "node:tls";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import type { IssuedCertificate } from "../../../../runtime/certificate.ts";
+import type { IssuedCertificate } from "../../../../runtime/identity/certificate.ts";
 import { guardListener, type ListenerOptions } from "../../../../runtime/listener/index.ts";
 import { createTestCluster } from "../../../support/certificates.ts";
 import { eventually } from "../../../support/eventually.ts";

@@ -14,8 +14,8 @@ import {
   type ControlStreamOptions,
   type StreamEnd,
 } from "../../../../sidecar/control/control-stream.ts";
-import { callTimeoutMs } from "../../../../sidecar/sessions/engine/router.ts";
-import { issueLeaf } from "../../../../runtime/certificate.ts";
+import { callTimeoutMs } from "../../../../sidecar/sessions/protocol/router.ts";
+import { issueLeaf } from "../../../../runtime/identity/certificate.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeOperator } from "../../../support/fake-operator.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";

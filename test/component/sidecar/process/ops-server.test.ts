@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
+import { createProgramBudget } from "../../../../sidecar/http/server/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";

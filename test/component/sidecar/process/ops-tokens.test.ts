@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMetrics, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
-import { createProgramBudget } from "../../../../sidecar/http/program-budget.ts";
+import { createProgramBudget } from "../../../../sidecar/http/server/program-budget.ts";
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
 import { opsRoutes } from "../../../../tools/pages/http-api-page.ts";

@@ -21,7 +21,7 @@ import {
   clearSocketPath,
   lockQueueFolder,
 } from "../../../../sidecar/process/pod-folders.ts";
-import { LazyWriteAheadLog } from "../../../../sidecar/store/write-ahead-log.ts";
+import { LazyWriteAheadLog } from "../../../../sidecar/work/log/write-ahead-log.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { isRoot, skipUnless } from "../../../support/skip-unless.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { deadProblems } from "../../../../cli/inspect/work-status.ts";
-import type { DemandReport } from "../../../../runtime/pure/demand-report.ts";
+import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
 import { facts } from "../../../support/message-facts.ts";
 
 function told(name: string, ticket: string): string | undefined {

@@ -1,9 +1,9 @@
 /** The policies themselves are tried on an API server, in `test/cluster/injection.test.ts`. */
 import { describe, expect, test } from "vitest";
 import { admissionManifests, type Json } from "../../../../operator/injection/index.ts";
-import { formatRules } from "../../../../operator/injection/rules.ts";
-import { settingRules } from "../../../../operator/injection/setting-rules.ts";
-import { podSpecRules } from "../../../../operator/injection/pod-spec-rules.ts";
+import { formatRules } from "../../../../operator/injection/rules/rules.ts";
+import { settingRules } from "../../../../operator/injection/rules/setting-rules.ts";
+import { podSpecRules } from "../../../../operator/injection/rules/pod-spec-rules.ts";
 
 const scope = { operatorNamespace: "spillway-system" };
 /** Those that look at something; the others are in param-keepers.test.ts. */

@@ -31,7 +31,7 @@ import { file_spillway_sessions_v1_peers } from "../../../../proto/gen/spillway/
 import { file_spillway_sessions_v1_search } from "../../../../proto/gen/spillway/sessions/v1/search_pb.ts";
 import { file_spillway_work_v1_work } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Codec } from "../../../../runtime/protobuf/codec.ts";
-import { SlabAllocator } from "../../../../runtime/pure/slab-allocator.ts";
+import { SlabAllocator } from "../../../../runtime/pure/collections/slab-allocator.ts";
 
 const files = [
   [file_spillway_app_v1_sessions, appSessions],

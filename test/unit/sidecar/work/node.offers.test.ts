@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { DemandSummarySchema } from "../../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
-import { CapabilityHost } from "../../../../sidecar/work/capability-host.ts";
+import { CapabilityHost } from "../../../../sidecar/work/host/capability-host.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
 test("a flood of changed announcements is processed at most 50 times a second", async () => {

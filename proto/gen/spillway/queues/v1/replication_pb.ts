@@ -93,7 +93,7 @@ export const PodMessageSchema: GenMessage<PodMessage> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 0);
 
 /**
- * The primary and the backup of the queue. See runtime/pure/queue-term.ts.
+ * The primary and the backup of the queue. See sidecar/terms/queue-term.ts.
  *
  * @generated from message spillway.queues.v1.Term
  */

@@ -2,7 +2,7 @@
 // @generated from file spillway/ring/v1/ring.proto (package spillway.ring.v1, syntax proto3)
 /* eslint-disable */
 
-// The membership of a ring without an operator. sidecar/ring/engine/consensus.ts explains the
+// The membership of a ring without an operator. sidecar/sessions/ring/consensus.ts explains the
 // protocol.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";

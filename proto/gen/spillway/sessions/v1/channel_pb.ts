@@ -4,7 +4,7 @@
 
 // A channel between a front and a relief pod. Its first message names the tier and the member. Each
 // later one is a batch, usually of all that one tick of the event loop has produced.
-// sidecar/sessions/engine/messages.ts and operations.ts explain the messages and their fields.
+// sidecar/sessions/protocol/messages.ts and operations.ts explain the messages and their fields.
 //
 // In this package, a key (24 bytes), a tag and a prefix (8 bytes) are strings with one character
 // from U+0000 to U+00FF for each byte, as in the engines.

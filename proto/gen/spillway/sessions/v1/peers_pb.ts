@@ -3,8 +3,8 @@
 /* eslint-disable */
 
 // A channel between two relief pods of a tier. Its first message names the tier, and each later one
-// is a batch. sidecar/ring/engine/messages.ts and sidecar/sessions/engine/election.ts explain the
-// messages and their fields. A record has the layout of sidecar/store/record-bytes.ts.
+// is a batch. sidecar/sessions/ring/messages.ts and sidecar/sessions/protocol/election.ts explain
+// the messages and their fields. A record has the layout of sidecar/sessions/store/record-bytes.ts.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { issueLeaf } from "../../../../../runtime/certificate.ts";
+import { issueLeaf } from "../../../../../runtime/identity/certificate.ts";
 import { AgentError, agentLimits } from "../../../../../sidecar/peers/agent/index.ts";
 import { packetFrame } from "../../../../../sidecar/peers/agent/packet-frames.ts";
 import { AgentRig } from "../../../../support/agent-rig.ts";

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { formatTableReport } from "../../../../../cli/table-command.ts";
+import { formatTableReport } from "../../../../../cli/commands/table-command.ts";
 import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/index.ts";
 import {
   removeTable,

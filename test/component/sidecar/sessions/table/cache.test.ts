@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { realHostClock } from "../../../../../runtime/clock.ts";
 import type { Clock } from "../../../../../runtime/pure/ports.ts";
-import { partitionCount } from "../../../../../sidecar/store/records/index.ts";
+import { partitionCount } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
 import {
   geometryOf,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { slimPod } from "../../../../../operator/controller/cluster-objects.ts";
+import { slimPod } from "../../../../../operator/controller/cache/cluster-objects.ts";
 import { estimatedBytes } from "../../../../../operator/controller/quota/estimated-bytes.ts";
 
 /** An eighth of the chart's 512 MiB. */

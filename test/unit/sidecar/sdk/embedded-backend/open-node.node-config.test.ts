@@ -3,7 +3,7 @@ import { toJson } from "@bufbuild/protobuf";
 import { StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
 import { NodeConfigSchema } from "../../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { resolveDemandSettings } from "../../../../../sidecar/sdk/demand-options.ts";
+import { resolveDemandSettings } from "../../../../../sidecar/sdk/work/demand-options.ts";
 import {
   nodeConfigOf,
   nodeResourcesOf,

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import type { CallResult } from "../../../../../sidecar/sessions/engine/messages.ts";
+import type { CallResult } from "../../../../../sidecar/sessions/protocol/messages.ts";
 import {
   decodeScanPage,
   encodeScanRequest,
 } from "../../../../../sidecar/sessions/search/scan-codec.ts";
 import { Scanner } from "../../../../../sidecar/sessions/search/scanner.ts";
 import { SessionKeys } from "../../../../../sidecar/sessions/session-keys.ts";
-import { type Entry, partitionOf } from "../../../../../sidecar/store/records/index.ts";
+import { type Entry, partitionOf } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 const keys = new SessionKeys({ low: 1, high: 2 });

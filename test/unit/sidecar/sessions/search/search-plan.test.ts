@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { encodeHash } from "../../../../../sidecar/sessions/engine/hash-value.ts";
+import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
 import { documentOf } from "../../../../../sidecar/sessions/search/documents.ts";
 import { match } from "../../../../../sidecar/sessions/search/engine/index.ts";
 import { planSearch } from "../../../../../sidecar/sessions/search/search-plan.ts";

@@ -7,10 +7,10 @@ import {
   grantTerm,
   reviewTerm,
   type Term,
-} from "../../../../../runtime/pure/queue-term.ts";
-import type { AddOptions, DemandReply } from "../../../../../sidecar/work/engine/demand-events.ts";
-import { DemandQueue } from "../../../../../sidecar/work/engine/demand-queue.ts";
-import { Tickets } from "../../../../../sidecar/work/engine/ticket.ts";
+} from "../../../../../sidecar/terms/queue-term.ts";
+import type { AddOptions, DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
+import { DemandQueue } from "../../../../../sidecar/work/queue/demand-queue.ts";
+import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
 import {
   QueuePod,
   type QueuePodEffect,

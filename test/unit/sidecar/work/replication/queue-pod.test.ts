@@ -1,8 +1,8 @@
 /** What the simulation cannot see or seldom meets. It has the promises about faults. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { DemandReply } from "../../../../../sidecar/work/engine/demand-events.ts";
-import { parseTicket } from "../../../../../sidecar/work/engine/ticket.ts";
+import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
+import { parseTicket } from "../../../../../sidecar/work/core/ticket.ts";
 import { PodsRig } from "./pods-rig.ts";
 
 function toWorker(rig: PodsRig) {

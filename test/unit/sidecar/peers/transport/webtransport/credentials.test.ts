@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
-import type { IssuedCertificate } from "../../../../../../runtime/certificate.ts";
+import type { IssuedCertificate } from "../../../../../../runtime/identity/certificate.ts";
 import {
   type CredentialOptions,
   readCredentials,

@@ -3,7 +3,7 @@ import {
   type Assignment,
   Quorums,
 } from "../../../../../../sidecar/sessions/search/engine/index.ts";
-import { partitionOf } from "../../../../../../sidecar/store/records/index.ts";
+import { partitionOf } from "../../../../../../sidecar/sessions/store/records/index.ts";
 
 const epoch = { number: 1, members: ["a", "b", "c"].map((nodeId) => ({ nodeId })) };
 const keys = Array.from({ length: 60 }, (_, at) => `key ${at}`);

@@ -1,0 +1,117 @@
+/**
+ * Finds the Demands whose unfinished items would be lost in normal operation. These are warnings,
+ * because a program that waits for its results leaves no unfinished items. No I/O.
+ */
+import { annotations } from "../../../operator/manifests/index.ts";
+import { selects } from "../../../resources/index.ts";
+import type { CheckLine } from "./check-line.ts";
+import { isRunning, type OwnResource, type Pod, type Workload } from "../resources.ts";
+
+/** What `spillway check` has read of the cluster, or of one namespace. */
+export interface QueueObjects {
+  readonly demands: readonly OwnResource[];
+  readonly capabilities: readonly OwnResource[];
+  readonly deployments: readonly Workload[];
+  readonly statefulSets: readonly Workload[];
+  readonly pods: readonly Pod[];
+}
+
+type KindedWorkload = Workload & { readonly kind: "Deployment" | "StatefulSet" };
+
+const maxListed = 5;
+
+/**
+ * Returns at most one line for each durability. `Memory` gets none: whoever chooses it accepts that
+ * a queue ends with its pod.
+ */
+export function checkQueues(objects: QueueObjects): CheckLine[] {
+  const running = Map.groupBy(objects.pods.filter(isRunning), namespaceOf);
+  const all = [
+    ...objects.deployments.map((it) => ({ ...it, kind: "Deployment" as const })),
+    ...objects.statefulSets.map((it) => ({ ...it, kind: "StatefulSet" as const })),
+  ];
+  const workloads = Map.groupBy(all, namespaceOf);
+  const replicated: string[] = [];
+  const onDisk: string[] = [];
+  for (const demand of objects.demands) {
+    const { selector, queue: { durability = "Replicated", dedicated } = {} } = demand.spec ?? {};
+    if (selector === undefined || dedicated !== undefined || durability === "Memory") continue;
+    const namespace = namespaceOf(demand);
+    const name = `${namespace}/${demand.metadata.name}`;
+    const pods = (running.get(namespace) ?? []).filter(({ metadata }) =>
+      selects(selector, metadata.labels ?? {}),
+    );
+    if (durability === "Disk") {
+      const pod = pods.find(({ metadata }) => !metadata.annotations?.[annotations.stateVolume]);
+      if (pod !== undefined) onDisk.push(`${name} (pod ${pod.metadata.name})`);
+      continue;
+    }
+    const selected = (workloads.get(namespace) ?? []).filter(({ spec }) =>
+      selects(selector, spec?.template?.metadata?.labels ?? {}),
+    );
+    const cause = whyAllPodsEnd(pods, selected, objects.capabilities);
+    if (cause !== undefined) replicated.push(`${name} (${cause})`);
+  }
+  return [
+    ...warning(replicated, "all their pods are gone at once", "Use queue.dedicated"),
+    ...warning(onDisk, "a pod ends with its disk", `Set the annotation ${annotations.stateVolume}`),
+  ];
+}
+
+function warning(found: readonly string[], when: string, remedy: string): CheckLine[] {
+  if (found.length === 0) return [];
+  const more = found.length > maxListed ? `, and ${found.length - maxListed} more` : "";
+  const text =
+    `these Demands lose their unfinished items when ${when}: ` +
+    `${found.slice(0, maxListed).join(", ")}${more}. ${remedy}, unless the programs wait for ` +
+    "their results. See docs/queues.md.";
+  return [{ status: "warning", subject: "queues", text }];
+}
+
+/** One lasting pod of another workload is enough, because it can be the backup. */
+function whyAllPodsEnd(
+  pods: readonly Pod[],
+  workloads: readonly KindedWorkload[],
+  capabilities: readonly OwnResource[],
+): string | undefined {
+  const lasting = pods.filter((pod) => !isOwnedBy(pod, "Job"));
+  if (pods.length > 0 && lasting.length === 0) return "its pods all belong to Jobs";
+  for (const workload of workloads) {
+    const cause = whyWorkloadEmpties(workload, capabilities);
+    if (cause === undefined || !lasting.every((pod) => isOfWorkload(pod, workload))) continue;
+    return `the ${workload.kind} ${workload.metadata.name} ${cause}`;
+  }
+  return undefined;
+}
+
+function whyWorkloadEmpties(
+  workload: KindedWorkload,
+  capabilities: readonly OwnResource[],
+): string | undefined {
+  const { kind, metadata, spec: { replicas = 1, strategy } = {} } = workload;
+  const isScaledToZero = capabilities.some((it) => {
+    const { targetRef, minReplicas = 0 } = it.spec?.scale ?? {};
+    const isTarget = targetRef?.kind === kind && targetRef.name === metadata.name;
+    return isTarget && minReplicas === 0 && namespaceOf(it) === namespaceOf(workload);
+  });
+  if (replicas === 0 || isScaledToZero) return "scales to zero";
+  if (strategy?.type === "Recreate") return "has strategy: Recreate";
+  if (replicas > 1) return undefined;
+  if (kind === "StatefulSet") return "has one replica";
+  const maxSurge = String(strategy?.rollingUpdate?.maxSurge);
+  return maxSurge === "0" || maxSurge === "0%" ? "has one replica and maxSurge: 0" : undefined;
+}
+
+function isOfWorkload(pod: Pod, { kind, metadata: { name } }: KindedWorkload): boolean {
+  if (kind === "StatefulSet") return isOwnedBy(pod, kind, name);
+  return isOwnedBy(pod, "ReplicaSet", `${name}-${pod.metadata.labels?.["pod-template-hash"]}`);
+}
+
+function isOwnedBy({ metadata }: Pod, kind: string, name?: string): boolean {
+  const owners = metadata.ownerReferences ?? [];
+  return owners.some((owner) => owner.kind === kind && owner.name === (name ?? owner.name));
+}
+
+function namespaceOf({ metadata }: Pick<Pod, "metadata">): string {
+  return metadata.namespace ?? "";
+}

@@ -1,0 +1,465 @@
+/**
+ * Builds the status of a namespace from its pods, the status that the operator wrote into each
+ * resource, and live numbers from the sidecars that responded. No I/O.
+ */
+import {
+  type CapabilityStatus,
+  type DemandStatus,
+  type Problem,
+  problem,
+  sentence,
+  type SidecarReport,
+  type StatusSections,
+  type TierStatus,
+  type ProblemLists,
+  toProblemLists,
+  withNames,
+  workStatus,
+} from "../../inspect/index.ts";
+import {
+  type Condition,
+  isLossShown,
+  formatItemLoss,
+  type ReadStored,
+  selects,
+  formatSessionLoss,
+  type StoredCapability,
+  type StoredDemand,
+  type StoredSessionTier,
+} from "../../../resources/index.ts";
+import { isPodOfDemand } from "./demand-pods.ts";
+import { contractNames } from "../../../runtime/pure/contract-names.ts";
+import type { ClusterError } from "../cluster-error.ts";
+import { hasFinished, isOnLostNode, isRunning, type Pod } from "../resources.ts";
+
+/** A pod with a sidecar, and that sidecar's report. */
+export interface ObservedPod {
+  readonly pod: Pod;
+  /** Undefined if the sidecar was not queried. */
+  readonly report: SidecarReport | undefined;
+}
+
+export interface ObservedNamespace {
+  readonly namespace: string;
+  readonly pods: readonly ObservedPod[];
+  readonly demands: readonly ReadStored<StoredDemand>[];
+  readonly capabilities: readonly ReadStored<StoredCapability>[];
+  readonly tiers: readonly ReadStored<StoredSessionTier>[];
+  /**
+   * Claims that may hold a queue that no sidecar reads.
+   * @default none
+   */
+  readonly stranded?: readonly Problem[];
+  /** The error that prevented querying the sidecars. */
+  readonly queryError: ClusterError | undefined;
+  /** Messages about relief pods that share a node without need. @default none */
+  readonly sharedNodes?: readonly string[];
+  readonly nowEpochMs: number;
+}
+
+/** A pod in `spillway status -n NAMESPACE --json`. */
+export interface PodStatus {
+  readonly name: string;
+  /** The pod's `metadata.uid`, which is also the id of its Spillway node. */
+  readonly nodeId: string;
+  /** `status.phase`, or `Terminating`. `Unknown` if its node has stopped reporting. */
+  readonly phase: string;
+  readonly ready: boolean;
+  /** Whether its sidecar responded. Null if it was not queried. */
+  readonly sidecarAnswers: boolean | null;
+  /** For a terminating pod: where its items are. */
+  readonly stopping?: string;
+}
+
+/** The fields that a resource has only in a cluster. */
+interface FromResource {
+  /** False if the numbers come from the resource's status and not from the sidecars. */
+  readonly live: boolean;
+  readonly conditions: readonly Condition[];
+}
+
+/** `spillway status -n NAMESPACE --json`. Like a folder's status, with pods instead of programs. */
+export interface ClusterStatus extends ProblemLists {
+  readonly pods: readonly PodStatus[];
+  readonly demands: readonly (DemandStatus & FromResource)[];
+  readonly capabilities: readonly (CapabilityStatus &
+    FromResource & { readonly connections: number })[];
+  readonly tiers: readonly (TierStatus & FromResource)[];
+}
+
+export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
+  const names = podNames(observed);
+  const finished = finishedResources(observed);
+  const work = workStatus(
+    observed.pods.flatMap(({ pod, report }) => {
+      if (report === undefined) return [];
+      const shown = withoutIdleWorkers(report, observed.demands, finished.demands);
+      return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
+    }),
+    `-n ${observed.namespace}`,
+    (demand) => isLeftToOperator(demand, observed),
+    names,
+  );
+  const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
+  const capabilities = observed.capabilities.map((read) => capabilityOf(read, work.capabilities));
+  const tiers = observed.tiers.map((read) => tierOf(read, work.tiers));
+  return {
+    pods: observed.pods.map((it) => podStatus(it, names)),
+    demands,
+    capabilities,
+    tiers,
+    ...toProblemLists([
+      ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
+      ...unqueriedProblems(observed),
+      ...lossProblems(observed),
+      ...(observed.stranded ?? []),
+      ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
+      ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
+      ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
+      ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
+      ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
+    ]),
+  };
+}
+
+/** The members of a term keep their names when their pods are gone. */
+function podNames({ pods, demands }: ObservedNamespace) {
+  const members = demands.flatMap(({ resource: { status } }) => [
+    status?.term?.primary,
+    status?.term?.backup,
+  ]);
+  return [
+    ...pods.map(({ pod }) => ({ name: pod.metadata.name, nodeId: uidOf(pod) })),
+    ...members.flatMap((it) => (it?.pod ? { name: it.pod, nodeId: it.uid } : [])),
+  ];
+}
+
+/**
+ * Whether only the conditions should report on a Demand's primary and backup. They say it already,
+ * with more knowledge of the pods, or the primary was not asked. No condition shows a stall.
+ */
+function isLeftToOperator({ name, replication }: DemandStatus, observed: ObservedNamespace) {
+  const { primary, state } = replication ?? {};
+  if (state === "stalled") return false;
+  const isUnasked = ({ pod, report }: ObservedPod) =>
+    pod.metadata.name === primary && report === undefined && canRespond(pod);
+  const stored = observed.demands.find(({ resource }) => resource.metadata.name === name);
+  const conditions = stored?.resource.status?.conditions ?? [];
+  return (
+    observed.pods.some(isUnasked) ||
+    conditions.some(({ type, status }) => type === "Redundant" && status === "False")
+  );
+}
+
+/** Whether it is worth querying the pod's sidecar. */
+export function canRespond(pod: Pod): boolean {
+  return isRunning(pod) && !isOnLostNode(pod);
+}
+
+/** A clause, or undefined if it is worth querying the pod's sidecar. */
+export function whyUnreachable(pod: Pod): string | undefined {
+  if (canRespond(pod)) return undefined;
+  return isOnLostNode(pod) ? "its node is not ready" : `it is ${phaseOf(pod)}`;
+}
+
+/** The names of the resources whose pods have all finished, as those of a Job do. */
+function finishedResources({ pods, demands, capabilities, tiers }: ObservedNamespace) {
+  const namesOf = <Stored extends StoredDemand | StoredCapability | StoredSessionTier>(
+    all: readonly ReadStored<Stored>[],
+    isOwn: (resource: Stored, pod: Pod) => boolean,
+  ): ReadonlySet<string> => {
+    const found = all.filter((read) => {
+      if (!read.ok) return false;
+      const own = pods.filter(({ pod }) => isOwn(read.resource, pod));
+      return own.length > 0 && own.every(({ pod }) => hasFinished(pod));
+    });
+    return new Set(found.map(({ resource }) => resource.metadata.name));
+  };
+  const labelsOf = ({ metadata }: Pod) => metadata.labels ?? {};
+  return {
+    demands: namesOf(demands, isPodOfDemand),
+    capabilities: namesOf(capabilities, ({ spec }, pod) => selects(spec.selector, labelsOf(pod))),
+    tiers: namesOf(tiers, ({ spec }, pod) => selects(spec.front.selector, labelsOf(pod))),
+  };
+}
+
+/** A worker that gets no items is not a problem if all its producers have finished. */
+function withoutIdleWorkers(
+  report: SidecarReport,
+  demands: ObservedNamespace["demands"],
+  finished: ReadonlySet<string>,
+): SidecarReport {
+  if (!report.ok || finished.size === 0) return report;
+  const capabilities = report.capabilities.map((capability) => {
+    const served = demands.filter((read) => {
+      const { request, response } = read.ok ? contractNames(read.resource.spec.contract) : {};
+      return request === capability.request && response === capability.response;
+    });
+    const isIdle =
+      served.length > 0 && served.every((it) => finished.has(it.resource.metadata.name));
+    return isIdle ? { ...capability, notDelivering: undefined } : capability;
+  });
+  return { ...report, capabilities };
+}
+
+/** The sections of the text output. */
+export function clusterSections({ pods, ...work }: ClusterStatus): StatusSections {
+  const responseLabels = {
+    true: "sidecar answers",
+    false: "sidecar does not answer",
+    null: "not asked",
+  };
+  const rows = pods.map(({ name, phase, ready, sidecarAnswers, stopping = "" }) => [
+    name,
+    phase,
+    ready ? "ready" : "not ready",
+    responseLabels[`${sidecarAnswers}`],
+    stopping,
+  ]);
+  return { hosts: { title: "pods", rows }, ...work };
+}
+
+function podStatus(
+  { pod, report }: ObservedPod,
+  names: Parameters<typeof withNames>[1],
+): PodStatus {
+  const stopping = withNames(describeStopping(report), names);
+  return {
+    name: pod.metadata.name,
+    nodeId: uidOf(pod),
+    phase: phaseOf(pod),
+    ready: isReady(pod),
+    sidecarAnswers: report?.ok ?? null,
+    ...(stopping !== "" && { stopping }),
+  };
+}
+
+function phaseOf(pod: Pod): string {
+  if (isOnLostNode(pod)) return "Unknown";
+  return pod.metadata.deletionTimestamp === undefined
+    ? (pod.status?.phase ?? "Unknown")
+    : "Terminating";
+}
+
+/** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
+function describeStopping(report: SidecarReport | undefined): string {
+  if (report?.ok !== true) return "";
+  const texts = report.demands.flatMap(({ name, isStopping, counts, replication }) => {
+    const unfinished = counts.ready + counts.delayed + counts.leased;
+    if (!isStopping || unfinished === 0) return [];
+    if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
+    const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished items of ${name}`;
+    return replication === undefined ? text : `${text}. Start another that the Demand selects`;
+  });
+  return texts.length === 0 ? "" : `stopping: ${texts.join("; ")}`;
+}
+
+function uidOf({ metadata }: Pod): string {
+  return metadata.uid ?? "";
+}
+
+function isReady({ status }: Pod): boolean {
+  return (status?.conditions ?? []).some(
+    ({ type, status: holds }) => type === "Ready" && holds === "True",
+  );
+}
+
+function demandOf(
+  { resource, ...read }: ReadStored<StoredDemand>,
+  live: readonly DemandStatus[],
+  nowEpochMs: number,
+): ClusterStatus["demands"][number] {
+  const { name } = resource.metadata;
+  const conditions = resource.status?.conditions ?? [];
+  const summed = live.find((demand) => demand.name === name);
+  if (summed !== undefined && summed.replication?.state !== "noPrimary") {
+    return { ...summed, live: true, conditions };
+  }
+  const { items, oldestReadySince, connectedProviders = 0 } = resource.status ?? {};
+  const { ready = 0, leased = 0, delayed = 0, done = 0, dead = 0 } = items ?? {};
+  const sinceMs = oldestReadySince === undefined ? nowEpochMs : Date.parse(oldestReadySince);
+  const spec = read.ok && "spec" in resource ? resource.spec : undefined;
+  return {
+    name,
+    counts: { ready, leased, delayed, done, dead },
+    oldestReadySeconds: Math.max(0, Math.round((nowEpochMs - sinceMs) / 1_000)),
+    desiredProviders: spec?.desiredProviders ?? 0,
+    maxProviders: spec?.maxProviders ?? 0,
+    providers: [],
+    connectedProviders,
+    replication: summed?.replication,
+    live: false,
+    conditions,
+  };
+}
+
+function capabilityOf(
+  { resource, ...read }: ReadStored<StoredCapability>,
+  live: readonly CapabilityStatus[],
+): ClusterStatus["capabilities"][number] {
+  const { name } = resource.metadata;
+  const { conditions = [], running = 0, providers = 0, connections = 0 } = resource.status ?? {};
+  const summed = live.find((capability) => capability.name === name);
+  if (summed !== undefined) {
+    return { ...summed, connections: summed.demands.length, live: true, conditions };
+  }
+  const spec = read.ok && "spec" in resource ? resource.spec : undefined;
+  const slots = (spec?.concurrency ?? 0) * providers;
+  return { name, running, slots, demands: [], connections, live: false, conditions };
+}
+
+function tierOf(
+  read: ReadStored<StoredSessionTier>,
+  live: readonly TierStatus[],
+): ClusterStatus["tiers"][number] {
+  const { resource } = read;
+  const { name } = resource.metadata;
+  const { conditions = [], fronts = 0, entries = 0, capacity = 0 } = resource.status ?? {};
+  const { hits: front = 0, misses = 0, evictions = 0 } = resource.status ?? {};
+  const summed = live.find((tier) => tier.name === name);
+  const desired = read.ok ? read.resource.spec.relay?.replicas : undefined;
+  const ready = resource.status?.readyRelays ?? 0;
+  const relays = desired === undefined ? {} : { relays: { ready, desired } };
+  if (summed !== undefined) return { ...summed, ...relays, live: true, conditions };
+  const reads = { hits: { front }, misses, evictions };
+  return { name, fronts, entries, capacity, ...reads, ...relays, live: false, conditions };
+}
+
+function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[] {
+  const { name, deletionTimestamp } = pod.metadata;
+  if (isOnLostNode(pod)) {
+    const node = pod.spec?.nodeName ?? "";
+    const text =
+      `The pod ${name} cannot be reached, because its node ${node} is not ready. ` +
+      `kubectl describe node ${node} shows since when`;
+    return [problem("POD_NOT_RUNNING", text)];
+  }
+  if (deletionTimestamp !== undefined || hasFinished(pod)) return [];
+  if (!isRunning(pod)) {
+    const phase = pod.status?.phase ?? "Unknown";
+    return [
+      problem(
+        "POD_NOT_RUNNING",
+        `The pod ${name} is ${phase}${describeUnreadyContainer(pod, namespace)}`,
+      ),
+    ];
+  }
+  const problems = isReady(pod)
+    ? []
+    : [
+        problem(
+          "POD_NOT_READY",
+          `The pod ${name} is not ready${describeUnreadyContainer(pod, namespace)}`,
+        ),
+      ];
+  if (report?.ok === false) {
+    const { reason, remedy } = report;
+    const message = sentence(`The sidecar of ${name} does not answer: ${reason}`);
+    problems.push(
+      problem("SIDECAR_SILENT", remedy === undefined ? message : `${message} ${remedy}`),
+    );
+  }
+  return problems;
+}
+
+/** Describes the first container that is not ready. Empty if there is nothing to say. */
+function describeUnreadyContainer({ metadata, status }: Pod, namespace: string): string {
+  const found = status?.containerStatuses?.find(({ ready }) => ready !== true);
+  const { name = "", restartCount = 0, state, lastState } = found ?? {};
+  if (restartCount > 0) {
+    const code = lastState?.terminated?.exitCode;
+    const last = code === undefined ? "" : `, the last time with exit code ${code}`;
+    const times = restartCount === 1 ? "once" : `${restartCount} times`;
+    const logs = `kubectl logs -n ${namespace} ${metadata.name} -c ${name} --previous`;
+    return `: its container ${name} restarted ${times}${last}. ${logs} shows its last log lines`;
+  }
+  const reason = state?.waiting?.reason;
+  return reason === undefined ? "" : `: its container ${name} waits (${reason})`;
+}
+
+/** Filters by age, because old losses stay in a status while no operator runs. */
+function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Problem[] {
+  return [
+    ...demands.flatMap(({ resource: { metadata, status } }) =>
+      (status?.losses ?? [])
+        .filter((loss) => isLossShown(loss, nowEpochMs))
+        .map((loss) => problem("ITEMS_LOST", formatItemLoss(metadata.name, loss))),
+    ),
+    ...tiers.flatMap(({ resource: { metadata, status } }) =>
+      status?.loss !== undefined && isLossShown(status.loss, nowEpochMs)
+        ? [problem("SESSIONS_LOST", formatSessionLoss(metadata.name, status.loss))]
+        : [],
+    ),
+  ];
+}
+
+function unqueriedProblems({ pods, queryError }: ObservedNamespace): Problem[] {
+  if (queryError !== undefined) {
+    return [
+      problem(
+        "NOT_LIVE",
+        `The numbers are old, because the sidecars could not be asked: ${queryError.message}`,
+      ),
+    ];
+  }
+  const running = pods.filter(({ pod }) => canRespond(pod));
+  const queried = running.filter(({ report }) => report !== undefined).length;
+  if (queried === running.length) return [];
+  const found = `Only ${queried} of ${running.length} sidecars were asked, so the numbers cover only those`;
+  return [problem("NOT_ALL_ASKED", found)];
+}
+
+/** Reasons that the sidecars' live reports cover better, and with numbers. */
+const coveredByLiveReports: ReadonlySet<string> = new Set([
+  "ApplicationNotAccepting",
+  "BelowDesired",
+  "NoProviders",
+]);
+
+/**
+ * Reports each reason once, because a refused spec makes several conditions bad.
+ * @param finished The names of resources whose pods have all finished. `NoPods` is expected for
+ *   them.
+ */
+export function conditionProblems(
+  kind: string,
+  { name, live, conditions }: FromResource & { readonly name: string },
+  finished: ReadonlySet<string> = new Set(),
+): Problem[] {
+  if (conditions.length === 0) {
+    const unseen = `The ${kind} ${name} has no status, because no operator has read it`;
+    return [problem("NO_STATUS", `${unseen}. spillway check says why`)];
+  }
+  const reported = new Set<string>(finished.has(name) ? ["NoPods"] : []);
+  // A Demand without pods has no primary either, which is no second problem.
+  if (conditions.some(({ reason }) => reason === "NoPods")) reported.add("NoEligiblePod");
+  return conditions.flatMap((condition) => {
+    const { reason, message } = condition;
+    const wrong = describeCondition(condition);
+    if (wrong === undefined || reported.has(reason) || (live && coveredByLiveReports.has(reason)))
+      return [];
+    reported.add(reason);
+    return [problem("CONDITION", `The ${kind} ${name} ${wrong} (${reason}): ${message}`)];
+  });
+}
+
+/** Returns undefined if the condition is healthy or does not affect the work. */
+function describeCondition({ type, status, reason }: Condition): string | undefined {
+  switch (type) {
+    case "Accepted":
+    case "Ready":
+      return status === "True" ? undefined : `is not ${type.toLowerCase()}`;
+    case "Degraded":
+      return status === "True" ? "is degraded" : undefined;
+    case "Progressing":
+      // Reconciliation is paused.
+      return status === "Unknown" ? "is not updated" : undefined;
+    case "Redundant":
+      // A small cluster is not a problem. `shared-nodes.ts` reports pods that could be spread.
+      return status === "True" || reason === "TooFewMachines"
+        ? undefined
+        : `would lose data if a ${reason === "BackupOnSameNode" ? "node" : "pod"} were lost`;
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,42 @@
+/** Finds the items that were lost when a sidecar exited, from its file of unsaved item counts. */
+import { readFileSync, rmSync } from "node:fs";
+import { z } from "zod";
+import { formatItemLoss } from "../../../resources/index.ts";
+import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import type { RecordedProgram } from "./run-record.ts";
+
+/** The loss of one Demand's queue. */
+export type LostItems = NonNullable<RecordedProgram["losses"]>[number];
+
+const itemsByDemand = z.record(z.string(), z.int().positive());
+
+/** Reads the file of a sidecar that has exited, and removes it, so that each loss counts once. */
+export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
+  const time = formatTime(nowEpochMs);
+  try {
+    const text = readFileSync(path, "utf8");
+    rmSync(path);
+    const unsaved = itemsByDemand.parse(JSON.parse(text));
+    return Object.entries(unsaved).map(([demand, items]) => ({ demand, items, time }));
+  } catch {
+    // A sidecar that never had an item writes no file.
+    return [];
+  }
+}
+
+/** The loss of a replicated queue. Its numbers are known only if the primary has closed it. */
+export function lostQueue(demand: string, decision: TermDecision, nowEpochMs: number): LostItems {
+  const { deadItems } = decision;
+  const cause = decision.cause === "oldReplica" ? "OldReplica" : "PairEnded";
+  const numbers = deadItems === undefined ? {} : { items: 0, deadItems };
+  return { demand, cause, ...numbers, time: formatTime(nowEpochMs) };
+}
+
+function formatTime(epochMs: number): string {
+  return new Date(epochMs).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** @param program The name of the replica, such as `web-0`. */
+export function formatLostItems(program: string, { demand, ...loss }: LostItems): string {
+  return formatItemLoss(demand, { ...loss, pod: program, cause: loss.cause ?? "SidecarRestarted" });
+}

@@ -1,0 +1,240 @@
+/** Builds a sidecar's configuration from the folder's manifests. */
+import { createHash } from "node:crypto";
+import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { stringify } from "yaml";
+import {
+  DescriptorSetSchema,
+  type NodeConfig,
+  NodeConfigSchema,
+  type Resource,
+  type ParticipantsSchema,
+} from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
+import {
+  type Capability,
+  type Demand,
+  selects,
+  type Selector,
+  type SessionTier,
+  sidecarResource,
+} from "../../../resources/index.ts";
+import type { Resolved } from "../load/contracts.ts";
+import type { LoadedManifests } from "../load/load-folder.ts";
+import type { Located } from "../load/manifests.ts";
+
+/** The part of the configuration that differs between replicas. */
+export interface ReplicaSettings {
+  /** `PROGRAM-REPLICA.HASH8`. */
+  readonly nodeId: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The program's port, if it has one. */
+  readonly port: number | undefined;
+  /** The port of its Redis listener, if it has one. */
+  readonly redisPort?: number | undefined;
+  /** A relief node has no program and stores shared sessions. */
+  readonly isRelief: boolean;
+  /** The Demand whose queue it keeps. Such a node has no program and no other resource. */
+  readonly dedicatedTo?: string;
+  /** Absolute paths of files and sockets. */
+  readonly paths: ReplicaPaths;
+}
+
+/** The part of the configuration that all replicas of a run share. */
+export interface RunSettings {
+  /** The random seed from which session keys are derived. */
+  readonly sessionSeed: string;
+  readonly replicas: readonly ReplicaSettings[];
+  /** The UDP port for multicast discovery. */
+  readonly discoveryPort: number;
+}
+
+export interface ReplicaPaths {
+  readonly configFile: string;
+  readonly stateFolder: string;
+  /** Replaces `stateFolder` for a sidecar with state that outlives a run. */
+  readonly persistentFolder: string;
+  readonly certificateFile: string;
+  readonly privateKeyFile: string;
+  readonly caFile: string;
+  readonly clusterKeyFile: string;
+  readonly appSocket: string;
+  readonly redisSocket: string;
+  readonly opsSocket: string;
+  /** The same for all replicas. */
+  readonly authoritySocket: string;
+  readonly readyFile: string;
+  /** The sidecar writes here how many items would be lost if it exited. */
+  readonly unsavedFile: string;
+  /** For session tables. */
+  readonly sharedMemoryFolder: string;
+}
+
+/**
+ * The time for a drain. It is short because a person is waiting: Ctrl-C must finish within 10 s,
+ * including 2 s for the programs and 2 s for the sidecars.
+ */
+export const drainGraceMs = 4_000;
+
+const loopback = "127.0.0.1";
+
+/** Builds one sidecar's configuration, with the resources whose selectors match its replica. */
+export function nodeConfigOf(
+  manifests: LoadedManifests,
+  replica: ReplicaSettings,
+  run: RunSettings,
+): NodeConfig {
+  const { folder } = manifests;
+  const { paths, labels, isRelief, dedicatedTo } = replica;
+  const isSelectedBy = (selector: Selector): boolean =>
+    dedicatedTo === undefined && selects(selector, labels);
+  const { demands, resources, descriptorSets } = selectedWork(manifests, isSelectedBy, {
+    dedicatedTo,
+    port: replica.port,
+  });
+  const tiers = manifests.tiers.filter(({ resource: { spec } }) =>
+    isRelief ? spec.relief !== undefined : isSelectedBy(spec.front.selector),
+  );
+  return create(NodeConfigSchema, {
+    clusterId: folder.clusterId,
+    namespace: folder.namespace,
+    nodeId: replica.nodeId,
+    stateFolder:
+      demands.some(dedicatedTo === undefined ? isOnDisk : hasStorage) ||
+      (isRelief && tiers.some(isAging))
+        ? paths.persistentFolder
+        : paths.stateFolder,
+    identity: {
+      certificateFile: paths.certificateFile,
+      privateKeyFile: paths.privateKeyFile,
+      caFile: paths.caFile,
+      clusterKeyFile: paths.clusterKeyFile,
+    },
+    listeners: {
+      peer: { host: loopback, port: 0 },
+      appSocket: paths.appSocket,
+      redisSocket: isRelief ? "" : paths.redisSocket,
+      admin: { host: loopback, port: 0 },
+      readyFile: paths.readyFile,
+      unsavedFile: paths.unsavedFile,
+      opsSocket: paths.opsSocket,
+    },
+    // All projects may use the same group and port. Their cluster ids and keys separate them.
+    discovery: {
+      multicast: { interfaces: [loopback], port: run.discoveryPort },
+      advertiseAddresses: [loopback],
+    },
+    authoritySocket: paths.authoritySocket,
+    ownProgramsOnly: process.platform === "linux",
+    resources: [
+      ...resources,
+      ...tiers.map(({ resource }) => {
+        const { name } = resource.metadata;
+        return sidecarResource(atRedisPort(resource, replica.redisPort), {
+          name,
+          participants: participantsOf(resource, run),
+        });
+      }),
+    ],
+    descriptorSets,
+    sharedMemoryFolder: paths.sharedMemoryFolder,
+    drainGrace: durationFromMs(drainGraceMs),
+  });
+}
+
+/** Undefined if the tier's sessions are not shared. */
+function participantsOf(
+  { metadata, spec }: SessionTier,
+  { sessionSeed, replicas }: RunSettings,
+): MessageInitShape<typeof ParticipantsSchema> | undefined {
+  if (spec.relief === undefined) return undefined;
+  const reliefs = replicas.filter(({ isRelief }) => isRelief);
+  const programs = replicas.filter(hasProgram);
+  const random = createHash("sha256").update(`${sessionSeed} ${metadata.name}`).digest("hex");
+  return {
+    fronts: programs
+      .filter(({ labels }) => selects(spec.front.selector, labels))
+      .map(({ nodeId }) => nodeId),
+    owners: reliefs.map(({ nodeId }) => ({ name: nodeId, nodeId })),
+    epoch: 1n,
+    hashSeed: spec.table.hashSeed ?? random.slice(0, 16),
+  };
+}
+
+/** Formats a configuration as the sidecar reads it: the protobuf JSON mapping, as YAML. */
+export function nodeConfigYaml(config: NodeConfig): string {
+  return stringify(toJson(NodeConfigSchema, config), { lineWidth: 0 });
+}
+
+/**
+ * The Demands and Capabilities that select a sidecar, as its configuration has them.
+ * @param run `port` replaces that of `deliver`.
+ */
+export function selectedWork(
+  manifests: LoadedManifests,
+  isSelectedBy: (selector: Selector) => boolean,
+  run: Partial<Pick<ReplicaSettings, "port" | "dedicatedTo">> = {},
+) {
+  const isSelected = (it: Resolved<Demand | Capability>) => isSelectedBy(it.resource.spec.selector);
+  const demands = manifests.demands.filter(
+    (it) => isSelected(it) || it.resource.metadata.name === run.dedicatedTo,
+  );
+  const capabilities = manifests.capabilities.filter(isSelected);
+  const sets = [...demands, ...capabilities].flatMap(({ descriptorSet }) => descriptorSet ?? []);
+  const byHash = new Map(sets.map((set) => [set.hash, create(DescriptorSetSchema, set)]));
+  const resources = [
+    ...demands.map((it) => workResource(it.resource, it)),
+    ...capabilities.map((it) => workResource(atPort(it.resource, run.port), it)),
+  ];
+  return { demands, resources, descriptorSets: [...byHash.values()] };
+}
+
+function workResource(
+  resource: Demand | Capability,
+  { descriptorSet }: Resolved<Demand | Capability>,
+): Resource {
+  return sidecarResource(resource, {
+    name: resource.metadata.name,
+    descriptorSet: descriptorSet?.hash,
+  });
+}
+
+/** Each replica of a program has its own port. */
+function atPort(capability: Capability, port: number | undefined): Capability {
+  const { deliver } = capability.spec;
+  if (deliver === undefined || port === undefined) return capability;
+  return { ...capability, spec: { ...capability.spec, deliver: { ...deliver, port } } };
+}
+
+/** Each replica has its own port for the Redis protocol too. */
+function atRedisPort(tier: SessionTier, port = 0): SessionTier {
+  const { redis } = tier.spec;
+  return redis === undefined
+    ? tier
+    : { ...tier, spec: { ...tier.spec, redis: { ...redis, port } } };
+}
+
+/** Whether the queue of a Demand is stored on the disk. */
+export function isOnDisk({ resource }: Resolved<Demand>): boolean {
+  return resource.spec.queue.durability === "Disk";
+}
+
+/** Whether the dedicated nodes of a Demand store its queue on the disk. */
+export function hasStorage({ resource }: Resolved<Demand>): boolean {
+  return resource.spec.queue.dedicated?.storage !== undefined;
+}
+
+type Selectable = Pick<ReplicaSettings, "labels" | "isRelief" | "dedicatedTo">;
+
+/** Whether a Demand selects a replica's program, or the replica is dedicated to it. */
+export function hasDemand(replica: Selectable, { metadata, spec }: Demand): boolean {
+  if (replica.dedicatedTo === metadata.name) return true;
+  return hasProgram(replica) && selects(spec.selector, replica.labels);
+}
+
+function hasProgram({ isRelief, dedicatedTo }: Selectable): boolean {
+  return !isRelief && dedicatedTo === undefined;
+}
+
+function isAging({ resource }: Located<SessionTier>): boolean {
+  return resource.spec.relief?.aging !== undefined;
+}

@@ -1,0 +1,196 @@
+/**
+ * `spillway up` as the authority of replicated queues (sidecar/terms/term-authority.ts). The other
+ * end of its socket is sidecar/process/authority-socket.ts.
+ */
+import { mkdirSync, readFileSync } from "node:fs";
+import { createServer, type Server, type Socket } from "node:net";
+import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { create, fromJsonString, toJsonString } from "@bufbuild/protobuf";
+import {
+  QueueStatusSchema,
+  TermNoticeSchema,
+} from "../../../proto/gen/spillway/control/v1/control_pb.ts";
+import { MemberSchema, TermSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { errorMessage } from "../../../runtime/error-message.ts";
+import {
+  type DemandPod,
+  isLoss,
+  type Member,
+  type Term,
+  type TermDecision,
+} from "../../../sidecar/terms/queue-term.ts";
+import {
+  noticeFor,
+  TermAuthority,
+  type TermNotice,
+} from "../../../sidecar/terms/term-authority.ts";
+import {
+  memberOf,
+  noticeToMessage,
+  statusFromMessage,
+  termFromMessage,
+} from "../../../sidecar/terms/term-messages.ts";
+import { LineSplitter } from "./line-splitter.ts";
+import type { LoadedManifests } from "../load/load-folder.ts";
+import { hasDemand, hasStorage } from "./node-config.ts";
+import type { Output } from "../output.ts";
+import type { ReplicaPlan } from "./replica.ts";
+import { replaceFile } from "../state/state-folder.ts";
+
+type Replica = Pick<ReplicaPlan, "name" | "nodeId" | "labels" | "isRelief" | "dedicatedTo">;
+
+interface Queue {
+  readonly authority: TermAuthority;
+  /** The replicas that have the Demand. */
+  readonly replicas: readonly Replica[];
+  /** All others. They may still have its queue. */
+  readonly others: readonly Replica[];
+  readonly hasDisks: boolean;
+  /** Where the term is stored. Only a queue on disks outlives this process, and needs one. */
+  readonly file: string | undefined;
+  /** The notice that each sidecar got last. */
+  readonly sent: WeakMap<Socket, TermNotice>;
+}
+
+/** The latest start of a sidecar. It has ended if its socket is closed. */
+interface Sidecar extends Member {
+  readonly socket: Socket;
+  readonly startedAtMs: number;
+}
+
+/** Called when a queue is lost. @param term its last term. */
+export type LossListener = (demand: string, term: Term, decision: TermDecision) => void;
+
+/** How often an authority that waits for reports is asked again. */
+const reviewPeriodMs = 250;
+
+export class QueueAuthorities {
+  readonly #output: Pick<Output, "event">;
+  readonly #persistentFolder: string | undefined;
+  readonly #onLoss: LossListener;
+  readonly #queues = new Map<string, Queue>();
+  readonly #sidecars = new Map<string, Sidecar>();
+  readonly #server: Server = createServer((socket) => this.#accept(socket));
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    output: Pick<Output, "event">,
+    persistentFolder: string | undefined,
+    onLoss: LossListener,
+  ) {
+    this.#onLoss = onLoss;
+    this.#persistentFolder = persistentFolder;
+    this.#output = output;
+  }
+
+  /** Call it before any sidecar starts. */
+  listen(socketPath: string): void {
+    this.#server.listen(socketPath);
+    this.#timer = setInterval(() => this.#decide(), reviewPeriodMs).unref();
+  }
+
+  /** Call it before the sidecars get their configuration. */
+  configure({ demands }: Pick<LoadedManifests, "demands">, replicas: readonly Replica[]): void {
+    // A Demand that was removed keeps its term, because its sidecars keep the queue for a while.
+    for (const demand of demands) {
+      const { metadata, spec } = demand.resource;
+      if (spec.queue.durability !== "Replicated") continue;
+      const hasDisks = hasStorage(demand);
+      const folder = hasDisks ? this.#persistentFolder : undefined;
+      const file = folder && join(folder, `${metadata.name}.term`);
+      const known = this.#queues.get(metadata.name);
+      const { authority, sent } = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
+      if (known === undefined && file !== undefined) authority.stored(readTerm(file));
+      const own = replicas.filter((it) => hasDemand(it, demand.resource));
+      const others = replicas.filter((it) => !own.includes(it));
+      this.#queues.set(metadata.name, { authority, sent, file, hasDisks, replicas: own, others });
+    }
+    this.#decide();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#queues.clear();
+    this.#server.close();
+    for (const { socket } of this.#sidecars.values()) socket.destroy();
+  }
+
+  #accept(socket: Socket): void {
+    let from: Member | undefined;
+    const lines = new LineSplitter((text) => {
+      if (from === undefined) {
+        from = memberOf(fromJsonString(MemberSchema, text));
+        this.#sidecars.set(from.nodeId, { ...from, socket, startedAtMs: Date.now() });
+        return;
+      }
+      const status = fromJsonString(QueueStatusSchema, text);
+      this.#queues.get(status.demandUid)?.authority.heard(from, statusFromMessage(status));
+      this.#decide(status.demandUid);
+    });
+    socket.on("data", (chunk: Buffer) => lines.push(chunk));
+    socket.on("error", () => {
+      // The sidecar was killed. The event `close` follows.
+    });
+    socket.on("close", () => this.#decide());
+  }
+
+  /** @param only the name of a Demand. Without it, all are decided. */
+  #decide(only?: string): void {
+    for (const [demand, { authority, replicas, others, sent, file, hasDisks }] of this.#queues) {
+      if (demand !== (only ?? demand)) continue;
+      const dedicatedTo = replicas.find((it) => it.dedicatedTo !== undefined)?.dedicatedTo;
+      const podOf = (replica: Replica) => this.#podOf(replica, dedicatedTo) ?? [];
+      authority.setPods(replicas.flatMap(podOf), others.flatMap(podOf), { hasDisks });
+      const decision = authority.decide(performance.now(), Date.now());
+      if (decision !== undefined) {
+        if (file !== undefined) this.#writeTerm(file, decision.term);
+        if (authority.term && isLoss(decision)) this.#onLoss(demand, authority.term, decision);
+        authority.stored(decision.term);
+      }
+      const notice = authority.notice();
+      if (notice === undefined) continue;
+      for (const { nodeId } of replicas) {
+        const own = noticeFor(nodeId, notice);
+        const socket = this.#sidecars.get(nodeId)?.socket;
+        if (socket?.writable !== true || isDeepStrictEqual(sent.get(socket), own)) continue;
+        sent.set(socket, own);
+        socket.write(`${toJsonString(TermNoticeSchema, noticeToMessage(demand, own))}\n`);
+      }
+    }
+  }
+
+  /** The term counts even if it cannot be written, because nobody else grants any. */
+  #writeTerm(file: string, term: Term): void {
+    try {
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+      replaceFile(file, toJsonString(TermSchema, create(TermSchema, term)));
+    } catch (error) {
+      this.#output.event("warn", `cannot write ${file}: ${errorMessage(error)}`);
+    }
+  }
+
+  #podOf({ nodeId, dedicatedTo }: Replica, ownerName: string | undefined): DemandPod | undefined {
+    const sidecar = this.#sidecars.get(nodeId);
+    if (sidecar === undefined) return undefined;
+    const { incarnation, startedAtMs, socket } = sidecar;
+    const state = socket.destroyed ? "ended" : "running";
+    return {
+      nodeId,
+      incarnation,
+      startedAtMs,
+      state,
+      isEligible: dedicatedTo === ownerName,
+      host: "",
+    };
+  }
+}
+
+/** A missing or damaged file counts as a term that is gone. The pods' reports replace it. */
+function readTerm(file: string): Term | undefined {
+  try {
+    return termFromMessage(fromJsonString(TermSchema, readFileSync(file, "utf8")));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,300 @@
+/**
+ * One program and its sidecar. The sidecar starts first and stops last. Each is restarted
+ * independently, and the sidecar keeps its socket path.
+ *
+ * The sidecar's standard input is a pipe from `up` (`--parent-pipe 0`, see
+ * runtime/process/parent-pipe.ts). `up` writes JSON lines to it, `{"program": {"pid": N,
+ * "startTime": "…"}}` or `{"program": null}`, and the latest counts. End of file means that `up`
+ * has gone, however it died. The sidecar then terminates the program's process group and exits.
+ */
+import { rmSync } from "node:fs";
+import type { Writable } from "node:stream";
+import { stripVTControlCharacters } from "node:util";
+import { maxLosses } from "../../../resources/index.ts";
+import type { Term, TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import { formatLostItems, type LostItems, lostQueue, takeLostItems } from "../state/lost-items.ts";
+import type { ReplicaPaths } from "./node-config.ts";
+import type { Output } from "../output.ts";
+import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
+import type { RecordedProgram } from "../state/run-record.ts";
+import { type ProcessPlan, SupervisedProcess } from "./supervised-process.ts";
+
+export interface ReplicaPlan {
+  readonly program: string;
+  readonly replica: number;
+  /** `PROGRAM-REPLICA`. */
+  readonly name: string;
+  readonly nodeId: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly port: number | undefined;
+  /** The port of its Redis listener, if it has one. */
+  readonly redisPort?: number | undefined;
+  /** A relief node has no program and stores shared sessions. */
+  readonly isRelief: boolean;
+  /** The Demand whose queue it keeps. Such a node has no program. */
+  readonly dedicatedTo?: string;
+  readonly paths: ReplicaPaths;
+  /** Undefined for a node without a program. */
+  readonly programProcess: ProcessPlan | undefined;
+  readonly sidecarProcess: ProcessPlan;
+}
+
+export interface ReplicaComponents {
+  readonly output: Output;
+  /** Called when the result of `recorded()` has changed. */
+  readonly onChanged: () => void;
+}
+
+/** How many lines of a sidecar's output are retained, to explain a failed start. */
+const retainedLines = 5;
+
+export class Replica {
+  readonly plan: ReplicaPlan;
+  readonly #components: ReplicaComponents;
+  readonly #sidecar: SupervisedProcess;
+  readonly #program: SupervisedProcess | undefined;
+  readonly #lastLines: string[] = [];
+  #lastErrorLine: string | undefined;
+  /** The last error line of the current process. */
+  #errorLine: string | undefined;
+  #lastEndsMs: readonly number[] = [];
+  #losses: readonly LostItems[] = [];
+  #isFinished = false;
+  #pipe: Writable | null = null;
+  #ready: ReadyAddresses | undefined;
+  #waiting = new AbortController();
+  #onReady: () => void = () => {};
+  #failStart: ((how: string) => void) | undefined;
+
+  constructor(plan: ReplicaPlan, components: ReplicaComponents) {
+    this.plan = plan;
+    this.#components = components;
+    this.#sidecar = this.#superviseSidecar();
+    this.#program = plan.programProcess && this.#superviseProgram(plan.programProcess);
+  }
+
+  /**
+   * Starts the sidecar and waits until it listens.
+   * @returns Undefined on success. Otherwise how it exited, or that it timed out.
+   */
+  async startSidecar(timeoutMs: number): Promise<string | undefined> {
+    const failed = new Promise<string>((resolve) => {
+      this.#failStart = resolve;
+    });
+    const timer = setTimeout(() => this.#failStart?.(`took more than ${timeoutMs} ms`), timeoutMs);
+    const ready = new Promise<undefined>((resolve) => {
+      this.#onReady = () => resolve(undefined);
+    });
+    this.#sidecar.start();
+    const failure = await Promise.race([failed, ready]);
+    clearTimeout(timer);
+    this.#failStart = undefined;
+    return failure;
+  }
+
+  /** The prefix of the sidecar's lines in the output. */
+  get sidecarName(): string {
+    return `${this.plan.name}.sidecar`;
+  }
+
+  get lastSidecarLines(): readonly string[] {
+    return this.#lastLines;
+  }
+
+  /** Undefined while the sidecar is not listening. */
+  get addresses(): ReadyAddresses | undefined {
+    return this.#ready;
+  }
+
+  startProgram(): void {
+    this.#program?.start();
+  }
+
+  /** Stops the program's whole process group, without a restart. */
+  async stopProgram(graceMs: number): Promise<void> {
+    await this.#program?.stop(graceMs);
+  }
+
+  /** Stops the sidecar, without a restart. */
+  async stopSidecar(graceMs: number): Promise<void> {
+    this.#waiting.abort();
+    await this.#sidecar.stop(graceMs);
+  }
+
+  /** Kills both processes, without a restart and without waiting. */
+  kill(): void {
+    this.#waiting.abort();
+    this.#program?.kill();
+    this.#sidecar.kill();
+  }
+
+  /** The replica's entry in `run.json`. */
+  recorded(): RecordedProgram {
+    const { plan } = this;
+    const sidecar = this.#sidecar;
+    const program = this.#program;
+    const ready = this.#ready;
+    return {
+      name: plan.program,
+      role: plan.isRelief ? "relief" : plan.dedicatedTo === undefined ? "front" : "queue",
+      replica: plan.replica,
+      nodeId: plan.nodeId,
+      process: program?.process,
+      port: plan.port,
+      isFinished: this.#isFinished,
+      restarts: program?.restarts ?? 0,
+      lastEnd: program?.lastEnd,
+      lastEndsMs: [...this.#lastEndsMs],
+      lastErrorLine: this.#lastErrorLine,
+      losses: [...this.#losses],
+      sidecar: {
+        process: sidecar.process,
+        socketPath: plan.paths.appSocket,
+        ...(ready?.admin === undefined ? {} : { admin: ready.admin }),
+        ...(ready === undefined ? {} : { opsSocketPath: plan.paths.opsSocket }),
+        restarts: sidecar.restarts,
+      },
+    };
+  }
+
+  #superviseSidecar(): SupervisedProcess {
+    const { output, onChanged } = this.#components;
+    const { plan } = this;
+    const name = this.sidecarName;
+    return new SupervisedProcess(plan.sidecarProcess, {
+      onStarting: () => {
+        clearReadyFile(plan.paths.readyFile);
+        // A new sidecar could not bind the sockets that a killed one left behind.
+        for (const socket of [plan.paths.appSocket, plan.paths.redisSocket, plan.paths.opsSocket]) {
+          rmSync(socket, { force: true });
+        }
+      },
+      onStarted: (_process, pipe) => {
+        this.#pipe = pipe;
+        this.#sendProgram();
+        this.#awaitReady();
+        onChanged();
+      },
+      onLine: (stream, line) => {
+        this.#lastLines.push(line);
+        if (this.#lastLines.length > retainedLines) this.#lastLines.shift();
+        output.line({ name, stream }, line);
+      },
+      onEnded: (how, restartInMs) => {
+        this.#pipe = null;
+        this.#ready = undefined;
+        this.#waiting.abort();
+        this.#failStart?.(`ended with ${how}`);
+        this.#logRestart(name, how, restartInMs);
+        // When `up` itself stops, the sidecar logs what is lost.
+        if (restartInMs !== undefined)
+          this.#recordLosses(takeLostItems(this.plan.paths.unsavedFile, Date.now()));
+        onChanged();
+      },
+    });
+  }
+
+  /** Records that a replicated queue was lost whose primary was this replica's sidecar. */
+  queueLost(demand: string, term: Term, decision: TermDecision): void {
+    const loss = lostQueue(demand, decision, Date.now());
+    // A primary without a backup leaves its number in a file, which is read when it has exited.
+    const isInFile = term.backup === undefined && decision.deadItems === undefined;
+    const text = `the Demand ${demand} lost its queue with ${this.plan.name}, which had no backup`;
+    if (isInFile) this.#components.output.event("warn", text);
+    else this.#recordLosses([loss]);
+    this.#components.onChanged();
+  }
+
+  #superviseProgram(plan: ProcessPlan): SupervisedProcess {
+    const { output, onChanged } = this.#components;
+    const { name } = this.plan;
+    return new SupervisedProcess(plan, {
+      onStarted: () => {
+        this.#sendProgram();
+        onChanged();
+      },
+      onLine: (stream, line) => {
+        output.line({ name, stream }, line);
+        if (stream === "stderr") this.#recordErrorLine(line);
+      },
+      onEnded: (how, restartInMs) => {
+        this.#recordExit();
+        this.#sendProgram();
+        this.#logRestart(name, how, restartInMs);
+        onChanged();
+      },
+      onFinished: (how) => {
+        this.#isFinished = true;
+        this.#recordExit();
+        this.#sendProgram();
+        output.event("info", `${name} ended (${how}) and is not started again`);
+        onChanged();
+      },
+    });
+  }
+
+  #recordLosses(lost: readonly LostItems[]): void {
+    const { name } = this.plan;
+    for (const loss of lost) this.#components.output.event("warn", formatLostItems(name, loss));
+    this.#losses = [...this.#losses, ...lost].slice(-maxLosses);
+  }
+
+  #recordExit(): void {
+    this.#lastEndsMs = [...this.#lastEndsMs.slice(-1), Date.now()];
+    this.#lastErrorLine = this.#errorLine;
+    this.#errorLine = undefined;
+  }
+
+  #recordErrorLine(line: string): void {
+    const cause = informativeLine(line);
+    if (cause === undefined) return;
+    if (this.#program?.process !== undefined) {
+      this.#errorLine = cause;
+      return;
+    }
+    // Output that was still in the pipe arrives after the exit.
+    this.#lastErrorLine = cause;
+    this.#components.onChanged();
+  }
+
+  #logRestart(name: string, how: string, restartInMs: number | undefined): void {
+    if (restartInMs === undefined) return;
+    const message = `${name} ended (${how}). It starts again in ${restartInMs} ms`;
+    this.#components.output.event("warn", message);
+  }
+
+  /** Tells the sidecar which program process is running now, or null. */
+  #sendProgram(): void {
+    const program = this.#program?.process ?? null;
+    this.#pipe?.write(`${JSON.stringify({ program })}\n`);
+  }
+
+  #awaitReady(): void {
+    this.#waiting.abort();
+    const waiting = new AbortController();
+    this.#waiting = waiting;
+    void awaitReadyFile(this.plan.paths.readyFile, waiting.signal).then((ready) => {
+      if (ready === undefined || waiting.signal.aborted) return;
+      this.#ready = ready;
+      this.#onReady();
+      this.#components.onChanged();
+    });
+  }
+}
+
+const maxErrorLineLength = 200;
+
+/**
+ * Stack frames are indented. Node ends a crash with its version, and an error object with a brace.
+ */
+const decoration = /^(\s|$|\^|[\]})]|Node\.js v\d)/;
+
+/**
+ * Returns a line of standard error without colours and truncated, or undefined if it is a stack
+ * frame or decoration. The last such line of a crash usually gives its cause.
+ */
+export function informativeLine(written: string): string | undefined {
+  const line = stripVTControlCharacters(written);
+  if (decoration.test(line)) return undefined;
+  return line.length <= maxErrorLineLength ? line : `${line.slice(0, maxErrorLineLength - 1)}…`;
+}

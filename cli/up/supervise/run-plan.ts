@@ -1,0 +1,214 @@
+/** Plans a run before anything starts: the command, environment and paths of each process. */
+import { dirname, delimiter, isAbsolute, join, resolve } from "node:path";
+import { accessSync, constants, statSync } from "node:fs";
+import { type App, dedicatedPodCount, redisVariables } from "../../../resources/index.ts";
+import type { LocatedApp } from "../load/apps-file.ts";
+import type { DiscoveryPort } from "./discovery-port.ts";
+import type { FolderName } from "../folder-name.ts";
+import { bootId, runIdVariable } from "../state/leftovers.ts";
+import type { LoadedManifests } from "../load/load-folder.ts";
+import { LocalError } from "../local-error.ts";
+import { fieldProblem } from "../load/located-document.ts";
+import type { ReplicaPaths } from "./node-config.ts";
+import type { ReplicaPlan } from "./replica.ts";
+import type { ProcessIdentity, RunRecord } from "../state/run-record.ts";
+import { replicaPaths, type RunFolders } from "../state/state-folder.ts";
+import type { ProcessPlan } from "./supervised-process.ts";
+
+/** What all replicas of a run share. */
+export interface RunContext extends RunFolders {
+  readonly folder: FolderName;
+  readonly runId: string;
+  /** The random seed from which session keys are derived. */
+  readonly sessionSeed: string;
+  readonly discovery: DiscoveryPort;
+  /** This process. */
+  readonly up: ProcessIdentity;
+  /** The PATH and HOME of `up` itself. */
+  readonly environment: { readonly PATH: string; readonly HOME: string };
+  /** The Node executable that runs `up`. */
+  readonly nodePath: string;
+  /** The command of a sidecar, without `--config FILE --parent-pipe 0`. */
+  readonly sidecarCommand: readonly [string, ...string[]];
+}
+
+export function recordOf(
+  { runId, folder, up }: RunContext,
+  state: Pick<RunRecord, "programs" | "warnings" | "stranded" | "notInEffect">,
+): RunRecord {
+  return { runId, bootId: bootId(), folder: folder.path, name: folder.name, up, ...state };
+}
+
+/** The programs' PATH. It begins with the `node` that runs `up`, whatever else is installed. */
+export function programPath({ environment, nodePath }: RunContext): string {
+  return [dirname(nodePath), environment.PATH].join(delimiter);
+}
+
+/**
+ * @param ports The ports of each program's replicas, by its name.
+ * @param redisPorts The same for their Redis listeners.
+ * @throws {LocalError} `COMMAND_NOT_FOUND`, `SOCKET_PATH_TOO_LONG`.
+ */
+export function planReplicas(
+  apps: readonly LocatedApp[],
+  ports: ReadonlyMap<string, readonly number[]>,
+  context: RunContext,
+  redisPorts: ReadonlyMap<string, readonly number[]> = new Map(),
+): readonly ReplicaPlan[] {
+  return apps.flatMap((located) => {
+    const { app } = located;
+    const executable = locateCommand(located, context);
+    return Array.from({ length: app.replicas }, (_, replica) => {
+      const port = ports.get(app.name)?.[replica];
+      const redisPort = redisPorts.get(app.name)?.[replica];
+      return planReplica({ app, replica, port, redisPort, executable }, context);
+    });
+  });
+}
+
+/**
+ * Plans the relief nodes. Their names contain a dot, so they cannot collide with a program's.
+ * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
+ */
+export function planReliefs(count: number, context: RunContext): readonly ReplicaPlan[] {
+  return Array.from({ length: count }, (_, replica) => ({
+    ...planNode({ program: "relief", replica, name: `relief.${replica}` }, context),
+    isRelief: true,
+  }));
+}
+
+/** The names of a Demand's dedicated nodes are the Demand's, this, a dash and a number. */
+export const dedicatedSuffix = ".queue";
+
+/**
+ * Plans the nodes of Demands with `queue.dedicated`.
+ * @throws {LocalError} `SOCKET_PATH_TOO_LONG`.
+ */
+export function planDedicated({ demands }: LoadedManifests, context: RunContext): ReplicaPlan[] {
+  return demands.flatMap(({ resource: { metadata, spec } }) => {
+    const program = `${metadata.name}${dedicatedSuffix}`;
+    const length = spec.queue.dedicated === undefined ? 0 : dedicatedPodCount;
+    return Array.from({ length }, (_, replica) => ({
+      ...planNode({ program, replica, name: `${program}-${replica}` }, context),
+      dedicatedTo: metadata.name,
+    }));
+  });
+}
+
+/** Plans a sidecar that has no program. */
+function planNode(
+  names: Pick<ReplicaPlan, "program" | "replica" | "name">,
+  context: RunContext,
+): ReplicaPlan {
+  const paths = replicaPaths(context, names.name);
+  return {
+    ...names,
+    nodeId: `${names.name}.${context.folder.hash8}`,
+    labels: {},
+    port: undefined,
+    isRelief: false,
+    paths,
+    programProcess: undefined,
+    sidecarProcess: sidecarProcess(paths, context),
+  };
+}
+
+function sidecarProcess({ configFile }: ReplicaPaths, context: RunContext): ProcessPlan {
+  return {
+    // Standard input is the pipe from `up`. See `replica.ts`.
+    command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0"],
+    folder: context.stateFolder,
+    environment: {
+      PATH: programPath(context),
+      HOME: context.environment.HOME,
+      [runIdVariable]: context.runId,
+    },
+    holdsPipe: true,
+    restart: "always",
+  };
+}
+
+function planReplica(
+  one: {
+    readonly app: App;
+    readonly replica: number;
+    readonly port: number | undefined;
+    readonly redisPort: number | undefined;
+    readonly executable: string;
+  },
+  context: RunContext,
+): ReplicaPlan {
+  const { app, replica, port, redisPort, executable } = one;
+  const name = `${app.name}-${replica}`;
+  const paths = replicaPaths(context, name);
+  const { HOME } = context.environment;
+  const PATH = programPath(context);
+  return {
+    program: app.name,
+    replica,
+    name,
+    nodeId: `${name}.${context.folder.hash8}`,
+    labels: app.labels,
+    port,
+    redisPort,
+    isRelief: false,
+    paths,
+    programProcess: {
+      command: [executable, ...app.command.slice(1)],
+      folder: context.folder.path,
+      // Nothing else is inherited: apps.yaml lists a program's environment.
+      environment: {
+        ...(redisPort === undefined ? {} : redisVariables(paths.redisSocket, redisPort)),
+        ...app.env,
+        PATH,
+        HOME,
+        SPILLWAY_SOCKET: paths.appSocket,
+        ...(port === undefined ? {} : { PORT: String(port) }),
+      },
+      holdsPipe: false,
+      restart: app.restart,
+    },
+    sidecarProcess: sidecarProcess(paths, context),
+  };
+}
+
+function locateCommand({ app, document, path }: LocatedApp, context: RunContext): string {
+  const [command = ""] = app.command;
+  const where = { folder: context.folder.path, searchPath: programPath(context) };
+  const executable = findExecutable(command, where);
+  if (executable !== undefined) return executable;
+  const reason = command.includes("/") ? "is not an executable file" : "was not found on PATH";
+  const problem = `"${command}" ${reason} (app ${app.name})`;
+  const remedy = "Install it, or write the path of the program.";
+  throw new LocalError("COMMAND_NOT_FOUND", [
+    fieldProblem(document, [...path, "command", 0], { problem, remedy }),
+  ]);
+}
+
+/**
+ * Resolves a command as the system would, without starting it.
+ * @param command A name to look up in `searchPath`, or a path relative to `folder`.
+ * @returns The absolute path, or undefined if there is no such executable file.
+ */
+export function findExecutable(
+  command: string,
+  { folder, searchPath }: { readonly folder: string; readonly searchPath: string },
+): string | undefined {
+  if (command.includes("/")) {
+    const path = isAbsolute(command) ? command : resolve(folder, command);
+    return isExecutable(path) ? path : undefined;
+  }
+  return searchPath
+    .split(delimiter)
+    .map((part) => join(part === "" ? folder : resolve(folder, part), command))
+    .find(isExecutable);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,515 @@
+import type { QueueReport as QueueMessage } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
+import { reliefPodNames, reliefSetName } from "../../injection/index.ts";
+import { zoneLabel } from "../../manifests/index.ts";
+import {
+  type FrontReport,
+  isOlder,
+  type ReliefPod,
+  type PoolReport,
+  type QueuePod,
+  type QueueReport,
+  type QueueIncarnation,
+  type Ring,
+  routeOf,
+  type SelectedPod,
+  type Supply,
+  initialRing,
+} from "../../reconcile/index.ts";
+import { type ApiObject, type ScopedCache, splitKey } from "../../kubernetes/index.ts";
+import type { StoredCapability } from "../../../resources/index.ts";
+import {
+  type CachedAny,
+  type CachedCapability,
+  type CachedDemand,
+  type CachedMetadata,
+  type CachedTier,
+  readCached,
+  scaleTargetOf,
+} from "./cached-resource.ts";
+import { Caches, type CachesComponents } from "./caches.ts";
+import { type CachedPod, isReady, reliefTierOf } from "./cluster-objects.ts";
+import { caFingerprints } from "../trust/injected-trust.ts";
+import { type RemovedPod, RemovedPods } from "./removed-pods.ts";
+import { doesSelect, observedPod, servedTierOf } from "./pod-view.ts";
+import type { Sidecars } from "../ports.ts";
+import { byUid, type PodState, reportedOf } from "./reported.ts";
+import type { TargetRef } from "./scale-client.ts";
+import {
+  frontReport,
+  poolReport,
+  queueReport,
+  type ReportContext,
+  hasReported,
+  whyNotDelivering,
+} from "./sidecar-reports.ts";
+
+export interface ClusterCacheComponents extends CachesComponents {
+  readonly sidecars: Sidecars;
+  /** Returns the current CA certificates as PEM, or "" while there are none. */
+  readonly bundlePem: () => string;
+}
+
+type MaybeRemoved = PodState & { readonly removedAtMs?: number };
+
+/** The fields of a SessionTier that determine the names of its relief pods. */
+type TierRef = Pick<CachedMetadata, "namespace" | "name" | "uid">;
+
+/** One of the relief pods that a tier should have. */
+export interface ReliefPodSlot {
+  readonly pod: string;
+  /** Empty if the pod does not exist. */
+  readonly uid: string;
+  readonly cached?: CachedPod;
+}
+
+/** A memoized list of relief pods, with the tier's uid and the ring that it was computed for. */
+interface ReliefPodSlots {
+  readonly uid: string;
+  readonly ring: Ring | undefined;
+  readonly pods: readonly ReliefPodSlot[];
+}
+
+/** The uids of a tier's relay pods, sorted. Each list contains the next. */
+export interface RelayPods {
+  /** All that may have a process, from their creation until they have terminated. */
+  readonly running: readonly string[];
+  /** The pods that are not being deleted. */
+  readonly active: readonly string[];
+  readonly ready: readonly string[];
+}
+
+/** The operator's view of the cluster: the informer caches, and the loops' queries on them. */
+export class ClusterCache extends Caches {
+  readonly #components: ClusterCacheComponents;
+  readonly #removed = new RemovedPods();
+  /** Memoized by route until an input changes, because all Demands of a route need it. */
+  readonly #supplies = new Map<string, Supply>();
+  /**
+   * Memoized by `namespace/name` of the tier, because thousands of pods may use hundreds of tiers.
+   */
+  readonly #reliefSlots = new Map<string, ReliefPodSlots>();
+  /** Memoized in the same way. */
+  readonly #relayPods = new Map<string, RelayPods>();
+  /** Memoizes recent selections, because all relief pods of a tier need the same one. */
+  readonly #selected = new Map<CachedAny, CachedPod[]>();
+  /** The last result of `bundlePem`, and the fingerprints of its CAs. */
+  #currentTrust: { readonly bundlePem: string; readonly cas: readonly string[] } = {
+    bundlePem: "",
+    cas: [],
+  };
+  readonly #originMs: number;
+
+  constructor(components: ClusterCacheComponents) {
+    super(components);
+    this.#components = components;
+    const { wallClock, clock } = components.dependencies;
+    this.#originMs = wallClock.nowEpochMs() - clock.nowMs();
+    this.#listen();
+  }
+
+  /** Unix time on a clock that never goes back. Reconciles use this time. */
+  nowMs(): number {
+    return this.#components.dependencies.clock.nowMs() + this.#originMs;
+  }
+
+  /** Remembers a removed pod for a while, because its work may still count as unknown or lost. */
+  rememberRemoved(pod: CachedPod): void {
+    const podState = this.#podState(pod);
+    const { pending, terminated } = observedPod(pod);
+    // Such a pod cannot have any work.
+    if ((pending || terminated) && (podState.state === undefined || !hasReported(podState.state)))
+      return;
+    this.#removed.add({ ...podState, removedAtMs: this.nowMs() });
+  }
+
+  /** A recently removed pod. */
+  removedPod(uid: string): RemovedPod | undefined {
+    return this.#removed.get(uid);
+  }
+
+  /** The pods that a Demand selects, with their sidecars' reports about its queue. */
+  queuesOf(demand: CachedDemand): SelectedPod<QueueReport>[] {
+    return this.podsSelectedBy(demand).map((cached) => {
+      const podState = this.#podState(cached);
+      const starts = queueIncarnationsOf(podState, demand.metadata.uid, this.#originMs);
+      return { ...this.#queuePod(demand, podState), ...(starts.length > 0 && { starts }) };
+    });
+  }
+
+  /** The queues of a Demand in recently removed pods. */
+  removedQueuesOf(demand: CachedDemand): QueueIncarnation[] {
+    const { uid, namespace } = demand.metadata;
+    const removed = [...this.#removed.in(namespace)].filter(({ cached }) =>
+      doesSelect(demand, cached),
+    );
+    return removed.flatMap((it) => queueIncarnationsOf(it, uid, this.#originMs));
+  }
+
+  /** The queues that pods may have had when this leader began, and have not reported since. */
+  unreportedQueuesOf(demand: CachedDemand, leaderSinceMs: number): QueueIncarnation[] {
+    const { namespace, creationTimestamp = "" } = demand.metadata;
+    const isReplicated = demand.cachedSpec?.summary?.isReplicated === true;
+    if (isReplicated || Date.parse(creationTimestamp) >= leaderSinceMs) return [];
+    const removed = [...this.#removed.in(namespace)].filter(
+      ({ cached, removedAtMs }) => removedAtMs >= leaderSinceMs && doesSelect(demand, cached),
+    );
+    const present = this.podsSelectedBy(demand).map((it): MaybeRemoved => this.#podState(it));
+    return [...present, ...removed].flatMap((it) => unreportedQueueOf(it, leaderSinceMs) ?? []);
+  }
+
+  /**
+   * The queues of a route, including unreported ones and those of recently removed pods. They are
+   * yielded pod by pod, because thousands of Demands may select thousands of pods.
+   */
+  *queuesIn(route: string): Generator<readonly QueuePod[]> {
+    const demands = byUid(this.demandsOf(route));
+    const { namespace = "" } = splitKey(route);
+    for (const it of this.#podStatesIn(namespace)) yield this.#queuesOfPod(it, demands);
+    for (const it of this.#removed.in(namespace)) {
+      const { removedAtMs } = it;
+      yield this.#queuesOfPod(it, demands).map((queue) => ({ ...queue, removedAtMs }));
+    }
+  }
+
+  /** The pods that a Capability selects, with their sidecars' reports about it. */
+  poolsOf(capability: CachedCapability): SelectedPod<PoolReport>[] {
+    const { uid } = capability.metadata;
+    return this.podsSelectedBy(capability).map((cached): SelectedPod<PoolReport> => {
+      const { state } = this.#podState(cached);
+      if (state === undefined || !hasReported(state)) return this.#unreported(cached);
+      const pod = observedPod(cached);
+      const capabilityUids = state.quiesced.size === 0 ? [] : this.capabilityUidsOf(cached);
+      return { pod, report: poolReport(state, this.#reportContext(uid, capabilityUids)) };
+    });
+  }
+
+  /** The fronts of a SessionTier, with their sidecars' reports about its table. */
+  frontsOf(tier: CachedTier): SelectedPod<FrontReport>[] {
+    const fronts = this.podsSelectedBy(tier).filter((pod) => servedTierOf(pod) === undefined);
+    return fronts.map((cached): SelectedPod<FrontReport> => {
+      const { state } = this.#podState(cached);
+      if (state === undefined || !hasReported(state)) return this.#unreported(cached);
+      const pod = observedPod(cached);
+      return { pod, report: frontReport(state, this.#reportContext(tier.metadata.uid, [])) };
+    });
+  }
+
+  /** The ring of a tier. Undefined until its StatefulSet exists. */
+  ringOf(tier: TierRef): Ring | undefined {
+    return this.reliefSets.get(`${tier.namespace}/${reliefSetName(tier)}`)?.ring;
+  }
+
+  /** The relief pods that a tier should have. It returns the same array until one changes. */
+  reliefSlotsOf(tier: TierRef): readonly ReliefPodSlot[] {
+    const { namespace, name, uid } = tier;
+    const ring = this.ringOf(tier);
+    const known = this.#reliefSlots.get(`${namespace}/${name}`);
+    if (known?.uid === uid && known.ring === ring) return known.pods;
+    const pods = reliefPodNames(tier, (ring ?? initialRing).pods).map((pod): ReliefPodSlot => {
+      const cached = this.pods.get(`${namespace}/${pod}`);
+      // An unrelated pod may have the name.
+      if (cached === undefined || reliefTierOf(cached) !== name) return { pod, uid: "" };
+      return { pod, uid: cached.metadata.uid ?? "", cached };
+    });
+    this.#reliefSlots.set(`${namespace}/${name}`, { uid, ring, pods });
+    return pods;
+  }
+
+  /** The same pods, with their sidecars' reports. */
+  reliefPodsOf(tier: TierRef): ReliefPod[] {
+    return this.reliefSlotsOf(tier).map(({ pod, cached }) => {
+      if (cached === undefined) return { pod, isReady: false };
+      const { state } = this.#podState(cached);
+      const { part: stored } = state ? frontReport(state, this.#reportContext(tier.uid, [])) : {};
+      const start = state?.attached === true ? state.incarnation?.toString() : undefined;
+      // The API server sets `deletionTimestamp` to the end of the grace period.
+      const { uid = "", deletionTimestamp: end } = cached.metadata;
+      const deletion = end === undefined ? undefined : { uid, graceEndsAtMs: Date.parse(end) };
+      const nodeName = cached.spec?.nodeName;
+      const zone = cached.metadata.labels?.[zoneLabel];
+      return { pod, isReady: isReady(cached), deletion, stored, start, nodeName, zone };
+    });
+  }
+
+  /** The relay pods that a tier has. It returns the same object until one changes. */
+  relayPodsOf({ namespace, name }: TierRef): RelayPods {
+    const key = `${namespace}/${name}`;
+    const known = this.#relayPods.get(key);
+    if (known !== undefined) return known;
+    const running = this.pods.byIndex("relayOf", key).filter((it) => !observedPod(it).terminated);
+    const active = running.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+    const uidsOf = (all: readonly CachedPod[]) => all.map((it) => it.metadata.uid ?? "").sort();
+    const found = {
+      running: uidsOf(running),
+      active: uidsOf(active),
+      ready: uidsOf(active.filter(isReady)),
+    };
+    this.#relayPods.set(key, found);
+    return found;
+  }
+
+  #forgetPodsOf(namespace: string, tier: string): void {
+    this.#reliefSlots.delete(`${namespace}/${tier}`);
+    this.#relayPods.delete(`${namespace}/${tier}`);
+  }
+
+  /** The Demands of a route. */
+  demandsOf(route: string): CachedDemand[] {
+    return this.demands.byIndex("route", route);
+  }
+
+  /** The Capabilities that scale for the work of a route. */
+  scalingBy(route: string): CachedCapability[] {
+    return this.capabilities.byIndex("scalesBy", route);
+  }
+
+  /** What the Capabilities of a route offer. */
+  supplyOf(route: string): Supply {
+    const supply = this.#supplies.get(route) ?? this.#findSupply(route);
+    this.#supplies.set(route, supply);
+    return supply;
+  }
+
+  #findSupply(route: string): Supply {
+    const offers = byUid(this.capabilities.byIndex("route", route));
+    const stalled = this.#podStatesIn(splitKey(route).namespace ?? "").flatMap(
+      ({ cached, state }) =>
+        reportedOf(offers, state?.report?.capabilities, cached).flatMap(({ metadata }) => {
+          const why = state && whyNotDelivering(state, metadata.uid);
+          return why === undefined ? [] : [{ pod: observedPod(cached), why }];
+        }),
+    );
+    const scaling = this.scalingBy(route).map(({ metadata: { name }, cachedStatus }) => {
+      const conditions = cachedStatus?.read().conditions ?? [];
+      return { name, atZero: conditions.some(({ reason }) => reason === "ScaledToZero") };
+    });
+    const scaledBy = scaling.find(({ atZero }) => atZero) ?? scaling[0];
+    return { stalled, ...(scaledBy === undefined ? {} : { scaledBy }) };
+  }
+
+  /**
+   * The oldest Capability that scales for the same route, and the oldest that scales the same
+   * target. Either may be the given one. Only these two are deserialized, because there may be
+   * hundreds and each makes this query.
+   */
+  oldestRivals(capability: StoredCapability, target: TargetRef): StoredCapability[] {
+    const oldest = [
+      this.scalingBy(routeOf(capability)),
+      this.capabilities.byIndex("scaleTarget", scaleTargetOf(target)),
+    ].flatMap((all) => (all.length === 0 ? [] : [all.reduce(older)]));
+    return oldest.flatMap((it) => {
+      const read = readCached(it);
+      return read.ok ? [read.resource] : [];
+    });
+  }
+
+  /** The uids of the Capabilities that select a pod. */
+  capabilityUidsOf(pod: CachedPod): string[] {
+    return selectingIn(this.capabilities, pod).map(({ metadata }) => metadata.uid);
+  }
+
+  /** The resources that select a pod. */
+  selecting(pod: CachedPod) {
+    return {
+      demands: selectingIn(this.demands, pod),
+      capabilities: selectingIn(this.capabilities, pod),
+      tiers: selectingIn(this.tiers, pod),
+    };
+  }
+
+  /** The pods that a resource selects, with a tier's own pods. None if it is invalid. */
+  podsSelectedBy(object: CachedAny): CachedPod[] {
+    const known = this.#selected.get(object);
+    if (known !== undefined) return known;
+    const all = this.pods.byIndex("namespace", object.metadata.namespace);
+    const pods = all.filter((pod) => doesSelect(object, pod));
+    if (this.#selected.size >= maxSelected) this.#selected.clear();
+    this.#selected.set(object, pods);
+    return pods;
+  }
+
+  /** The Capabilities of a namespace that scale something. */
+  scaledIn(namespace: string): CachedCapability[] {
+    return this.capabilities.byIndex("scaledIn", namespace);
+  }
+
+  /** The invalid resources of a namespace. It is unknown which pods they select. */
+  invalidIn(namespace: string) {
+    return {
+      demands: this.demands.byIndex("invalid", namespace),
+      capabilities: this.capabilities.byIndex("invalid", namespace),
+      tiers: this.tiers.byIndex("invalid", namespace),
+    };
+  }
+
+  podOf(uid: string): CachedPod | undefined {
+    return this.pods.byIndex("uid", uid)[0];
+  }
+
+  #listen(): void {
+    const forgetSupplies = (): void => {
+      this.#supplies.clear();
+    };
+    this.pods.onChange((change) => {
+      this.#selected.clear();
+      const before = change.type === "removed" ? undefined : change.previous;
+      for (const pod of [before, change.object]) {
+        const tier = pod && servedTierOf(pod);
+        if (tier !== undefined) this.#forgetPodsOf(pod?.metadata.namespace ?? "", tier);
+      }
+    });
+    this.tiers.onChange(({ type, object: { metadata } }) => {
+      if (type === "removed") this.#forgetPodsOf(metadata.namespace, metadata.name);
+    });
+    this.pods.onChange(forgetSupplies);
+    this.capabilities.onChange(forgetSupplies);
+    this.#components.sidecars.onChange(forgetSupplies);
+  }
+
+  #podStatesIn(namespace: string): PodState[] {
+    return this.pods.byIndex("namespace", namespace).map((cached) => this.#podState(cached));
+  }
+
+  #podState(cached: CachedPod): PodState {
+    return { cached, state: this.#components.sidecars.stateOf(cached.metadata.uid ?? "") };
+  }
+
+  #queuesOfPod(of: MaybeRemoved, demands: ReadonlyMap<string, CachedDemand>): QueuePod[] {
+    const { cached, state } = of;
+    const reported = reportedOf(demands, state?.report?.demands, cached);
+    const known = new Set(reported.filter((it) => reportsQueue(it, of)));
+    const queues = [...known].map((it) => {
+      const { maxItems = 0, maxProviders = 0 } = it.cachedSpec?.summary ?? {};
+      return { ...this.#queuePod(it, of), maxItems, maxProviders };
+    });
+    const { pending, terminated } = observedPod(cached);
+    if (pending || terminated) return queues;
+    // One unreported queue is enough to make the pod's work unknown.
+    for (const demand of demands.values()) {
+      if (known.has(demand) || !hasQueue(demand, cached) || !doesSelect(demand, cached)) continue;
+      return [...queues, { pod: observedPod(cached), maxItems: 0, maxProviders: 0 }];
+    }
+    return queues;
+  }
+
+  #queuePod(demand: CachedDemand, { cached, state }: PodState): SelectedPod<QueueReport> {
+    if (state === undefined || !hasReported(state)) return this.#unreported(cached);
+    const pod = observedPod(cached);
+    const of = this.#reportContext(demand.metadata.uid, []);
+    return {
+      pod,
+      report: queueReport(state, of, demand.cachedSpec?.summary?.desiredProviders ?? 0),
+    };
+  }
+
+  #unreported(cached: CachedPod): Omit<SelectedPod<never>, "report"> {
+    const pod = observedPod(cached);
+    const { trust } = cached;
+    const currentCas = this.#currentCas();
+    if (trust === undefined || currentCas.length === 0) return { pod };
+    const isKnown = trust.cas.some((it) => currentCas.includes(it));
+    return isKnown ? { pod } : { pod, restart: trust.restart };
+  }
+
+  /** Memoized for each bundle, because a new leader needs it for every pod. */
+  #currentCas(): readonly string[] {
+    const bundlePem = this.#components.bundlePem();
+    if (bundlePem !== this.#currentTrust.bundlePem) {
+      this.#currentTrust = { bundlePem, cas: caFingerprints(bundlePem) };
+    }
+    return this.#currentTrust.cas;
+  }
+
+  #reportContext(uid: string, capabilityUids: readonly string[]): ReportContext {
+    const nowMs = this.#components.dependencies.clock.nowMs();
+    return { uid, originMs: this.#originMs, capabilityUids, nowMs };
+  }
+}
+
+/** The limit of memoized selections. Thousands of resources may each select thousands of pods. */
+const maxSelected = 64;
+
+function selectingIn<Cached extends CachedAny & ApiObject>(
+  cache: ScopedCache<Cached>,
+  pod: CachedPod,
+): Cached[] {
+  return cache
+    .byIndex("namespace", pod.metadata.namespace ?? "")
+    .filter((it) => doesSelect(it, pod));
+}
+
+/** Only the primary of a replicated queue counts, so its items and limits count once. */
+function hasQueue({ cachedSpec, term }: CachedDemand, pod: CachedPod): boolean {
+  return cachedSpec?.summary?.isReplicated !== true || term?.primary.uid === pod.metadata.uid;
+}
+
+/** The work of a replicated queue is unknown from the removal of its primary to the takeover. */
+function reportsQueue(demand: CachedDemand, { cached, state, removedAtMs }: MaybeRemoved): boolean {
+  if (demand.cachedSpec?.summary?.isReplicated !== true) return true;
+  const report = state?.report?.demands.find((it) => it.resource?.uid === demand.metadata.uid);
+  const isPrimary = Number(report?.primaryTerm ?? 0) >= (demand.term?.primarySince ?? Infinity);
+  return isPrimary && removedAtMs === undefined && hasQueue(demand, cached);
+}
+
+function older(one: CachedCapability, other: CachedCapability): CachedCapability {
+  return isOlder(other, one) ? other : one;
+}
+
+/** A pod that has terminated had its grace period, and may be that of an old Job. */
+function unreportedQueueOf(
+  { cached, state, removedAtMs }: MaybeRemoved,
+  leaderSinceMs: number,
+): QueueIncarnation | undefined {
+  if (state?.incarnation !== undefined) return undefined;
+  const { uid: podUid, name: podName, pending, terminated, createdAtMs } = observedPod(cached);
+  if (pending || terminated || createdAtMs >= leaderSinceMs) return undefined;
+  const unreachable = isReady(cached) ? "disconnected" : "PodUnreachable";
+  return {
+    start: `${podUid}/0`,
+    podUid,
+    podName,
+    state: removedAtMs === undefined ? unreachable : "PodEnded",
+    sinceMs: removedAtMs ?? leaderSinceMs,
+    unsavedItems: undefined,
+    isOnDisk: false,
+  };
+}
+
+/**
+ * The queue of a Demand in the current and the previous incarnation of a pod's sidecar, for
+ * detecting losses.
+ * @param originMs converts a time of the monotonic clock to Unix time when added to it.
+ */
+function queueIncarnationsOf(
+  { cached, state, removedAtMs }: MaybeRemoved,
+  demandUid: string,
+  originMs: number,
+): QueueIncarnation[] {
+  if (state?.incarnation === undefined) return [];
+  const { uid: podUid, name: podName, terminated } = observedPod(cached);
+  const incarnationOf = (
+    incarnation: bigint,
+    demands: readonly QueueMessage[],
+    since: Pick<QueueIncarnation, "state" | "sinceMs">,
+  ): QueueIncarnation[] => {
+    const report = demands.find(({ resource }) => resource?.uid === demandUid);
+    if (report === undefined) return [];
+    const { isOnDisk } = report;
+    const start = `${podUid}/${incarnation}`;
+    const unsavedItems = report.unsavedItems;
+    return [{ start, podUid, podName, unsavedItems, isOnDisk, ...since }];
+  };
+  const currentState = (): Pick<QueueIncarnation, "state" | "sinceMs"> => {
+    const sinceMs = state.sinceMs + originMs;
+    // The pod of a Job may be removed days after it has terminated.
+    if (terminated && !state.attached) return { state: "PodEnded", sinceMs };
+    if (removedAtMs !== undefined) return { state: "PodEnded", sinceMs: removedAtMs };
+    if (state.attached) return { state: "connected", sinceMs };
+    return { state: isReady(cached) ? "disconnected" : "PodUnreachable", sinceMs };
+  };
+  const { incarnation, report, previous } = state;
+  const current = incarnationOf(incarnation, report?.demands ?? [], currentState());
+  if (previous === undefined) return current;
+  const restart = { state: "SidecarRestarted", sinceMs: previous.replacedAtMs + originMs } as const;
+  return [...incarnationOf(previous.incarnation, previous.demands, restart), ...current];
+}

@@ -1,0 +1,132 @@
+/**
+ * Pods and ConfigMaps in the informer caches. They are reduced to the fields that are read, so that
+ * the operator's memory does not depend on what others write into them.
+ */
+import { labels as ownLabels, podDeletionCost } from "../../manifests/index.ts";
+import { type ApiObject, type ResourceType, resourceType } from "../../kubernetes/index.ts";
+import { type InjectedTrust, injectedTrust } from "../trust/injected-trust.ts";
+import { slimMetadata } from "./slim-metadata.ts";
+
+export interface CachedPod extends ApiObject {
+  /** Undefined if its sidecar was injected without a trust bundle. */
+  readonly trust?: InjectedTrust;
+  /** Its labels were dropped, so it is unknown which resources select it. */
+  readonly hasTooManyLabels?: true;
+  /** A Job owns it, so it is about to end. */
+  readonly isOfJob?: true;
+  /** Retained only for relief pods. */
+  readonly spec?: NonNullable<Parameters<typeof injectedTrust>[0]["spec"]> & {
+    readonly nodeName?: string;
+  };
+  readonly status?: {
+    readonly phase?: string;
+    /** Only `Ready` is retained, and only if it is true. */
+    readonly conditions?: readonly { readonly type?: string; readonly status?: string }[];
+    readonly podIPs?: readonly { readonly ip?: string }[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+    readonly containerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+interface ContainerStatus {
+  readonly restartCount?: number;
+  readonly state?: { readonly running?: unknown; readonly terminated?: unknown };
+}
+
+export const pods: ResourceType<CachedPod> = resourceType<CachedPod>({
+  group: "",
+  version: "v1",
+  plural: "pods",
+  kind: "Pod",
+  namespaced: true,
+});
+
+/** The size limit of a pod's labels. */
+const maxLabelBytes = 16 * 1_024;
+/** The overhead of a label besides its strings. */
+const labelBytes = 64;
+
+function exceedsLabelLimit(labels: Readonly<Record<string, string>>): boolean {
+  let sizeBytes = 0;
+  for (const [key, value] of Object.entries(labels)) {
+    sizeBytes += labelBytes + key.length + value.length;
+  }
+  return sizeBytes > maxLabelBytes;
+}
+
+/** Reduces a pod to the fields that are read. */
+export function slimPod(pod: CachedPod): CachedPod {
+  const { metadata, spec: { nodeName } = {}, status } = pod;
+  const { labels = {} } = metadata;
+  const hasTooManyLabels = exceedsLabelLimit(labels);
+  const cost = metadata.annotations?.[podDeletionCost];
+  const annotations: Readonly<Record<string, string>> =
+    cost === undefined ? {} : { [podDeletionCost]: cost };
+  const slim = {
+    ...slimMetadata(metadata),
+    ...(hasTooManyLabels ? {} : { labels }),
+    annotations,
+  };
+  const trust = injectedTrust(pod);
+  const isOfJob = metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+  const cached = {
+    metadata: slim,
+    ...(trust === undefined ? {} : { trust }),
+    ...(hasTooManyLabels ? { hasTooManyLabels } : {}),
+    ...(isOfJob ? { isOfJob } : {}),
+    ...(nodeName !== undefined && reliefTierOf(pod) !== undefined ? { spec: { nodeName } } : {}),
+  };
+  if (status === undefined) return cached;
+  const ran = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])].some(
+    hasRun,
+  );
+  return {
+    ...cached,
+    status: {
+      ...(status.phase === undefined ? {} : { phase: status.phase }),
+      ...(isReady(pod) ? { conditions: ready } : {}),
+      podIPs: (status.podIPs ?? []).map(({ ip }) => (ip === undefined ? {} : { ip })),
+      containerStatuses: ran ? ranOnce : [],
+    },
+  };
+}
+
+/** For a relief pod, the name of its SessionTier. Undefined for other pods. */
+export function reliefTierOf({ metadata }: CachedPod): string | undefined {
+  return metadata.labels?.[ownLabels.relief];
+}
+
+const ready = [{ type: "Ready", status: "True" }] as const;
+
+/** Whether the pod's `Ready` condition is true. */
+export function isReady({ status }: CachedPod): boolean {
+  return (status?.conditions ?? []).some((it) => it.type === "Ready" && it.status === "True");
+}
+
+const ranOnce: readonly ContainerStatus[] = [{ restartCount: 0, state: { running: {} } }];
+
+/** Whether a container is running or has run. */
+export function hasRun({ restartCount = 0, state }: ContainerStatus): boolean {
+  return restartCount > 0 || state?.running !== undefined || state?.terminated !== undefined;
+}
+
+/** A ConfigMap with descriptor sets. */
+export interface ContractMap extends ApiObject {
+  /** In base64. */
+  readonly binaryData?: Readonly<Record<string, string>>;
+  /** `kubectl create configmap --from-file` puts a set here if its bytes happen to be text. */
+  readonly data?: Readonly<Record<string, string>>;
+}
+
+export const contractMaps: ResourceType<ContractMap> = resourceType<ContractMap>({
+  group: "",
+  version: "v1",
+  plural: "configmaps",
+  kind: "ConfigMap",
+  namespaced: true,
+});
+
+/** Retains only the metadata. The content is fetched when a resource refers to it. */
+export function slimContractMap({ metadata }: ContractMap): ContractMap {
+  return { metadata: slimMetadata(metadata) };
+}

@@ -1,0 +1,26 @@
+import type { CachedAny } from "./cached-resource.ts";
+import type { CachedPod } from "./cluster-objects.ts";
+import { doesSelect } from "./pod-view.ts";
+import type { SidecarState } from "../ports.ts";
+
+/** A pod and the state of its sidecar. */
+export interface PodState {
+  readonly cached: CachedPod;
+  readonly state: SidecarState | undefined;
+}
+
+export function byUid<Cached extends CachedAny>(
+  all: readonly Cached[],
+): ReadonlyMap<string, Cached> {
+  return new Map(all.map((it) => [it.metadata.uid, it]));
+}
+
+/** The resources that select a pod and appear in its sidecar's report. */
+export function reportedOf<Cached extends CachedAny>(
+  resources: ReadonlyMap<string, Cached>,
+  reports: readonly { readonly resource?: { readonly uid: string } }[] = [],
+  pod: CachedPod,
+): Cached[] {
+  const reported = reports.flatMap(({ resource }) => resources.get(resource?.uid ?? "") ?? []);
+  return [...new Set(reported)].filter((it) => doesSelect(it, pod));
+}

@@ -1,0 +1,138 @@
+/** How the loops of Demands and SessionTiers collect their observed state. */
+import { dedicatedWorkloadOf } from "../../injection/index.ts";
+import { labels } from "../../manifests/index.ts";
+import {
+  type FrontReport,
+  type ObservedDedicatedPods,
+  type ObservedRelays,
+  type QueueReport,
+  reconcileDemand,
+  reconcileTier,
+  routeOf,
+  type StuckPods,
+  stuckReliefPods,
+  initialRing,
+} from "../../reconcile/index.ts";
+import type {
+  Demand,
+  DemandStatus,
+  SessionTier,
+  SessionTierStatus,
+  StoredMetadata,
+} from "../../../resources/index.ts";
+import type { CachedDemand, CachedTier } from "../cache/cached-resource.ts";
+import { isReady } from "../cache/cluster-objects.ts";
+import type { LossGauges } from "./loss-gauges.ts";
+import { dedicatedDemandOf } from "../cache/pod-view.ts";
+import { keyOfStored } from "./resource-loop.ts";
+import type { ServedKind } from "./served-loop.ts";
+import type { TermLoop } from "../terms/term-loop.ts";
+import type { ClusterCache } from "../cache/cluster-cache.ts";
+
+export function servedDemands(
+  cluster: ClusterCache,
+  gauges: LossGauges,
+  {
+    terms,
+    workloadErrors,
+  }: {
+    readonly terms: Pick<TermLoop, "observedOf">;
+    readonly workloadErrors: ReadonlyMap<string, string>;
+  },
+): ServedKind<"Demand", Demand, DemandStatus, QueueReport> {
+  return {
+    find: (key) => cluster.demands.get(key),
+    podsOf: (object) => cluster.queuesOf(object),
+    decide: (read, observed, nowMs) => {
+      const supply = read.ok ? { supply: cluster.supplyOf(routeOf(read.resource)) } : {};
+      const { metadata } = read.resource;
+      const cached = cluster.demands.get(keyOfStored({ metadata }));
+      const removed =
+        cached === undefined
+          ? []
+          : [
+              ...cluster.removedQueuesOf(cached),
+              ...cluster.unreportedQueuesOf(cached, observed.leaderSinceMs),
+            ];
+      const replication = cached && terms.observedOf(cached);
+      const error = workloadErrors.get(keyOfStored({ metadata }));
+      const dedicated = cached && dedicatedPodsOf(cluster, cached, error);
+      const outcome = reconcileDemand(
+        read,
+        { ...observed, ...supply, removed, replication, dedicated },
+        nowMs,
+      );
+      // An unknown number counts as one, so that the alert fires.
+      const lost = (outcome.status.losses ?? []).reduce(
+        (sum, { items = 1, deadItems = 0 }) => sum + items + deadItems,
+        0,
+      );
+      gauges.set("items", metadata, lost);
+      return outcome;
+    },
+  };
+}
+
+function dedicatedPodsOf(
+  cluster: ClusterCache,
+  demand: CachedDemand,
+  error: string | undefined,
+): ObservedDedicatedPods | undefined {
+  const queue = demand.cachedSpec?.summary?.dedicated;
+  if (queue === undefined) return undefined;
+  const own = cluster.podsSelectedBy(demand).filter((it) => dedicatedDemandOf(it) !== undefined);
+  const ready = own.filter((it) => isReady(it) && it.metadata.deletionTimestamp === undefined);
+  return { workload: dedicatedWorkloadOf(demand.metadata, queue), ready: ready.length, error };
+}
+
+export function servedTiers(
+  cluster: ClusterCache,
+  gauges: LossGauges,
+): ServedKind<"SessionTier", SessionTier, SessionTierStatus, FrontReport> {
+  return {
+    find: (key) => cluster.tiers.get(key),
+    podsOf: (object) => cluster.frontsOf(object),
+    decide: (read, observed, nowMs) => {
+      const isShared = read.ok && read.resource.spec.relief !== undefined;
+      const participants = isShared ? ringMembersOf(cluster, read.resource.metadata) : {};
+      const usesValkey = read.ok && read.resource.spec.relief?.valkey !== undefined;
+      const cached = isShared ? cluster.tiers.get(keyOfStored(read.resource)) : undefined;
+      const stuck = cached && stuckPodsOf(cluster, cached, nowMs);
+      const relays = cached && relaysOf(cluster, cached);
+      const ofTier = { ...participants, stuck, usesValkey, relays };
+      const outcome = reconcileTier(read, { ...observed, ...ofTier }, nowMs);
+      gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
+      return outcome;
+    },
+  };
+}
+
+/** The relief pods of a tier that still exist long after their deletion. */
+export function stuckPodsOf(
+  cluster: ClusterCache,
+  { metadata, cachedSpec }: CachedTier,
+  nowMs: number,
+): StuckPods {
+  const ring = cluster.ringOf(metadata) ?? initialRing;
+  const hasClaims = cachedSpec?.summary?.relief?.storage !== undefined;
+  const reliefPods = cluster.reliefPodsOf(metadata);
+  return stuckReliefPods({ namespace: metadata.namespace, reliefPods, ring, hasClaims }, nowMs);
+}
+
+function relaysOf(
+  cluster: ClusterCache,
+  { metadata, cachedSpec }: CachedTier,
+): ObservedRelays | undefined {
+  const desired = cachedSpec?.summary?.relief?.relayReplicas;
+  if (desired === undefined) return undefined;
+  const { active, ready } = cluster.relayPodsOf(metadata);
+  const selector = `${labels.relay}=${metadata.name}`;
+  return { desired, active: active.length, ready: ready.length, selector };
+}
+
+/** The current members of the ring, without pods that are joining or have left. */
+function ringMembersOf(cluster: ClusterCache, tier: StoredMetadata) {
+  const ring = cluster.ringOf(tier);
+  const reliefPods = cluster.reliefPodsOf(tier).slice(0, ring?.members);
+  return { reliefPods, ...(ring === undefined ? {} : { ring }) };
+}

@@ -1,0 +1,108 @@
+import { createHash } from "node:crypto";
+import type { FrontReport, StuckPods } from "../../reconcile/index.ts";
+import type { ApiClient, ReconcileResult, ReconcileContext } from "../../kubernetes/index.ts";
+import type { SessionTier, SessionTierStatus, StoredMetadata } from "../../../resources/index.ts";
+import type { CachedTier } from "../cache/cached-resource.ts";
+import { type CachedPod, pods as podType, reliefTierOf } from "../cache/cluster-objects.ts";
+import type { LossGauges } from "./loss-gauges.ts";
+import { servedTierOf } from "../cache/pod-view.ts";
+import type { Workloads } from "../cache/workloads.ts";
+import { requeue, isReconcilePaused, type LoopComponents, recordEvents } from "./resource-loop.ts";
+import { servedTiers, stuckPodsOf } from "./served-kinds.ts";
+import { ServedLoop } from "./served-loop.ts";
+
+export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
+  /** A guarded client, so that only the leader writes. */
+  readonly client: Pick<ApiClient, "delete">;
+  readonly workloads: Workloads;
+  readonly lossGauges: LossGauges;
+}
+
+/** The loop of SessionTiers. It works like that of Demands, and also manages their own pods. */
+export class TierLoop {
+  readonly #components: TierLoopComponents;
+  readonly #served: ServedLoop<"SessionTier", SessionTier, SessionTierStatus, FrontReport>;
+
+  /** Digests of the participants that the pods were last sent, by uid of the tier. */
+  readonly #sent = new Map<string, { readonly ofFronts: string; readonly all: string }>();
+  /** The last pod that was deleted by force, by uid of the tier. A finalizer may make it stay. */
+  readonly #replaced = new Map<string, string>();
+
+  constructor(components: TierLoopComponents) {
+    this.#components = components;
+    this.#served = new ServedLoop(
+      servedTiers(components.cluster, components.lossGauges),
+      components,
+    );
+  }
+
+  /** @throws {ApiError} if a request fails. The key is then retried. */
+  async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
+    const { cluster, workloads } = this.#components;
+    // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
+    const nowMs = cluster.nowMs();
+    const result = await this.#served.reconcile(key, context);
+    const tier = cluster.tiers.get(key);
+    if (tier?.cachedSpec?.summary?.relief === undefined) return result;
+    this.#updateParticipants(tier);
+    if (isReconcilePaused(tier.metadata)) return result;
+    const { replace, changesAfterMs } = stuckPodsOf(cluster, tier, nowMs);
+    if (replace !== undefined) await this.#replace(tier, replace);
+    const setResult = await workloads.reconcileTier(tier);
+    const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
+    return requeue(...afterMs, changesAfterMs);
+  }
+
+  /** Deletes a relief pod by force, so that its StatefulSet creates it again on another node. */
+  async #replace(
+    tier: CachedTier,
+    { pod: name, uid, nodeName }: NonNullable<StuckPods["replace"]>,
+  ): Promise<void> {
+    const { client, recorder } = this.#components;
+    const { namespace } = tier.metadata;
+    if (this.#replaced.get(tier.metadata.uid) === uid) return;
+    await client.delete(podType, { namespace, name }, { uid, gracePeriodSeconds: 0 });
+    this.#replaced.set(tier.metadata.uid, uid);
+    const note =
+      `Deleted pod ${name} by force, because its node ${nodeName} had not confirmed its end a ` +
+      "minute after its grace period. A new pod copies its sessions from the other relief pods.";
+    recordEvents(recorder, tier, [{ type: "Warning", reason: "ReliefPodReplaced", note }]);
+  }
+
+  /**
+   * Enqueues the tier's pods for a new assignment when participants join, leave or are recreated.
+   */
+  #updateParticipants(tier: CachedTier): void {
+    const { cluster, enqueuePods } = this.#components;
+    const { uid, namespace } = tier.metadata;
+    const pods = cluster.podsSelectedBy(tier);
+    const reliefPods = pods.filter((pod) => reliefTierOf(pod) !== undefined);
+    const { ready, running } = cluster.relayPodsOf(tier.metadata);
+    const ofFronts = digestOf(reliefPods, [cluster.ringOf(tier.metadata), ready]);
+    const digests = { ofFronts, all: digestOf(pods, [ofFronts, running]) };
+    const before = this.#sent.get(uid);
+    if (before?.all === digests.all) return;
+    this.#sent.set(uid, digests);
+    // Fronts are not told about other fronts, or about relays that are not ready.
+    const servers = pods.filter((pod) => servedTierOf(pod) !== undefined);
+    const fronts = pods.filter((pod) => servedTierOf(pod) === undefined);
+    const changed = before?.ofFronts === ofFronts ? servers : [...servers, ...fronts];
+    const names = changed.map(({ metadata }) => metadata.name);
+    enqueuePods(namespace, names);
+  }
+
+  /** Forgets a deleted tier. */
+  forget(metadata: StoredMetadata): void {
+    this.#sent.delete(metadata.uid);
+    this.#replaced.delete(metadata.uid);
+    this.#components.lossGauges.forget(metadata);
+    this.#components.workloads.forget(metadata);
+  }
+}
+
+function digestOf(pods: readonly CachedPod[], others: readonly unknown[]): string {
+  const uids = pods.map(({ metadata }) => metadata.uid ?? "").sort();
+  return createHash("sha256")
+    .update(JSON.stringify([uids, others]))
+    .digest("base64");
+}

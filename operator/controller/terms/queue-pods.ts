@@ -1,0 +1,41 @@
+/** The pods of a Demand, as the authority of its replicated queue sees them. */
+import type { DemandPod } from "../../../sidecar/terms/queue-term.ts";
+import type { CachedDemand } from "../cache/cached-resource.ts";
+import type { CachedPod } from "../cache/cluster-objects.ts";
+import { dedicatedDemandOf, observedPod } from "../cache/pod-view.ts";
+import type { PodState } from "../cache/reported.ts";
+
+/** Whether a selected pod may be the primary or the backup of the Demand's queue. */
+export function isEligiblePod({ cachedSpec }: CachedDemand, pod: CachedPod): boolean {
+  return cachedSpec?.summary?.dedicated === undefined || dedicatedDemandOf(pod) !== undefined;
+}
+
+/** Whether a selected pod has yet to start, and could then take the queue over. */
+export function isPendingPod(demand: CachedDemand, pod: CachedPod): boolean {
+  const { pending, deleted } = observedPod(pod);
+  return pending && !deleted && isEligiblePod(demand, pod);
+}
+
+/**
+ * A sidecar that has not attached to this leader has the incarnation 0. It is then taken neither
+ * for a member of a term nor for a later start of one.
+ * @returns undefined if the pod has terminated, or if nothing in it has ever run.
+ */
+export function demandPodOf(
+  demand: CachedDemand,
+  { cached, state }: PodState,
+  isMember: boolean,
+): DemandPod | undefined {
+  const { uid, deleted, terminated, pending, createdAtMs } = observedPod(cached);
+  // The kubelet may report a pod as pending for some time after its sidecar has started.
+  if (terminated || (pending && !isMember && state?.incarnation === undefined)) return undefined;
+  return {
+    nodeId: uid,
+    incarnation: Number(state?.incarnation ?? 0),
+    state: deleted || state?.report?.draining === true ? "stopping" : "running",
+    isEligible: isEligiblePod(demand, cached),
+    ...(cached.isOfJob && { isOfJob: true }),
+    startedAtMs: createdAtMs,
+    host: state?.kubeNode ?? "",
+  };
+}

@@ -1,0 +1,222 @@
+/** Reconciles a Demand: the pods that host its queues, their items, and their providers. */
+import type { Demand, DemandStatus, Selector } from "../../../resources/index.ts";
+import { acceptance } from "../accepted.ts";
+import { degradedBy, notReadyBy } from "../application-conditions.ts";
+import { type ConditionValue, stableTime } from "../conditions.ts";
+import { dedicatedPodsMissing, type ObservedDedicatedPods } from "./dedicated-pods.ts";
+import { withItemLosses } from "../losses.ts";
+import type {
+  ItemCounts,
+  Observed,
+  ObservedTerm,
+  QueueIncarnation,
+  QueueReport,
+  SelectedPod,
+  Supply,
+} from "../observed.ts";
+import { type ReplicatedQueue, replicatedQueueOf } from "./replicated-demand.ts";
+import { createReconciler } from "../served.ts";
+import { asExpected, notApplied, rollingOut, sidecarsMissing } from "../sidecar-conditions.ts";
+import type { Survey } from "../survey.ts";
+
+type Counts = Omit<DemandStatus, "conditions" | "observedGeneration" | "term">;
+
+export interface ObservedDemand extends Observed<QueueReport> {
+  /** Absent if its route has no Capability. */
+  readonly supply?: Supply;
+  /** Queues of recently removed pods, and of pods that have never reported. @default none */
+  readonly removed?: readonly QueueIncarnation[];
+  /** Present with durability Replicated. */
+  readonly replication?: ObservedTerm | undefined;
+  /** Present with `queue.dedicated`. */
+  readonly dedicated?: ObservedDedicatedPods | undefined;
+}
+
+export const reconcileDemand = createReconciler<
+  "Demand",
+  Demand,
+  QueueReport,
+  Counts,
+  DemandStatus,
+  ObservedDemand
+>({
+  accept: acceptance,
+  countsOf,
+  computeConditions: (surveyed, { counts, refusal, read, observed, nowMs }) => {
+    const { paused = false, selector = {} } = read.ok ? read.resource.spec : {};
+    const { supply = noSupply } = observed;
+    const replicated = replicatedOf(observed, nowMs);
+    const input = { counts, refusal, paused, selector, supply, replicated, nowMs };
+    const conditions = { ...computeConditions(surveyed, input), Redundant: replicated?.redundant };
+    const missing = observed.dedicated && dedicatedPodsMissing(observed.dedicated);
+    if (missing === undefined) return conditions;
+    // The usual advice, to start more producers, would not help.
+    const cause = { ...missing, status: "False" } as const;
+    const hasQueue = refusal !== undefined || replicated?.outage === undefined;
+    return {
+      ...conditions,
+      Ready: hasQueue ? conditions.Ready : cause,
+      Redundant: conditions.Redundant?.status === "False" ? cause : conditions.Redundant,
+      Degraded: missing,
+    };
+  },
+  statusOf: (counts, frame) => ({ ...counts, ...frame }),
+  withLosses: (outcome, { pods, removed = [], replication }, before) => {
+    if (replication) return withItemLosses(outcome, [], { ...before, loss: replication.loss });
+    const queues = [...removed, ...pods.flatMap(({ starts = [] }) => starts)];
+    return withItemLosses(outcome, queues, before);
+  },
+});
+
+function replicatedOf({ replication, pods }: ObservedDemand, nowMs: number) {
+  return replication && replicatedQueueOf(replication, pods, nowMs);
+}
+
+/** The pods whose reports describe a queue. */
+function queuePods(
+  { fresh }: Survey<QueueReport>,
+  replicated: ReplicatedQueue | undefined,
+): readonly SelectedPod<QueueReport>[] {
+  if (replicated === undefined) return fresh;
+  return replicated.primary === undefined ? [] : [replicated.primary];
+}
+
+/**
+ * Sums the reports of fresh sidecars. The numbers of a stale one are no longer known, and an
+ * unknown count is omitted rather than shown as zero.
+ */
+function countsOf(
+  surveyed: Survey<QueueReport>,
+  {
+    previous,
+    observed,
+    nowMs,
+  }: {
+    readonly previous: DemandStatus | undefined;
+    readonly observed: ObservedDemand;
+    readonly nowMs: number;
+  },
+): Counts {
+  const { active, applied } = surveyed;
+  const replicated = replicatedOf(observed, nowMs);
+  const queues = queuePods(surveyed, replicated).flatMap(({ report }) =>
+    report?.part === undefined ? [] : [{ receivedAtMs: report.receivedAtMs, part: report.part }],
+  );
+  const parts = queues.map(({ part }) => part);
+  const unknown = parts.length === 0 && active.length > 0;
+  const oldest = Math.min(
+    ...queues.flatMap(({ receivedAtMs, part: { oldestReadyMs } }) =>
+      oldestReadyMs === undefined ? [] : [Math.min(receivedAtMs, nowMs) - oldestReadyMs],
+    ),
+  );
+  return {
+    selectedPods: active.length,
+    queues: replicated === undefined ? applied.length : Number(replicated.outage === undefined),
+    ...(unknown ? {} : knownCounts(parts)),
+    ...(Number.isFinite(oldest)
+      ? { oldestReadySince: stableTime(previous?.oldestReadySince, oldest) }
+      : {}),
+  };
+}
+
+function knownCounts(parts: readonly QueueReport[]) {
+  return {
+    items: itemSums(parts),
+    connectedProviders: new Set(parts.flatMap(({ providers }) => providers)).size,
+    providerDeficit: sum(parts.map(({ deficit }) => deficit)),
+  };
+}
+
+function itemSums(parts: readonly QueueReport[]): ItemCounts {
+  const of = (state: keyof ItemCounts): number => sum(parts.map(({ items }) => items[state]));
+  return {
+    ready: of("ready"),
+    delayed: of("delayed"),
+    leased: of("leased"),
+    done: of("done"),
+    dead: of("dead"),
+    cancelled: of("cancelled"),
+    expired: of("expired"),
+  };
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}
+
+const noSupply: Supply = { stalled: [] };
+
+interface ConditionInput {
+  readonly counts: Counts;
+  readonly refusal: ConditionValue | undefined;
+  readonly paused: boolean;
+  readonly selector: Selector;
+  readonly supply: Supply;
+  readonly replicated: ReplicatedQueue | undefined;
+  readonly nowMs: number;
+}
+
+function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput) {
+  const { counts, refusal, paused, supply, replicated, nowMs } = input;
+  const unapplied = notApplied(surveyed, input.selector);
+  const connected = new Set(
+    queuePods(surveyed, replicated).flatMap(({ report }) => report?.part?.providers ?? []),
+  );
+  const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
+  const idle = new Set(stalled.map(({ pod }) => pod.uid));
+  const unserved = idle.size < connected.size ? undefined : notReadyBy(stalled);
+  const served = connected.size > 0 ? serving : withoutProviders(counts, supply);
+  const belowDesired =
+    (counts.providerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
+  const rolling = rollingOut(surveyed);
+  // A new primary reports within a moment. Until then its providers are unknown, not missing.
+  const isChanging = replicated !== undefined && replicated.primary === undefined;
+  const working = isChanging ? ("unchanged" as const) : (unserved ?? served);
+  return {
+    Ready: refusal ?? unapplied ?? replicated?.outage ?? (paused ? queuePaused : working),
+    Progressing: rolling,
+    Degraded:
+      sidecarsMissing(surveyed) ??
+      degradedBy(stalled, nowMs) ??
+      (belowDesired ? tooFewProviders : asExpected),
+  };
+}
+
+function withoutProviders({ items }: Counts, { scaledBy }: Supply): ConditionValue {
+  if (scaledBy === undefined) return noProviders;
+  const isIdle = items?.ready === 0 && items.leased === 0;
+  if (scaledBy.atZero && isIdle) return scaledToZero;
+  const message = `No provider is connected yet. Capability ${scaledBy.name} starts them. If it stays like this, look at its conditions.`;
+  return { ...noProviders, message };
+}
+
+const scaledToZero: ConditionValue = {
+  status: "True",
+  reason: "ScaledToZero",
+  message: "There is no work, so no providers run. New items start them.",
+};
+
+const noProviders: ConditionValue = {
+  status: "False",
+  reason: "NoProviders",
+  message:
+    "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
+};
+
+const serving: ConditionValue = {
+  status: "True",
+  reason: "Serving",
+  message: "Selected sidecars use this generation of the spec, and providers are connected.",
+};
+
+const queuePaused: ConditionValue = {
+  status: "False",
+  reason: "Paused",
+  message: "spec.paused is true, so items wait. Set it to false to continue.",
+};
+
+const tooFewProviders: ConditionValue = {
+  status: "True",
+  reason: "BelowDesired",
+  message: "At least one queue has fewer providers than desiredProviders.",
+};

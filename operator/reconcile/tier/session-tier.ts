@@ -1,0 +1,240 @@
+/** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
+import { maxSum, type SessionTier, type SessionTierStatus } from "../../../resources/index.ts";
+import { acceptance } from "../accepted.ts";
+import type { ConditionValue } from "../conditions.ts";
+import { withSessionLoss } from "../losses.ts";
+import type { FrontReport, Observed } from "../observed.ts";
+import {
+  effectiveMembers,
+  isChangingZone,
+  type ReliefPod,
+  replicationFactor,
+  type Ring,
+} from "./ring.ts";
+import { createReconciler } from "../served.ts";
+import { asExpected, notApplied, rollingOut, sidecarsMissing } from "../sidecar-conditions.ts";
+import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
+import type { Survey } from "../survey.ts";
+
+export interface ObservedTier extends Observed<FrontReport> {
+  /** Absent if the tier has no `relief`, so that each pod has its own sessions. */
+  readonly reliefPods?: readonly ReliefPod[];
+  /** Absent without `relief`, and until the relief pods are created. */
+  readonly ring?: Ring;
+  /** Absent without `relief`. */
+  readonly stuck?: StuckPods | undefined;
+  /** The relief pods store the sessions in the user's Valkey. @default false */
+  readonly usesValkey?: boolean;
+  /** Absent without `relay`. */
+  readonly relays?: ObservedRelays | undefined;
+}
+
+/** The numbers of a tier's relay pods. Those that are being deleted are not counted. */
+export interface ObservedRelays {
+  readonly desired: number;
+  readonly active: number;
+  readonly ready: number;
+  /** Their label selector, as a string. */
+  readonly selector: string;
+}
+
+type Counts = Omit<SessionTierStatus, "conditions" | "observedGeneration">;
+
+export const reconcileTier = createReconciler<
+  "SessionTier",
+  SessionTier,
+  FrontReport,
+  Counts,
+  SessionTierStatus,
+  ObservedTier
+>({
+  accept: acceptance,
+  countsOf,
+  computeConditions: (surveyed, { refusal, read, observed }) => {
+    const { reliefPods, ring, stuck, relays, usesValkey = false } = observed;
+    const unapplied = notApplied(surveyed, read.ok ? read.resource.spec.front.selector : {});
+    const missing = missingPods(notReady(reliefPods ?? []), usesValkey);
+    // New sessions are refused only if two of their owners are full.
+    const full = (reliefPods ?? []).filter(isFull).length >= 2 ? storageFull : undefined;
+    const served = reliefPods === undefined && surveyed.applied.length > 1 ? notShared : serving;
+    return {
+      Ready: refusal ?? unapplied ?? missing.ready ?? served,
+      Progressing: membershipChange(ring) ?? rollingOut(surveyed),
+      Degraded:
+        stuck?.degraded ??
+        sidecarsMissing(surveyed) ??
+        full ??
+        missing.degraded ??
+        relaysMissing(relays) ??
+        asExpected,
+      ...(reliefPods !== undefined && !usesValkey && { Redundant: redundancy(reliefPods) }),
+    };
+  },
+  statusOf: (counts, frame) => ({ ...counts, ...frame }),
+  withLosses: (outcome, { reliefPods = [] }, before) =>
+    withSessionLoss(outcome, inSyncOf(reliefPods), before),
+});
+
+/** Sums the reports of fresh sidecars. An unknown count is omitted rather than shown as zero. */
+function countsOf(
+  { active, fresh, applied }: Survey<FrontReport>,
+  {
+    observed: { reliefPods, ring, relays, usesValkey = false },
+  }: { readonly observed: ObservedTier },
+): Counts {
+  const tables = fresh.flatMap(({ report }) => report?.part ?? []);
+  const pods = {
+    selectedPods: active.length,
+    fronts: applied.length,
+    ...(reliefPods && { reliefPodsInSync: reliefPods.filter(isInSync).length }),
+    ...(relays && {
+      relays: relays.active,
+      readyRelays: relays.ready,
+      relaySelector: relays.selector,
+    }),
+  };
+  if (tables.length === 0 && active.length > 0) return pods;
+  const sum = (of: keyof FrontReport): number =>
+    Math.min(
+      maxSum,
+      tables.reduce((total, table) => total + table[of], 0),
+    );
+  // With relief pods, the tables are only caches, so their entries are not counted.
+  return {
+    ...pods,
+    ...(reliefPods === undefined
+      ? { entries: sum("entries"), capacity: sum("capacity") }
+      : storedTotals(usesValkey ? [] : reliefPods, ring)),
+    hits: sum("hits"),
+    misses: sum("misses"),
+    evictions: sum("evictions"),
+  };
+}
+
+/** The totals of a tier, from the mean of its relief pods. Each session is on three of them. */
+function storedTotals(
+  reliefPods: readonly ReliefPod[],
+  ring?: Ring,
+): Pick<Counts, "entries" | "capacity"> {
+  const known = reliefPods.flatMap((it) => (isInSync(it) ? (it.stored ?? []) : []));
+  if (known.length === 0) return {};
+  const shareOf = (of: "entries" | "capacity", pods: number): number => {
+    const mean = known.reduce((sum, stored) => sum + stored[of], 0) / known.length;
+    return Math.min(maxSum, Math.round((mean * pods) / replicationFactor));
+  };
+  // The capacity is estimated from the size of the stored sessions, so it is 0 without any.
+  const capacity = shareOf("capacity", effectiveMembers(ring ?? {}, reliefPods.length));
+  return { entries: shareOf("entries", reliefPods.length), ...(capacity > 0 && { capacity }) };
+}
+
+/** The relief pods that report having all their sessions, and how many sessions that makes. */
+function inSyncOf(reliefPods: readonly ReliefPod[]): SessionTierStatus["lastInSync"] {
+  const reporting = reliefPods.map((it) => ({ ...it, isReady: syncedEpochOf(it) > 0 }));
+  const { entries } = storedTotals(reporting);
+  const starts = reporting.flatMap(({ isReady, start }) => (isReady ? (start ?? []) : []));
+  return entries === undefined ? undefined : { entries, starts };
+}
+
+/** A pod can have all its sessions and still not be ready, if their partitions have no primary. */
+function isInSync(reliefPod: ReliefPod): boolean {
+  return reliefPod.isReady || syncedEpochOf(reliefPod) > 0;
+}
+
+/** `Progressing` while the membership of the ring changes. */
+function membershipChange(ring: Ring | undefined): ConditionValue | undefined {
+  if (ring !== undefined && isChangingZone(ring)) {
+    const message = "Sessions are being copied, because a relief pod is in another zone now.";
+    return { status: "True", reason: "SessionsMove", message };
+  }
+  if (ring === undefined || ring.members === ring.pods) return undefined;
+  const { members, next, pods } = ring;
+  const message =
+    members === next
+      ? `${String(members)} of ${String(pods)} pods keep the sessions. The others are starting or stopping.`
+      : `Sessions are being copied: ${String(next)} pods will keep them instead of ${String(members)}.`;
+  return { status: "True", reason: "SessionsMove", message };
+}
+
+function isFull({ stored }: ReliefPod): boolean {
+  return stored !== undefined && stored.entries > 0 && stored.entries >= stored.capacity;
+}
+
+const storageFull: ConditionValue = {
+  status: "True",
+  reason: "StorageFull",
+  message:
+    "The pods that keep the sessions are full, so nobody new can sign in. Raise spec.relief.expansion.memory, enlarge their disks, or lower spec.ttl.idle.",
+};
+
+/**
+ * A partition needs two of its three owners, and any two pods own some partitions together. A pod
+ * that knows of a partition without a primary is not ready, so that case is counted here too.
+ */
+function missingPods(
+  missing: readonly string[],
+  usesValkey: boolean,
+): { readonly ready?: ConditionValue; readonly degraded?: ConditionValue } {
+  if (missing.length === 0) return {};
+  const named = `These relief pods are not ready: ${missing.join(", ")}.`;
+  const reason = usesValkey ? "ValkeyAway" : "CopiesMissing";
+  if (missing.length === 1) {
+    const message = `${named} Sessions work, but not if a second pod stops, so do not start a rollout now.`;
+    return { degraded: { status: "True", reason, message } };
+  }
+  const remedy = usesValkey
+    ? "Check whether the Valkey of spec.relief.valkey can be reached, and read the logs of these pods."
+    : "Check whether these pods run and reach each other.";
+  const message = `${named} So sessions have no primary, and their reads and writes fail with SESSIONS_AWAY. ${remedy}`;
+  return {
+    ready: { status: "False", reason: usesValkey ? reason : "NoPrimary", message },
+    degraded: { status: "True", reason, message },
+  };
+}
+
+/** Missing relays never make a tier unready, because fronts can connect to the relief pods. */
+function relaysMissing(relays: ObservedRelays | undefined): ConditionValue | undefined {
+  if (relays === undefined || relays.ready >= relays.desired) return undefined;
+  const { ready, desired, selector } = relays;
+  const effect = ready === 0 ? "The fronts connect to the relief pods directly." : "Sessions work.";
+  const message = `${String(ready)} of ${String(desired)} relay pods are ready. ${effect} If it stays like this, look at the Deployment and the pods with the label ${selector}.`;
+  return { status: "True", reason: "RelaysMissing", message };
+}
+
+/** The condition `Redundant`: whether the tier survives the loss of any one pod or host. */
+function redundancy(reliefPods: readonly ReliefPod[]): ConditionValue {
+  const missing = notReady(reliefPods);
+  const nodeNames = new Set(reliefPods.flatMap(({ nodeName }) => nodeName ?? []));
+  if (missing.length > 0) {
+    const message = `Sessions have fewer than ${String(replicationFactor)} copies, because these pods are missing: ${missing.join(", ")}.`;
+    return { status: "False", reason: "CopiesMissing", message };
+  }
+  // Replicas are placed without regard to nodes, so any two pods have some sessions in common.
+  if (nodeNames.size >= Math.max(replicationFactor, reliefPods.length)) return redundant;
+  const message = `The ${String(reliefPods.length)} relief pods run only on ${[...nodeNames].join(" and ")}. If a node with several of them fails, sessions lose several replicas at once. Add a node, or run spillway status to see whether one is free.`;
+  return { status: "False", reason: "TooFewMachines", message };
+}
+
+const redundant: ConditionValue = {
+  status: "True",
+  reason: "AsExpected",
+  message: "Each session has three copies, on three nodes.",
+};
+
+/** A pod that is being deleted is about to stop, even if it is still ready. */
+function notReady(reliefPods: readonly ReliefPod[]): readonly string[] {
+  return reliefPods.filter((it) => !it.isReady || it.deletion !== undefined).map(({ pod }) => pod);
+}
+
+const serving: ConditionValue = {
+  status: "True",
+  reason: "Serving",
+  message: "Selected sidecars use this generation of the spec.",
+};
+
+/** Healthy, but surprising to a user who expects a session store to be shared. */
+const notShared: ConditionValue = {
+  status: "True",
+  reason: "NotShared",
+  message:
+    "Each pod keeps its own sessions, so a sign-in or a revocation counts in that pod only. Create another SessionTier with relief: {}, or send each user to the same pod every time.",
+};

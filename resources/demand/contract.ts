@@ -1,0 +1,177 @@
+/** The contract, which Demand and Capability share: the types of the request and the response. */
+import { z } from "zod";
+import { jsonNameForm } from "../../runtime/pure/contract-names.ts";
+import { celRule, immutable, refusedWith } from "../schema/rule.ts";
+import {
+  dnsName,
+  exampleKeyword,
+  formattedField,
+  type StringFormat,
+} from "../schema/string-format.ts";
+
+/** The full name of a protobuf message, including its package. */
+export const messageNameFormat: StringFormat = {
+  pattern: /^[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z_][A-Za-z0-9_]*)*$/,
+  form: "a full message name such as images.v1.ThumbnailRequest",
+  maxLength: 255,
+};
+
+/** The name of a Kubernetes object. */
+export const objectNameFormat: StringFormat = {
+  pattern: new RegExp(`^${dnsName}$`),
+  form: "a name of a to z, 0 to 9, hyphens and dots, such as my-images",
+  maxLength: 253,
+};
+
+/** A key in a ConfigMap. */
+export const dataKeyFormat: StringFormat = {
+  pattern: /^[-._a-zA-Z0-9]+$/,
+  form: "a key of letters, digits, dots, hyphens and underscores, such as images.binpb",
+  maxLength: 253,
+};
+
+export const maxDescriptorSetBytes = 256 * 1024;
+
+/** `maxDescriptorSetBytes` in base64 characters. */
+const maxDescriptorSetLength = Math.ceil(maxDescriptorSetBytes / 3) * 4;
+
+export const base64Format: StringFormat = {
+  pattern: /^[A-Za-z0-9+/]{2,}={0,2}$/,
+  form: "bytes in base64",
+  maxLength: maxDescriptorSetLength,
+};
+
+const configMapRef = z
+  .strictObject({
+    name: formattedField(objectNameFormat, {
+      description: "Name of the ConfigMap, in the same namespace.",
+    }),
+    key: formattedField(dataKeyFormat, {
+      description: "Key in the ConfigMap under which the descriptor set is, in binaryData or data.",
+    }),
+  })
+  .meta({
+    "x-kubernetes-map-type": "atomic",
+    description:
+      "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder.",
+  });
+
+/** What to add to a protobuf contract if a field is missing. */
+const examples = {
+  request: "`request: words.v1.Text`, with the full name of your message",
+  response: "`response: words.v1.Count`, with the full name of your message",
+  schema:
+    "`schema: { configMapRef: { name: words, key: words.binpb } }`; " +
+    "`spillway up` then reads the .proto files of this folder",
+};
+
+const oneSource = {
+  problem: "must have either configMapRef or descriptorSet",
+  remedy: "Write one of the two.",
+};
+
+const schemaSource = z
+  .strictObject({
+    configMapRef: configMapRef.optional(),
+    descriptorSet: formattedField(base64Format, {
+      description:
+        "The compiled .proto files (a FileDescriptorSet) in base64, at most 256 KiB when decoded.",
+    }).optional(),
+  })
+  .refine(
+    (it) => (it.configMapRef === undefined) !== (it.descriptorSet === undefined),
+    refusedWith(oneSource),
+  )
+  .meta({
+    description: "Where the messages are defined. Write one of the two fields.",
+    [exampleKeyword]: examples.schema,
+    "x-kubernetes-validations": [
+      celRule(
+        "[has(self.configMapRef), has(self.descriptorSet)].filter(x, x).size() == 1",
+        oneSource,
+      ),
+    ],
+  });
+
+/** Any JSON value. A Demand and a Capability match by this name. */
+export interface JsonContract {
+  readonly json: string;
+}
+
+/** Two protobuf messages, and where they are defined. */
+export interface ProtobufContract {
+  readonly request: string;
+  readonly response: string;
+  readonly schema: z.output<typeof schemaSource>;
+}
+
+export type Contract = JsonContract | ProtobufContract;
+
+const protobufFields = ["request", "response", "schema"] as const;
+const hasProtobufField = protobufFields.map((field) => `has(self.${field})`).join(" || ");
+
+const oneKind = {
+  problem: "must have either json, or request, response and schema",
+  remedy: "Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+};
+
+const requiredRules = protobufFields.map((field) =>
+  celRule(
+    `has(self.json) || has(self.${field}) || !(${hasProtobufField})`,
+    { problem: "is missing", remedy: `Add ${examples[field]}.` },
+    field,
+  ),
+);
+
+/** A rule on the field itself would not run when the field is added or removed. */
+const immutableJson = {
+  ...immutable,
+  rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)",
+  fieldPath: ".json",
+};
+
+/** The name of a JSON contract, or two messages and where they are defined. */
+export const contractField = z
+  .strictObject({
+    // Queued items and open connections depend on these names.
+    json: formattedField(jsonNameForm, {
+      description:
+        "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",
+    }).optional(),
+    request: formattedField(messageNameFormat, {
+      description: "Full name of the request message. It cannot be changed later.",
+      rules: [immutable],
+      example: examples.request,
+    }).optional(),
+    response: formattedField(messageNameFormat, {
+      description: "Full name of the response message. It cannot be changed later.",
+      rules: [immutable],
+      example: examples.response,
+    }).optional(),
+    schema: schemaSource.optional(),
+  })
+  .transform((contract, context): Contract => {
+    const { json, request, response, schema } = contract;
+    const absent = protobufFields.filter((field) => contract[field] === undefined);
+    if ((json === undefined) === (absent.length === protobufFields.length)) {
+      const { error, params } = refusedWith(oneKind);
+      context.addIssue({ code: "custom", message: error, params });
+      return z.NEVER;
+    }
+    if (json !== undefined) return { json };
+    if (request && response && schema) return { request, response, schema };
+    for (const field of absent) {
+      context.addIssue({ code: "invalid_type", expected: "nonoptional", path: [field] });
+    }
+    return z.NEVER;
+  })
+  .meta({
+    description:
+      "What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.",
+    [exampleKeyword]: "`contract: { json: welcome-mail }`, with your own name",
+    "x-kubernetes-validations": [
+      celRule(`has(self.json) != (${hasProtobufField})`, oneKind),
+      ...requiredRules,
+      immutableJson,
+    ],
+  });

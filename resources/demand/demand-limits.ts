@@ -1,0 +1,117 @@
+/**
+ * Limits and schedules. They hold for one queue, so they would multiply with the pods of a Demand
+ * that has a queue in each. A cluster and `spillway up` refuse that.
+ */
+import { z } from "zod";
+import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
+import { formattedField, type StringFormat } from "../schema/string-format.ts";
+
+const needs = "In a cluster and under `spillway up`, this needs `durability: Replicated`.";
+
+const count = (description: string) => z.int().min(1).max(1_000_000).meta({ description });
+
+export const maxRunningField = z
+  .strictObject({
+    demand: count("Most items of the whole queue that run at once.").optional(),
+    perKey: count(
+      "Most items of one fairness key that run at once. Items without one share a key.",
+    ).optional(),
+  })
+  .meta({ description: `How many items may run at once. ${needs}` });
+
+/** One item in 1,000 s. */
+const minRate = 0.001;
+
+const rate = (description: string) =>
+  z
+    .strictObject({
+      perSecond: z
+        .number()
+        .min(minRate)
+        .max(1_000_000)
+        .meta({
+          description: "Items given to providers per second, on average.",
+          // For an integer value, the API server truncates the minimum too, so 0 would pass.
+          "x-kubernetes-validations": [
+            celRule(`self >= ${minRate}`, {
+              problem: "is out of range",
+              remedy: `Write a number from ${minRate} to 1000000.`,
+            }),
+          ],
+        }),
+      burst: count("Items that may be given out at once after a pause.").default(1),
+    })
+    .meta({ description });
+
+export const rateLimitField = z
+  .strictObject({
+    demand: rate("The rate of the whole queue.").optional(),
+    perKey: rate("The rate of each fairness key. Items without one share a key.").optional(),
+  })
+  .meta({
+    description: `How fast items are given to providers. Every attempt counts. ${needs}`,
+  });
+
+export const scheduleNameFormat: StringFormat = {
+  pattern: /^[a-z0-9][-a-z0-9]*$/,
+  form: "a name of a to z, 0 to 9 and hyphens, such as nightly",
+  maxLength: 63,
+};
+
+const text = (maxLength: number, description: string) =>
+  z.string().min(1).max(maxLength).meta({ description });
+
+const schedule = z
+  .strictObject({
+    name: formattedField(scheduleNameFormat, { description: "Its name in status and metrics." }),
+    cron: text(
+      128,
+      "Five fields (minute, hour, day of month, month, day of week) such as `30 2 * * *`, or a name such as `@daily`.",
+    ),
+    timeZone: text(64, "The time zone of `cron`, such as `Europe/Berlin`.").default("UTC"),
+    request: text(
+      2_048,
+      "The request of each item, as a string of JSON that fits the contract.",
+    ).default("{}"),
+  })
+  .meta({ description: "One schedule." });
+
+export const schedulesField = z
+  .array(schedule)
+  .max(32)
+  .refine(hasUniqueNames, refusedWith(sameNames))
+  .meta({
+    description:
+      "Each adds an item at the times of a cron expression. A time is skipped while the item " +
+      `before it is unfinished. Of missed times only the last one is added. ${needs}`,
+    "x-kubernetes-validations": [uniqueNames],
+  });
+
+const fields = ["maxRunning", "rateLimit", "schedules"] as const;
+
+const notReplicated = {
+  problem: "needs one queue for the whole Demand",
+  remedy: "Remove it, or create the Demand without queue.durability.",
+};
+
+type Spec = { readonly queue: { readonly durability: string } } & {
+  readonly [Field in (typeof fields)[number]]?: object | undefined;
+};
+
+/** The rule that these fields need `Replicated`, for zod's `superRefine` and in CEL. */
+export const needsReplicated = {
+  refine: (spec: Spec, context: z.core.$RefinementCtx): void => {
+    if (spec.queue.durability === "Replicated") return;
+    const { error: message, params } = refusedWith(notReplicated);
+    for (const field of fields) {
+      const value = spec[field];
+      if (value === undefined || (Array.isArray(value) && value.length === 0)) continue;
+      context.addIssue({ code: "custom", path: [field], message, params });
+    }
+  },
+  rules: fields.map((field) => {
+    const isEmpty = field === "schedules" ? " || size(self.schedules) == 0" : "";
+    const rule = `!has(self.${field})${isEmpty} || self.queue.durability == 'Replicated'`;
+    return celRule(rule, notReplicated, field);
+  }),
+};

@@ -1,0 +1,84 @@
+/** The status of a Demand, which the operator aggregates from the sidecars' reports. */
+import { z } from "zod";
+import { itemLossesField } from "../losses.ts";
+import {
+  conditionsField,
+  countField,
+  generationField,
+  sumField,
+  timeField,
+  type WithConditions,
+} from "../status.ts";
+
+const items = z
+  .strictObject({
+    ready: countField("Items that wait for a provider."),
+    delayed: countField("Items that wait for their start time or for the next attempt."),
+    leased: countField("Items that a provider is working on."),
+    done: countField("Finished items whose result is kept."),
+    dead: countField("Dead items that are kept: they were given up."),
+    cancelled: countField("Cancelled items whose outcome is kept."),
+    expired: countField("Items whose deadline passed and whose outcome is kept."),
+  })
+  .meta({
+    description: "Number of items in each state, in all queues. Updated every 30 s at most.",
+  });
+
+const whole = (description: string) => sumField(description).unwrap().meta({ description });
+
+const member = (description: string) =>
+  z
+    .strictObject({
+      pod: z.string().max(253).meta({ description: "The name of the pod." }),
+      uid: z.string().max(63).meta({ description: "The uid of the pod." }),
+      incarnation: whole("Which start of its sidecar."),
+    })
+    .meta({ description });
+
+const term = z
+  .strictObject({
+    number: whole("Rises with each change of the primary or the backup."),
+    primary: member("The pod that has the queue."),
+    backup: member("The pod that has its replica. Absent while the primary is alone.").optional(),
+    primarySince: whole("The number of the term in which this pod became the primary."),
+    queueId: whole("Changes only when another queue begins."),
+    closed: z.boolean().optional().meta({
+      description: "The queue has ended, and any loss was reported. The next pod begins another.",
+    }),
+  })
+  .meta({
+    description:
+      "With durability Replicated: which pods keep the queue. The pods obey it, so never edit it.",
+  });
+
+export type StoredTerm = z.output<typeof term>;
+
+/** Reads `status.term` alone, so that no problem in the rest of a status can hide it. */
+export function readStoredTerm(value: unknown): StoredTerm | undefined {
+  return term.safeParse(value).data;
+}
+
+export const demandStatus = z
+  .strictObject({
+    observedGeneration: generationField.optional(),
+    selectedPods: countField("Pods that the selector matches."),
+    queues: countField(
+      "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated it is 1 while there is a primary.",
+    ),
+    term: term.optional(),
+    items: items.optional(),
+    oldestReadySince: timeField(
+      "Since when the oldest ready item waits. Absent if no item is ready.",
+    ).optional(),
+    connectedProviders: countField(
+      "Connected providers. A provider of several queues counts once.",
+    ),
+    providerDeficit: countField(
+      "How many providers are missing to reach desiredProviders, in all queues together.",
+    ),
+    losses: itemLossesField,
+    conditions: conditionsField,
+  })
+  .meta({ description: "The state of the resource. Only the operator writes it." });
+
+export type DemandStatus = WithConditions<z.output<typeof demandStatus>>;

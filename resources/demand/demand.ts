@@ -1,0 +1,249 @@
+/** The Demand: a queue beside its producers, and what it requires of providers. */
+import { z } from "zod";
+import { contractField } from "./contract.ts";
+import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
+import {
+  maxRunningField,
+  needsReplicated,
+  rateLimitField,
+  schedulesField,
+} from "./demand-limits.ts";
+import { demandStatus } from "./demand-status.ts";
+import { durationField } from "../schema/duration.ts";
+import { notAbove } from "../schema/order.ts";
+import { quantityField } from "../schema/quantity.ts";
+import { resource } from "../schema/resource.ts";
+import { immutable } from "../schema/rule.ts";
+import { selectorField } from "../schema/selector.ts";
+import { exampleKeyword } from "../schema/string-format.ts";
+
+const progress = notAbove(
+  { low: "progressTimeout", high: "maxRuntime", otherwise: "10m", isOptional: true },
+  "duration",
+);
+
+const lease = z
+  .strictObject({
+    // A lease is renewed after a third of this time, so it outlasts a pause of 30 s. A failover
+    // that needs a new leading operator takes up to 26 s: 20 s for the election, 4 s until the
+    // backup has found the leader, and 2 s until the workers have found the backup.
+    duration: durationField("A lease ends after this time without a heartbeat.", {
+      min: "1s",
+      max: "1h",
+    }).default("45s"),
+    maxRuntime: durationField("Longest time that one attempt may take.", {
+      min: "1s",
+      max: "24h",
+    }).optional(),
+    progressTimeout: durationField(
+      "The application must report progress at least this often. If absent, it need not report any.",
+      {
+        min: "1s",
+        max: "24h",
+      },
+    ).optional(),
+  })
+  .superRefine(progress.refine)
+  .transform(progress.fill)
+  .meta({ description: "Time limits of one attempt.", ...progress.meta });
+
+const growth = notAbove({ low: "initial", high: "max", otherwise: "10m" }, "duration");
+
+const backoff = z
+  .strictObject({
+    initial: durationField("Longest delay before the second attempt.", {
+      min: "1ms",
+      max: "1h",
+    }).default("200ms"),
+    max: durationField("Longest delay before any attempt.", {
+      min: "1ms",
+      max: "24h",
+    }).optional(),
+    factor: z
+      .number()
+      .min(1)
+      .max(10)
+      .default(2)
+      .meta({ description: "After each failed attempt, the longest delay is multiplied by this." }),
+  })
+  .superRefine(growth.refine)
+  .transform(growth.fill)
+  .meta({
+    description:
+      "Delay before the next attempt. After the n-th failure it is a random time from 0 to min(max, initial × factor^(n − 1)).",
+    ...growth.meta,
+  });
+
+const retry = z
+  .strictObject({
+    maxAttempts: z.int().min(1).max(100).default(35).meta({
+      description:
+        "After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.",
+    }),
+    backoff: backoff.prefault({}),
+  })
+  .meta({ description: "What happens after a failed attempt." });
+
+const queue = (defaultDurability: "Replicated" | "Disk") =>
+  z
+    .strictObject({
+      maxItems: z.int().min(1).max(1_000_000).default(10_000).meta({
+        description: "Most items that the queue may have at once: ready, delayed and leased.",
+      }),
+      maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({
+        description:
+          "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
+      }),
+      maxBytes: quantityField("Most bytes that these items may take.", {
+        min: "1Ki",
+        max: "16Gi",
+      }).default("256Mi"),
+      overflow: z.enum(["Refuse", "Wait"]).default("Refuse").meta({
+        description:
+          "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
+      }),
+      deadline: durationField(
+        "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
+        { min: "1s", max: "168h" },
+      ).optional(),
+      durability: z
+        .enum(["Memory", "Replicated", "Disk"])
+        .default(defaultDurability)
+        .meta({
+          description:
+            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
+          "x-kubernetes-validations": [immutable],
+        }),
+      dedicated: dedicatedField.optional(),
+    })
+    .refine(dedicatedRules.isMet, dedicatedRules.refusal)
+    .meta({
+      description: "Limits of the queue, and what it survives.",
+      "x-kubernetes-validations": dedicatedRules.cel,
+    });
+
+const deadLetter = z
+  .strictObject({
+    maxItems: z.int().min(0).max(1_000_000).optional().meta({
+      description:
+        "Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`.",
+    }),
+    maxAge: durationField("How long a dead item is kept.", { min: "1s", max: "720h" }).default(
+      "24h",
+    ),
+  })
+  .meta({ description: "How many dead items are kept, and for how long." });
+
+const keys = z
+  .strictObject({
+    maxItems: z
+      .int()
+      .min(0)
+      .max(1_000_000)
+      .default(100_000)
+      .meta({ description: "Most such keys that are kept. Beyond it, the oldest are deleted." }),
+    maxAge: durationField("How long after its add a key is kept.", {
+      min: "1s",
+      max: "720h",
+    }).default("24h"),
+  })
+  .meta({
+    description:
+      "Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.",
+  });
+
+const retention = z
+  .strictObject({
+    maxItems: z
+      .int()
+      .min(0)
+      .max(1_000_000)
+      .default(10_000)
+      .meta({ description: "Most outcomes that are kept. Beyond it, the oldest are deleted." }),
+    maxBytes: quantityField("Most bytes that these outcomes may take.", {
+      min: "1Ki",
+      max: "16Gi",
+    }).default("64Mi"),
+    maxAge: durationField("How long an outcome is kept.", { min: "1s", max: "720h" }).default("1h"),
+    keys: keys.prefault({}),
+  })
+  .meta({ description: "How many outcomes are kept, and for how long." });
+
+const providers = notAbove(
+  { low: "desiredProviders", high: "maxProviders", otherwise: 1_000 },
+  "number",
+);
+
+/** The default of `maxProviders` if each pod has its own queue, and so its own connections. */
+export const maxProvidersOfOwnQueue = 10;
+
+const fields = z.strictObject({
+  contract: contractField,
+  selector: selectorField("Pods that ask for this work. Their sidecars have the queue."),
+  desiredProviders: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(1)
+    .meta({ description: "Number of providers that a queue should have." }),
+  maxProviders: z
+    .int()
+    .min(1)
+    .max(1_000)
+    .optional()
+    .meta({
+      description: `Most providers that a queue accepts. With Memory and Disk the default is ${maxProvidersOfOwnQueue}.`,
+    }),
+  lease: lease.prefault({}),
+  retry: retry.prefault({}),
+  queue: queue("Replicated").prefault({}),
+  deadLetter: deadLetter.prefault({}),
+  retention: retention.prefault({}),
+  maxRunning: maxRunningField.optional(),
+  rateLimit: rateLimitField.optional(),
+  schedules: schedulesField.optional(),
+  paused: z
+    .boolean()
+    .default(false)
+    .meta({ description: "If true, providers get no items. Items can still be added." }),
+});
+
+function withMaxProviders(spec: z.output<typeof fields>) {
+  if (spec.queue.durability === "Replicated") return providers.fill(spec);
+  const { maxProviders = Math.max(maxProvidersOfOwnQueue, spec.desiredProviders) } = spec;
+  return { ...spec, maxProviders };
+}
+
+export const demandSpec = fields
+  .superRefine(providers.refine)
+  .superRefine(needsReplicated.refine)
+  .transform(withMaxProviders)
+  .meta({
+    description: "What work is asked for, which pods ask for it, and the limits of their queue.",
+    [exampleKeyword]: "it, with a `contract` and a `selector`",
+    ...providers.meta,
+    "x-kubernetes-validations": [
+      ...providers.meta["x-kubernetes-validations"],
+      ...needsReplicated.rules,
+    ],
+  });
+
+export const demandResource = resource({
+  kind: "Demand",
+  spec: demandSpec,
+  status: demandStatus,
+});
+
+/**
+ * A Demand under `spillway run`, where nobody could choose a primary. Each node has its own queue,
+ * and limits and schedules hold for that.
+ */
+export const standaloneDemandResource = demandResource.extend({
+  spec: fields
+    .extend({ queue: queue("Disk").prefault({}) })
+    .superRefine(providers.refine)
+    .transform(withMaxProviders),
+});
+
+/** A parsed Demand, with all defaults filled in. */
+export type Demand = z.output<typeof demandResource>;

@@ -1,0 +1,43 @@
+import type { CapabilitySettings } from "../../../resources/settings/index.ts";
+import type { MessageInput } from "../../contract/message-codec.ts";
+import type { ContractOptions } from "./contract-options.ts";
+import type { Optional } from "./demand-options.ts";
+
+/**
+ * Options of a Capability. With a sidecar, the manifest sets `maxDemands` and the upper limit of
+ * `concurrency`.
+ */
+export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> &
+  Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">>;
+
+/** What the function of a Capability gets besides the request. */
+export interface WorkContext {
+  /**
+   * Aborts when nobody needs the result any more: the item was cancelled, its lease has ended, or
+   * the program is closing.
+   */
+  readonly signal: AbortSignal;
+  /** 1 for the first attempt. Above 1, an earlier attempt may have done a part of the work. */
+  readonly attempt: number;
+  /** Id of the item, as the producer knows it. */
+  readonly ticket: string;
+  /** Time until the deadline when the work began, in ms. Undefined if there is no deadline. */
+  readonly deadlineMs: number | undefined;
+  /** W3C trace context of the item. Undefined if it has none. */
+  readonly traceparent: string | undefined;
+  /**
+   * Says that the work continues. You need it only if the Demand has a `progressTimeout`.
+   * @param progress how far the work is, such as `120 of 500 pages`. `spillway explain` and
+   *   `spillway status` show it. One line, at most 256 characters.
+   */
+  readonly heartbeat: (progress?: string) => Promise<void>;
+}
+
+/**
+ * Does the work of one item. If it throws, the item is tried again, unless the error is a
+ * RejectError.
+ */
+export type CapabilityFunction<Req, Res> = (
+  item: Req,
+  context: WorkContext,
+) => MessageInput<Res> | Promise<MessageInput<Res>>;

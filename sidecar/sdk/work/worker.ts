@@ -1,0 +1,219 @@
+/**
+ * A program's side of the stream `Work` (work.proto).
+ *
+ * Each free slot is one unit of credit. An attempt fills its slot until its function has returned,
+ * also if its stream has ended meanwhile, so never more than `concurrency` functions run.
+ */
+import type {
+  Item,
+  Settle,
+  WorkCommand,
+  WorkEvent,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { WaitGroup } from "./wait-group.ts";
+import { type ClientStream, type Endpoint, Reconnector } from "../client-stream.ts";
+import type { WarningListener } from "../warning.ts";
+import { type CapabilitySpec, contractMessage } from "./work-backend.ts";
+
+/** The result of an attempt. */
+export type Settlement = Settle["kind"];
+
+/** After the grace period, the sidecar has this long to confirm the settlements. */
+const confirmMs = 30_000;
+
+const shuttingDown = "The worker is shutting down.";
+
+/** One attempt at an item. */
+export class Attempt {
+  readonly item: Item;
+  /** Undefined once the attempt is settled, or its stream has ended. */
+  #stream: ClientStream<WorkCommand> | undefined;
+  /** Created lazily, because most functions never read their signal. */
+  #abort: AbortController | undefined;
+
+  constructor(item: Item, stream: ClientStream<WorkCommand> | undefined) {
+    this.item = item;
+    this.#stream = stream;
+  }
+
+  /** Aborts when nobody needs the result any more. */
+  get signal(): AbortSignal {
+    return (this.#abort ??= new AbortController()).signal;
+  }
+
+  get isAborted(): boolean {
+    return this.#abort?.signal.aborted === true;
+  }
+
+  abort(reason: string): void {
+    (this.#abort ??= new AbortController()).abort(new DOMException(reason, "AbortError"));
+  }
+
+  /** Resolves when the heartbeat has left this process, so the function may block afterwards. */
+  async heartbeat(progress: string | undefined): Promise<void> {
+    const { delivery } = this.item;
+    const value = { $typeName: "spillway.app.v1.Heartbeat", delivery, progress } as const;
+    this.#stream?.send(command({ case: "heartbeat", value }));
+    await this.#stream?.flushed();
+  }
+
+  /** Only the first call has an effect. */
+  settle(kind: Settlement): void {
+    const value = {
+      $typeName: "spillway.app.v1.Settle",
+      delivery: this.item.delivery,
+      kind,
+    } as const;
+    // An error has at most 20,544 characters.
+    const payloadBytes = kind.case === "complete" ? kind.value.length : 65_536;
+    this.#stream?.send(command({ case: "settle", value }), payloadBytes);
+    this.#stream = undefined;
+  }
+}
+
+export interface WorkerComponents {
+  readonly endpoint: Endpoint<WorkCommand, WorkEvent>;
+  /** Does one attempt. It must not reject. */
+  readonly run: (attempt: Attempt) => Promise<Settlement>;
+  readonly warn: WarningListener;
+}
+
+/** The attempts of one Capability object, across all its streams. */
+export class Worker {
+  readonly #spec: CapabilitySpec;
+  readonly #components: WorkerComponents;
+  readonly #reconnector: Reconnector<WorkCommand, WorkEvent>;
+  /** The running attempts of the current stream. */
+  readonly #attempts = new Map<bigint, Attempt>();
+  /** Counts the functions that run, and a `drain` that has no response. */
+  readonly #inFlight = new WaitGroup();
+  /** Resolves when no item can arrive any more. */
+  readonly #drained = Promise.withResolvers<void>();
+  #running = 0;
+  /** The credit that the current stream has. */
+  #credit = 0;
+  #isCreditDue = false;
+  #phase: "working" | "draining" | "releasing" = "working";
+
+  constructor(spec: CapabilitySpec, components: WorkerComponents) {
+    this.#spec = spec;
+    this.#components = components;
+    const value = {
+      $typeName: "spillway.app.v1.OpenWorker",
+      capability: spec.name,
+      contract: contractMessage(spec.contract),
+    } as const;
+    this.#reconnector = new Reconnector({
+      ...components,
+      subject: `Capability ${spec.name}`,
+      open: command({ case: "open", value }),
+      onEvent: (event) => this.#onEvent(event),
+      onEnd: () => this.#onEnd(),
+    });
+  }
+
+  /** Takes no more items, waits up to `graceMs` for the others, and releases the rest. */
+  async close(graceMs: number): Promise<void> {
+    const reconnector = this.#reconnector;
+    this.#phase = "draining";
+    reconnector.stopReconnecting();
+    if (reconnector.stream === undefined) this.#drained.resolve();
+    reconnector.stream?.send(
+      command({ case: "drain", value: { $typeName: "spillway.app.v1.Drain" } }),
+    );
+    this.#inFlight.add();
+    void this.#drained.promise.then(() => this.#inFlight.done());
+    await this.#inFlight.wait(graceMs);
+    this.#phase = "releasing";
+    for (const attempt of this.#attempts.values()) {
+      attempt.settle({ case: "release", value: shuttingDown });
+      attempt.abort(shuttingDown);
+    }
+    const timer = setTimeout(() => reconnector.stream?.cancel(), confirmMs);
+    await this.#drained.promise;
+    reconnector.stream?.halfClose();
+    await reconnector.stopped;
+    clearTimeout(timer);
+    await reconnector.close();
+  }
+
+  #onEvent({ kind }: WorkEvent): void {
+    const { warn } = this.#components;
+    switch (kind.case) {
+      case "opened":
+        this.#grantCredit();
+        break;
+      case "item":
+        this.#credit -= 1;
+        void this.#run(new Attempt(kind.value, this.#reconnector.stream));
+        break;
+      case "cancellation":
+        this.#attempts.get(kind.value.delivery)?.abort(kind.value.reason);
+        break;
+      case "refused": {
+        const { ticket, refusal } = kind.value;
+        const message = `The outcome of item ${ticket} was not accepted: ${refusal?.message}`;
+        warn({ code: "RESULT_LOST", message });
+        break;
+      }
+      case "suspended": {
+        const { code } = kind.value;
+        const message = `The Capability ${this.#spec.name} takes no items: ${kind.value.message}`;
+        if (code === "DRAINING") break;
+        warn({ code: code === "CONTRACT_MISMATCH" ? code : "REFUSED", message });
+        break;
+      }
+      case "drained":
+        this.#drained.resolve();
+        break;
+      case undefined:
+        break;
+    }
+  }
+
+  #onEnd(): void {
+    const attempts = [...this.#attempts.values()];
+    this.#attempts.clear();
+    this.#credit = 0;
+    if (this.#phase !== "working") this.#drained.resolve();
+    for (const attempt of attempts) {
+      attempt.abort("The connection to the sidecar was lost, so the lease has ended.");
+    }
+  }
+
+  async #run(attempt: Attempt): Promise<void> {
+    if (this.#phase === "releasing") {
+      attempt.settle({ case: "release", value: shuttingDown });
+      return;
+    }
+    const { delivery } = attempt.item;
+    this.#attempts.set(delivery, attempt);
+    this.#running += 1;
+    this.#inFlight.add();
+    const settlement = await this.#components.run(attempt);
+    if (this.#attempts.get(delivery) === attempt) this.#attempts.delete(delivery);
+    this.#running -= 1;
+    // Scheduled before the stream schedules its own flush, so that both travel in one message.
+    if (!this.#isCreditDue) setImmediate(() => this.#grantCredit());
+    this.#isCreditDue = true;
+    // The queue may still accept a late result. But an error may have been caused by the abort.
+    const isCausedByAbort = attempt.isAborted && settlement.case !== "complete";
+    attempt.settle(
+      isCausedByAbort ? { case: "release", value: "The work was stopped." } : settlement,
+    );
+    this.#inFlight.done();
+  }
+
+  #grantCredit(): void {
+    const { stream } = this.#reconnector;
+    const free = this.#spec.settings.concurrency - this.#running - this.#credit;
+    this.#isCreditDue = false;
+    if (stream === undefined || free <= 0 || this.#phase !== "working") return;
+    this.#credit += free;
+    stream.send(command({ case: "credit", value: free }));
+  }
+}
+
+function command(kind: WorkCommand["kind"]): WorkCommand {
+  return { $typeName: "spillway.app.v1.WorkCommand", kind };
+}

@@ -1,0 +1,209 @@
+/**
+ * The Redis listener of a front: the sessions of a shared tier over RESP2 and RESP3.
+ *
+ * **Access.** It listens on a unix socket and on loopback, and has no passwords. Outside a pod both
+ * are only for the same user. A request that is not a bounded, flat array of strings closes its
+ * connection (request-parser.ts).
+ *
+ * **Commands** become operations (key-commands.ts), which the key's primary applies
+ * (protocol/operations.ts). So each is atomic across pods, and so is MULTI on one key. A plain read
+ * is served from the table under its lease, without a promise. An entry that is missing or has
+ * expired says nothing, so the primary is asked.
+ *
+ * **Order.** The commands of a connection run at once, because many clients send all their
+ * requests over one. Those of one key run one after the other, and replies leave in the order of
+ * the requests. Scripts, RENAME and searches run alone (dispatcher.ts).
+ *
+ * **Failures.** A change is sent again only if it surely had no effect. Otherwise it gets `-ERR`.
+ * A read is tried for 10 s, and then its connection is closed (keyspace.ts). It never gets nil or
+ * an error, which frameworks take for "no session" before they save an empty one over it.
+ *
+ * **Memory.** A running command reserves the size of its request and of its largest reply. A
+ * connection that has reserved too much, or whose client does not read, is not read either
+ * (connection.ts). If the unfinished requests and unread replies of all connections exceed their
+ * limit, the connection that has the most is closed.
+ */
+import { once } from "node:events";
+import { chmodSync } from "node:fs";
+import { createServer, type Server, type Socket } from "node:net";
+import { errorMessage } from "../../../../runtime/error-message.ts";
+import type { Health, Logger, Timers } from "../../../../runtime/index.ts";
+import { LogThrottle } from "../../../../runtime/observe/log-throttle.ts";
+import { isFromSameUser } from "../../../../runtime/own-client.ts";
+import type { Clock } from "../../../../runtime/pure/ports.ts";
+import { freeSocketPath } from "../../../http/server/unix-socket.ts";
+import type { SharedTier } from "../../front/shared-tier.ts";
+import type { RedisAddress } from "../../tier-state.ts";
+import { Connection, type ConnectionOwner } from "./connection.ts";
+import { Keyspace, type RefusalReason } from "./keyspace.ts";
+
+/** The dependencies of a listener. */
+export interface RedisListenerComponents {
+  readonly logger: Logger;
+  readonly timers: Timers;
+  readonly clock: Clock;
+  readonly health: Pick<Health, "set">;
+}
+
+const limits = { connections: 4_096, heldBytes: 64 * 1_048_576 } as const;
+const listenRetryMs = 1_000;
+/** A refused write is shown until there has been none for this long. */
+const recentMs = 5 * 60_000;
+
+const refusalMessages: Readonly<Record<RefusalReason, string>> = {
+  full: "a Redis write was refused because the relief pods are full; raise relief.expansion.memory",
+  tooLarge: "a Redis write was refused because its value is too large; raise table.entrySizeBytes",
+};
+
+const remedies = {
+  socket: "Stop the program that uses it",
+  port: "Stop the program that uses it, or create the SessionTier with another redis.port",
+} as const;
+
+/** The listener of one tier. */
+export class RedisListener {
+  /** The writes that it has refused since it was created. */
+  readonly refusedWrites: Record<RefusalReason, number> = { full: 0, tooLarge: 0 };
+  /** Resolves after the first attempt to listen. A failed one is reported and repeated. */
+  readonly opened: Promise<unknown>;
+  readonly #name: string;
+  readonly #tier: SharedTier;
+  readonly #components: RedisListenerComponents;
+  readonly #keyspace: Keyspace;
+  readonly #throttle: LogThrottle;
+  readonly #servers: Server[] = [];
+  readonly #connections = new Set<Connection>();
+  readonly #refusedAtMs: Record<RefusalReason, number> = { full: -Infinity, tooLarge: -Infinity };
+  readonly #owner: ConnectionOwner = {
+    reservedBytes: 0,
+    onHeld: (moreBytes) => this.#hold(moreBytes),
+    onMalformed: (reason) => {
+      if (reason === "tooLarge") this.#refused(reason);
+      else this.#warn("a Redis connection was closed because of its request", { reason });
+    },
+    // Only the stack is logged, because the message of a bug may quote a value.
+    onBug: (error) => this.#warn("a Redis command failed unexpectedly", { at: framesOf(error) }),
+  };
+  readonly #problems = new Map<string, string | undefined>();
+  #heldBytes = 0;
+  #lastClient = 0;
+  #isClosed = false;
+
+  constructor(
+    name: string,
+    tier: SharedTier,
+    address: RedisAddress,
+    components: RedisListenerComponents,
+  ) {
+    this.#name = name;
+    this.#tier = tier;
+    this.#components = components;
+    this.#throttle = new LogThrottle(components.clock);
+    this.#keyspace = new Keyspace(tier, { ...components, onRefused: (it) => this.#refused(it) });
+    const { socketPath, port, isSameUserOnly } = address;
+    const onSocket = async (server: Server, path: string): Promise<void> => {
+      await freeSocketPath(path);
+      await once(server.listen({ path, backlog: limits.connections }), "listening");
+      chmodSync(path, isSameUserOnly ? 0o600 : 0o660);
+    };
+    const onPort = (server: Server) => once(server.listen(port, "127.0.0.1"), "listening");
+    this.opened = Promise.all([
+      this.#listen("socket", false, (it) => onSocket(it, socketPath)),
+      port === 0 || this.#listen("port", isSameUserOnly, onPort),
+    ]);
+  }
+
+  /** Why its socket or its port is not open. */
+  get problem(): string | undefined {
+    return [...this.#problems.values()].find((it) => it !== undefined);
+  }
+
+  /** The reasons for which it has refused writes in the last 5 minutes. */
+  get recentRefusals(): RefusalReason[] {
+    const sinceMs = this.#components.clock.nowMs() - recentMs;
+    return (["full", "tooLarge"] as const).filter((it) => this.#refusedAtMs[it] > sinceMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const server of this.#servers) server.close();
+    for (const connection of this.#connections) connection.destroy();
+    for (const what of ["socket", "port"]) this.#setProblem(what, undefined);
+  }
+
+  async #listen(
+    what: "socket" | "port",
+    checksUser: boolean,
+    bind: (server: Server) => Promise<unknown>,
+  ): Promise<void> {
+    const options = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
+    const server = createServer(options, (socket) => void this.#accept(socket, checksUser));
+    server.maxConnections = limits.connections;
+    server.on("drop", () => this.#warn("a Redis connection was refused: there are too many", {}));
+    server.on("error", (err) => this.#warn(`the Redis listener's ${what} has failed`, { err }));
+    const problem = await bind(server).then(() => undefined, errorMessage);
+    if (this.#isClosed || problem !== undefined) server.close();
+    else this.#servers.push(server);
+    if (this.#isClosed) return;
+    const failure = `the Redis listener of ${this.#name} cannot open its ${what}`;
+    this.#setProblem(what, problem && `${failure} (${problem}). ${remedies[what]}`);
+    if (problem === undefined) return;
+    this.#components.timers.after(listenRetryMs, () => {
+      if (!this.#isClosed) void this.#listen(what, checksUser, bind);
+    });
+  }
+
+  #setProblem(what: string, problem: string | undefined): void {
+    this.#problems.set(what, problem);
+    this.#components.health.set(`Redis ${what} of ${this.#name}`, problem);
+  }
+
+  async #accept(socket: Socket, checksUser: boolean): Promise<void> {
+    // An error has already destroyed the socket.
+    socket.on("error", () => undefined);
+    const isAllowed = !checksUser || (await isFromSameUser(socket));
+    if (!isAllowed) this.#warn("a Redis connection of another user was refused", {});
+    if (!isAllowed || this.#isClosed || socket.destroyed) {
+      socket.destroy();
+      return;
+    }
+    const id = (this.#lastClient += 1);
+    const shared = { tier: this.#tier, keyspace: this.#keyspace };
+    const client = { id, ...shared, protocol: 2, database: 0, isSubscribed: false } as const;
+    const connection = new Connection(socket, client, this.#owner);
+    this.#connections.add(connection);
+    socket.on("close", () => this.#connections.delete(connection)).resume();
+  }
+
+  #hold(moreBytes: number): void {
+    this.#heldBytes += moreBytes;
+    if (moreBytes < 0 || this.#heldBytes <= limits.heldBytes) return;
+    this.#warn("a Redis connection was closed because all together use too much memory", {});
+    while (this.#heldBytes > limits.heldBytes) {
+      const largest = [...this.#connections].reduce((one, other) =>
+        other.heldBytes > one.heldBytes ? other : one,
+      );
+      largest.destroy();
+    }
+  }
+
+  /** Frameworks hide a failed save, so it must be seen here. */
+  #refused(reason: RefusalReason): void {
+    this.refusedWrites[reason] += 1;
+    this.#refusedAtMs[reason] = this.#components.clock.nowMs();
+    this.#warn(refusalMessages[reason], { count: this.refusedWrites[reason] });
+  }
+
+  #warn(message: string, fields: object): void {
+    if (!this.#throttle.shouldLog(message)) return;
+    this.#components.logger.warn({ tier: this.#name, ...fields }, message);
+  }
+}
+
+function framesOf(error: unknown): string[] {
+  const { stack = "", message = "" } = error instanceof Error ? error : {};
+  return stack
+    .replace(message, "")
+    .split("\n")
+    .map((line) => line.trim());
+}

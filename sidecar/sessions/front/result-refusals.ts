@@ -1,0 +1,59 @@
+/** The refusals that a program gets for the results of calls to the relief pods. */
+import { type Refusal, refusal } from "../../refusals/refusal.ts";
+import type { RouterResult } from "../protocol/router.ts";
+import { endedSession, versionConflict, unknownSession } from "../session-refusals.ts";
+
+type Refused = { readonly ok: false; readonly refusal: Refusal };
+
+/**
+ * @param effect a sentence on whether the call has changed anything.
+ * @param lacksRelay whether the front is connected to none of the tier's relays.
+ */
+export function sessionsUnavailable(effect: string, lacksRelay = false): Refused {
+  const cause = lacksRelay
+    ? "None of the SessionTier's relays can be reached."
+    : "The SessionTier's relief pods do not respond.";
+  const detail = `${cause} ${effect} Try again in a second.`;
+  return { ok: false, refusal: { code: "SESSIONS_AWAY", detail, retryAfterMs: 1_000 } };
+}
+
+/** The relief pods have no capacity for a new or larger session. */
+export const storageFull: Refused = {
+  ok: false,
+  refusal: {
+    code: "STORAGE_FULL",
+    detail:
+      "The relief pods of this SessionTier are more than 95 % full, so they accept no new " +
+      "session. Existing ones continue. Raise relief.expansion.memory, or lower ttl.idle.",
+  },
+};
+
+/** The id is a key that has a hash. */
+export const notAString = refusal(
+  "INVALID_ARGUMENT",
+  "The id names a Redis hash. Use it through the Redis listener, or delete it.",
+);
+
+/** No primary has carried the call out. */
+export const unavailable = sessionsUnavailable("Nothing was changed.");
+const noRelay = sessionsUnavailable("Nothing was changed.", true);
+const unknown = sessionsUnavailable("The change may have been saved, or may still take effect.");
+
+/**
+ * The refusal for a result that is not the one that its call expects.
+ * @param revoked the refusal for a revoked id, which differs between reads and writes.
+ */
+export function refusalOf(result: RouterResult, revoked: Refused): Refused {
+  if (result.type === "unavailable") return result.lacksRelay === true ? noRelay : unavailable;
+  if (result.type !== "refused") return unknown;
+  const refusals = {
+    none: unknownSession,
+    ended: endedSession,
+    revoked,
+    conflict: versionConflict,
+    full: storageFull,
+    hash: notAString,
+    large: refusal("SESSION_TOO_LARGE", "The session does not fit into entrySizeBytes."),
+  };
+  return refusals[result.reason];
+}

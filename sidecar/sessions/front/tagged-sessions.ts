@@ -1,0 +1,117 @@
+/**
+ * Lists and ends the shared sessions that have a tag. A search returns the keys that may have it,
+ * and the primary of each key then decides. So neither is atomic: a session that gets the tag
+ * meanwhile may be missed.
+ */
+import type { Result } from "../../refusals/refusal.ts";
+import type { SessionResult } from "../protocol/messages.ts";
+import { lastUsedAtMs, maxPageBytes } from "../local/listed-sessions.ts";
+import { handleOf } from "../session-handles.ts";
+import { fromLatin1 } from "../session-keys.ts";
+import type { ListedSession, SessionsPage, SessionsToList } from "../session-values.ts";
+import type { FrontHost } from "./front-host.ts";
+import { sessionsUnavailable } from "./result-refusals.ts";
+
+/** The calls of one list or revocation in flight, and their values. Others wait behind them. */
+const inFlight = { calls: 32, bytes: 1_048_576 } as const;
+
+/** The searches of one revocation. */
+const maxPasses = 16;
+
+const listFailed = ({ lacksRelay }: FrontHost) =>
+  sessionsUnavailable("The list may be incomplete, so none is returned.", lacksRelay);
+const revocationFailed = ({ lacksRelay }: FrontHost) =>
+  sessionsUnavailable("Some sessions of the tag may have been revoked.", lacksRelay);
+
+/** @param which Its tag and cursor must be in the form that the relief pods use. */
+export async function listTagged(
+  front: FrontHost,
+  { tag, limit, cursor, withValues: withValue, signal }: SessionsToList,
+  tier: { readonly ttlMs: number; readonly entrySizeBytes: number },
+): Promise<Result<SessionsPage>> {
+  const sessions: ListedSession[] = [];
+  const valuesAtOnce = withValue ? Math.ceil(inFlight.bytes / tier.entrySizeBytes) : Infinity;
+  let bytes = 0;
+  for await (const keys of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
+    if (keys === undefined || signal?.aborted === true) return listFailed(front);
+    const peeks = keys.map(async (key) => {
+      return [key, await front.call({ type: "peek", key, tag, withValue })] as const;
+    });
+    for (const [key, result] of await Promise.all(peeks)) {
+      if (result.type === "refused") continue;
+      if (result.type !== "session") return listFailed(front);
+      const session = listed(key, result, tier.ttlMs);
+      sessions.push(session);
+      bytes += result.value?.length ?? 0;
+      if (sessions.length >= limit || bytes >= maxPageBytes) {
+        return { ok: true, value: { sessions, next: session.handle } };
+      }
+    }
+  }
+  return { ok: true, value: { sessions } };
+}
+
+/**
+ * @param mayBeRenamed A key that is listed but gone may live on under a name that the list lacks.
+ *   If so, the search is repeated until it finds no further such key.
+ * @returns how many sessions were alive.
+ */
+export async function endTagged(
+  front: FrontHost,
+  tag: string,
+  mayBeRenamed: boolean,
+): Promise<Result<number>> {
+  const seen = new Set<string>();
+  let count = 0;
+  for (let pass = 0; pass < maxPasses; pass += 1) {
+    let isAnyGone = false;
+    for await (const listedKeys of keysOf(front, tag, undefined, inFlight.calls)) {
+      if (listedKeys === undefined) return revocationFailed(front);
+      const keys = listedKeys.filter((key) => !seen.has(key));
+      if (mayBeRenamed) for (const key of keys) seen.add(key);
+      const end = (key: string) => front.call({ type: "end", key, revokes: true, ifTagged: tag });
+      for (const result of await Promise.all(keys.map(end))) {
+        if (result.type !== "ended") return revocationFailed(front);
+        if (result.wasAlive) count += 1;
+        else isAnyGone = true;
+      }
+    }
+    if (!mayBeRenamed || !isAnyGone) return { ok: true, value: count };
+  }
+  return revocationFailed(front);
+}
+
+/** Yields the keys in batches, each key once. It yields undefined if a search has failed. */
+async function* keysOf(
+  front: FrontHost,
+  tag: string,
+  cursor: string | undefined,
+  batchSize: number,
+): AsyncGenerator<readonly string[] | undefined> {
+  let after = cursor;
+  do {
+    const found = await front.call({ type: "search", tag, after });
+    if (found.type !== "keys") {
+      yield undefined;
+      return;
+    }
+    for (let first = 0; first < found.keys.length; first += batchSize) {
+      yield found.keys.slice(first, first + batchSize);
+    }
+    after = found.next;
+  } while (after !== undefined);
+}
+
+function listed(key: string, session: SessionResult, tierTtlMs: number): ListedSession {
+  const nowMs = Date.now();
+  const value = session.isHash === true ? undefined : session.value;
+  const { ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
+  const times = { createdAtMs: nowMs - ageMs, expiresAtMs: nowMs + expiresInMs, ttlMs };
+  return {
+    handle: handleOf(fromLatin1(key)),
+    createdAtMs: times.createdAtMs,
+    lastUsedAtMs: lastUsedAtMs(times, nowMs),
+    expiresAtMs: times.expiresAtMs,
+    value: value && Buffer.from(value.buffer, value.byteOffset, value.length),
+  };
+}

@@ -1,0 +1,172 @@
+/** Decides what one call does to the record of its key. */
+import { compareStamps, stampMs } from "../../../runtime/pure/stamp.ts";
+import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../store/records/index.ts";
+import {
+  tombstoneOf,
+  isAlive,
+  isRevoked,
+  type RecordContext,
+  afterTouch,
+  afterWrite,
+} from "./next-record.ts";
+import { type CallResult, type KeyCall, writtenValueOf } from "./messages.ts";
+import { applyChange } from "./operations.ts";
+
+/** The response to a call, and the write that it needs. */
+export interface Plan {
+  /** The response, once the record is stored and the invalidation is complete. */
+  readonly result: CallResult;
+  /** To be stored under the current term. Absent: the record stays as it is. */
+  readonly record?: SessionRecord | undefined;
+  /**
+   * `none`: programs see no change, so the call may be repeated. `expiry`: the session lives
+   * longer, and cache entries stay right. `version`: they must be invalidated.
+   */
+  readonly changes: "none" | "expiry" | "version";
+}
+
+/** A touch that would add less than this share of the time to live is not replicated. */
+const minTouchShare = 0.1;
+
+const conflict: CallResult = { type: "refused", reason: "conflict" };
+
+/** @param context `found` is the newest record of a majority, or one of the current term. */
+export function planCall(call: KeyCall, term: number, context: RecordContext): Plan {
+  const { found } = context;
+  const { result, record } = decide(call, context);
+  const isCommitted = found?.term === term;
+  if (record === undefined) {
+    // A write that failed in an earlier term may remain at one owner. This keeps it from surfacing.
+    const rewritten = found === undefined || isCommitted ? undefined : { ...found, term };
+    return { result, record: rewritten, changes: "none" };
+  }
+  const isSameVersion = found !== undefined && compareStamps(found.version, record.version) === 0;
+  const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
+  const formerTags = [...new Set(earlierTags)].filter((tag) => record.tags?.includes(tag) !== true);
+  if (found !== undefined && formerTags.length > maxFormerTags) {
+    // Once `found` is committed, its former tags are gone for good. The front sends the call again.
+    return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };
+  }
+  const formerExpiryMs = found && latestExpiryMs(found);
+  return {
+    result,
+    record: { ...record, term, formerTags, formerExpiryMs },
+    changes: isSameVersion ? "expiry" : "version",
+  };
+}
+
+function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  switch (call.type) {
+    case "read":
+      return { result: resultOf(found, nowMs) };
+    case "peek": {
+      const isListed = isAlive(found, nowMs) && found.tags?.includes(call.tag) === true;
+      if (!isListed) return { result: { type: "refused", reason: "none" } };
+      const value = call.withValue ? found.value : undefined;
+      return { result: { ...sessionOf(found, nowMs), value } };
+    }
+    case "reserve": {
+      const isFree = found === undefined || found.expiresAtMs <= nowMs;
+      if (!isFree && !isReserved(found, call.tags, nowMs)) return { result: conflict };
+      const record = { ...tombstoneOf(false, context), tags: isFree ? call.tags : found.tags };
+      return { result: { type: "ended", wasAlive: false }, record };
+    }
+    case "write": {
+      const { tags = [] } = call.session;
+      if (call.ifReserved === true && !isReserved(found, tags, nowMs)) return { result: conflict };
+      if (isAlive(found, nowMs) && found.isHash === true) {
+        return { result: { type: "refused", reason: "hash" } };
+      }
+      const next = afterWrite(call.session, { ...context, lifetime: lifetimeOf(call, context) });
+      if (!next.ok) return { result: { type: "refused", reason: next.refusal } };
+      const { record, isNew } = next;
+      return { result: { ...sessionOf(record, nowMs), value: undefined, isNew }, record };
+    }
+    case "touch": {
+      const next = afterTouch(call.ttlMs, context);
+      if (!next.ok || found === undefined) return { result: resultOf(found, nowMs) };
+      const gainMs = next.record.expiresAtMs - found.expiresAtMs;
+      const isSmall = gainMs >= 0 && gainMs < minTouchShare * (next.record.expiresAtMs - nowMs);
+      if (isSmall) return { result: sessionOf(found, nowMs) };
+      return { result: sessionOf(next.record, nowMs), record: next.record };
+    }
+    case "end": {
+      const { revokes, ifTagged } = call;
+      const isDeleted = ifTagged !== undefined && wasDeletedWith(ifTagged, context);
+      if (ifTagged !== undefined && !isDeleted && found?.tags?.includes(ifTagged) !== true) {
+        return { result: { type: "ended", wasAlive: false } };
+      }
+      const wasAlive = isAlive(found, nowMs);
+      const bars = revokes && (wasAlive || isDeleted || ifTagged === undefined);
+      const record = tombstoneOf(bars, context);
+      return { result: { type: "ended", wasAlive }, record };
+    }
+    case "change":
+      return decideChange(call, context);
+  }
+}
+
+function decideChange(
+  call: Extract<KeyCall, { type: "change" }>,
+  context: RecordContext,
+): Omit<Plan, "changes"> {
+  const { found, nowMs } = context;
+  const applied = applyChange(call, context);
+  if (applied === undefined) return { result: { type: "refused", reason: "large" } };
+  const { outcomes, record: last } = applied;
+  const record = last === found ? undefined : last;
+  const wasAlive = isAlive(found, nowMs);
+  if (!isAlive(last, nowMs)) return { result: { type: "ended", wasAlive, outcomes }, record };
+  const value = last.value === writtenValueOf(call) ? undefined : last.value;
+  return { result: { ...sessionOf(last, nowMs), value, isNew: !wasAlive, outcomes }, record };
+}
+
+/**
+ * Frameworks sign out by DEL, which does not stop a late save. So a revocation also bars the keys
+ * that had its tag until they were deleted.
+ */
+function wasDeletedWith(tag: string, { found, nowMs, redis }: RecordContext): boolean {
+  if (redis === undefined || found === undefined || found.value !== undefined) return false;
+  const isUnbarred = found.expiresAtMs > nowMs && found.isRevoked !== true;
+  return isUnbarred && found.formerTags?.includes(tag) === true;
+}
+
+/** The tier's absolute timeout is only for sessions. */
+function lifetimeOf(call: Extract<KeyCall, { type: "write" }>, { lifetime }: RecordContext) {
+  const { maxAgeMs = lifetime.maxAgeMs } = call.session;
+  return call.isInternal === true ? { ...lifetime, maxAgeMs } : lifetime;
+}
+
+/** A reservation is a tombstone with tags. No other tombstone has any. */
+function isReserved(record: SessionRecord | undefined, tags: readonly string[], nowMs: number) {
+  if (record === undefined || record.value !== undefined || record.expiresAtMs <= nowMs)
+    return false;
+  const { tags: reserved = [] } = record;
+  return reserved.length > 0 && tags.every((tag) => reserved.includes(tag));
+}
+
+function resultOf(record: SessionRecord | undefined, nowMs: number): CallResult {
+  if (isRevoked(record, nowMs)) return { type: "refused", reason: "revoked" };
+  const isTombstone =
+    record !== undefined && record.value === undefined && record.expiresAtMs > nowMs;
+  if (isAlive(record, nowMs)) return sessionOf(record, nowMs);
+  return {
+    type: "refused",
+    reason: isTombstone && !isReserved(record, [], nowMs) ? "ended" : "none",
+  };
+}
+
+function sessionOf(record: SessionRecord, nowMs: number) {
+  return {
+    type: "session",
+    value: record.value,
+    version: record.version,
+    expiresInMs: record.expiresAtMs - nowMs,
+    hardExpiresInMs: record.hardExpiresAtMs - nowMs,
+    ownTtlMs: record.ownTtlMs,
+    ageMs: Math.max(0, nowMs - stampMs(record.firstVersion)),
+    isNew: false,
+    isHash: record.isHash,
+  } as const;
+}

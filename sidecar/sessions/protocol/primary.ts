@@ -1,0 +1,304 @@
+/**
+ * Carries out the calls of the partitions that this pod leads, one after the other for each key.
+ * It does not know where records are stored: it asks for them to be loaded and stored.
+ *
+ * A call *loads* its record, and checks that its term still lasts. If it changes the record, it
+ * then *stores* the new one and invalidates the holders at the same time, and responds after both.
+ * Reads wait in the same queue, so nobody sees a record before the write of it could be
+ * acknowledged.
+ *
+ * Under overload calls wait here, and not at the backend, where a slow write would end the term.
+ * The calls that use the backend at once are limited. One that waits for a holder does not count.
+ */
+import { laterStamp, noStamp } from "../../../runtime/pure/stamp.ts";
+import { partitionOf } from "../store/records/index.ts";
+import type { RecordContext } from "./next-record.ts";
+import type { BackendClient, BackendRequest, Loaded, Stored } from "./backend.ts";
+import type { Election } from "./election.ts";
+import { eventKindOf } from "./events.ts";
+import type { Leases } from "./leases.ts";
+import {
+  type CallResult,
+  dropsOwnEntry,
+  type KeyCall,
+  type KeyEvent,
+  valueBytesOf,
+} from "./messages.ts";
+import { type Plan, planCall } from "./plan-call.ts";
+
+/** The settings that may change while a pod runs. */
+export interface PrimarySettings {
+  readonly lifetime: RecordContext["lifetime"];
+  readonly redis?: RecordContext["redis"];
+  /** The limit of calls that use the backend at once. @default no limit */
+  readonly maxInFlight?: number;
+}
+
+/** The dependencies and limits of a primary. */
+export interface PrimaryOptions extends PrimarySettings {
+  readonly election: Pick<Election, "termOf" | "endTerm" | "release">;
+  readonly leases: Leases;
+  /** The time on which the relief pods agree, ms since 1970, for a time of the monotonic clock. */
+  readonly epochMsOf: (nowMs: number) => number;
+  /** Holders are known for this many keys. */
+  readonly maxHeldKeys: number;
+  /** Fronts may use a cache entry for this long. Undefined: until it is invalidated. */
+  readonly maxCacheMs?: number | undefined;
+  readonly emit: (request: BackendRequest) => void;
+  /** Called when a write that gives an event has been stored. */
+  readonly onEvent?: (event: KeyEvent) => void;
+}
+
+/** The address of a response. */
+export interface Caller {
+  readonly channel: number;
+  readonly id: number;
+}
+
+interface Running extends Caller {
+  readonly call: KeyCall;
+  readonly partition: number;
+  term: number;
+  plan: Plan | undefined;
+  /** Undefined until the backend has responded. */
+  stored: Stored | undefined;
+  isInvalidated: boolean;
+}
+
+interface Resignation {
+  readonly partitions: readonly number[];
+  /** The calls of the ended terms that still run. */
+  readonly running: Set<Running>;
+  isRecalled: boolean;
+}
+
+/** This share of the held keys is invalidated together when there are too many. */
+const evictedShare = 0.01;
+
+/** Memory for the calls that wait or run, and the cost of a call beside its value. */
+const callMemory = { allBytes: 64 * 1_048_576, channelBytes: 20 * 1_048_576, callBytes: 1_024 };
+
+const moved: CallResult = { type: "moved" };
+
+/** The calls of one relief pod. */
+export class Primary implements BackendClient {
+  readonly #options: PrimaryOptions;
+  /** The calls that wait, for each key that is busy with a call or an eviction. */
+  readonly #queues = new Map<string, Running[]>();
+  readonly #running = new Map<string, Running>();
+  readonly #resignations = new Set<Resignation>();
+  /** The keys whose next call waits for the backend, the oldest first. */
+  readonly #blocked = new Set<string>();
+  /** The memory of each channel that has calls. */
+  readonly #channelBytes = new Map<number, number>();
+  #allBytes = 0;
+  #inFlight = 0;
+  #settings: PrimarySettings;
+  #lastVersion = noStamp;
+
+  constructor(options: PrimaryOptions) {
+    this.#options = options;
+    this.#settings = options;
+  }
+
+  /** Whether it has no calls, and has released every partition that it has resigned. */
+  get isIdle(): boolean {
+    return this.#queues.size === 0 && this.#resignations.size === 0;
+  }
+
+  configure(settings: PrimarySettings): void {
+    this.#settings = settings;
+  }
+
+  call(caller: Caller, call: KeyCall, nowMs: number): void {
+    const { channel, id } = caller;
+    const running = {
+      channel,
+      id,
+      call,
+      partition: partitionOf(call.key),
+      term: 0,
+      plan: undefined,
+      stored: undefined,
+      isInvalidated: true,
+    };
+    const channelBytes = this.#reserve(channel, costOf(call));
+    if (channelBytes > callMemory.channelBytes || this.#allBytes > callMemory.allBytes) {
+      this.#respond(running, moved, false, nowMs);
+      return;
+    }
+    const queue = this.#queues.get(call.key);
+    if (queue !== undefined) queue.push(running);
+    else {
+      this.#queues.set(call.key, [running]);
+      this.#startNext(call.key, nowMs);
+    }
+  }
+
+  loaded(key: string, found: Loaded, nowMs: number): void {
+    const running = this.#running.get(key);
+    if (running === undefined) return;
+    const { call, term, channel } = running;
+    const { leases, epochMsOf, emit } = this.#options;
+    if (found === undefined || !this.#leads(running)) {
+      this.#leaveBackend(nowMs);
+      this.#finish(running, moved, nowMs);
+      return;
+    }
+    const context = {
+      found: found.record,
+      nowMs: epochMsOf(nowMs),
+      lifetime: this.#settings.lifetime,
+      redis: this.#settings.redis,
+      last: this.#lastVersion,
+    };
+    const plan = planCall(call, term, context);
+    if (plan.record === undefined) {
+      this.#leaveBackend(nowMs);
+      this.#finish(running, plan.result, nowMs);
+      return;
+    }
+    running.plan = plan;
+    this.#lastVersion = laterStamp(this.#lastVersion, plan.record.version);
+    emit({ type: "store", entry: [key, plan.record], term, over: found.record });
+    if (plan.changes !== "version") return;
+    running.isInvalidated = false;
+    const onDone = (atMs: number): void => {
+      running.isInvalidated = true;
+      this.#finishWrite(running, atMs);
+    };
+    leases.invalidate([key], { except: dropsOwnEntry(call) ? channel : undefined, onDone }, nowMs);
+  }
+
+  stored(key: string, result: Stored, nowMs: number): void {
+    const running = this.#running.get(key);
+    if (running === undefined) return;
+    running.stored = result;
+    const kind = running.plan && eventKindOf(running.call, running.plan.result);
+    if (kind !== undefined && result === "stored")
+      this.#options.onEvent?.({ type: "event", kind, key });
+    // The backend may now have a record of the current term that must not be served.
+    if (result === "unknown")
+      this.#options.election.endTerm(running.partition, running.term, nowMs);
+    this.#leaveBackend(nowMs);
+    this.#finishWrite(running, nowMs);
+  }
+
+  /** Recalls the cache entries of partitions, and releases them when their calls have ended too. */
+  resigned(partitions: readonly number[], nowMs: number): void {
+    const resigned = new Set(partitions);
+    const running = [...this.#running.values()].filter((it) => resigned.has(it.partition));
+    const resignation = { partitions, running: new Set(running), isRecalled: false };
+    this.#resignations.add(resignation);
+    const onDone = (atMs: number): void => {
+      resignation.isRecalled = true;
+      this.#releaseIdle(atMs);
+    };
+    this.#options.leases.recall(partitions, onDone, nowMs);
+  }
+
+  #leads({ partition, term }: Running): boolean {
+    return this.#options.election.termOf(partition) === term;
+  }
+
+  /** @returns the bytes of the channel's calls. */
+  #reserve(channel: number, sizeBytes: number): number {
+    const channelBytes = (this.#channelBytes.get(channel) ?? 0) + sizeBytes;
+    if (channelBytes === 0) this.#channelBytes.delete(channel);
+    else this.#channelBytes.set(channel, channelBytes);
+    this.#allBytes += sizeBytes;
+    return channelBytes;
+  }
+
+  #respond({ channel, id, call }: Running, result: CallResult, mayCache: boolean, nowMs: number) {
+    this.#reserve(channel, -costOf(call));
+    const { leases, maxCacheMs } = this.#options;
+    const response = { type: "response", id, result, mayCache, maxCacheMs } as const;
+    leases.respond(channel, response, mayCache ? call.key : undefined, nowMs);
+  }
+
+  get #isBackendBusy(): boolean {
+    return this.#inFlight >= (this.#settings.maxInFlight ?? Infinity);
+  }
+
+  #leaveBackend(nowMs: number): void {
+    this.#inFlight -= 1;
+    if (this.#blocked.size === 0) return;
+    for (const key of this.#blocked) {
+      if (this.#isBackendBusy) return;
+      this.#blocked.delete(key);
+      this.#startNext(key, nowMs);
+    }
+  }
+
+  #startNext(key: string, nowMs: number): void {
+    const { election, emit } = this.#options;
+    const queue = this.#queues.get(key) ?? [];
+    const [next] = queue;
+    const term = next === undefined ? 0 : election.termOf(next.partition);
+    if (next === undefined || term === 0) {
+      this.#queues.delete(key);
+      for (const waiting of queue) this.#respond(waiting, moved, false, nowMs);
+    } else if (this.#isBackendBusy) this.#blocked.add(key);
+    else {
+      queue.shift();
+      next.term = term;
+      this.#inFlight += 1;
+      this.#running.set(key, next);
+      emit({ type: "load", key, term });
+    }
+  }
+
+  #finishWrite(running: Running, nowMs: number): void {
+    const { plan, stored, isInvalidated } = running;
+    if (plan === undefined || stored === undefined || !isInvalidated) return;
+    this.#finish(running, stored === "stored" ? plan.result : failureOf(plan, stored), nowMs);
+  }
+
+  #finish(running: Running, result: CallResult, nowMs: number): void {
+    const { call } = running;
+    const mayCache = call.type !== "peek" && result.type === "session" && this.#leads(running);
+    this.#respond(running, result, mayCache, nowMs);
+    this.#running.delete(call.key);
+    this.#startNext(call.key, nowMs);
+    if (mayCache) this.#evict(nowMs);
+    if (this.#resignations.size === 0) return;
+    for (const resignation of this.#resignations) resignation.running.delete(running);
+    this.#releaseIdle(nowMs);
+  }
+
+  /** The calls of an evicted key wait, because a write would no longer find its holders. */
+  #evict(nowMs: number): void {
+    const { leases, maxHeldKeys } = this.#options;
+    if (leases.holders.size <= maxHeldKeys) return;
+    const keys: string[] = [];
+    for (const key of leases.holders.keys()) {
+      if (keys.length >= maxHeldKeys * evictedShare) break;
+      if (!this.#queues.has(key)) keys.push(key);
+    }
+    for (const key of keys) this.#queues.set(key, []);
+    const onDone = (atMs: number): void => {
+      for (const key of keys) this.#startNext(key, atMs);
+    };
+    leases.invalidate(keys, { onDone }, nowMs);
+  }
+
+  #releaseIdle(nowMs: number): void {
+    for (const resignation of this.#resignations) {
+      const { partitions, running, isRecalled } = resignation;
+      if (!isRecalled || running.size > 0) continue;
+      this.#resignations.delete(resignation);
+      this.#options.election.release(partitions, nowMs);
+    }
+  }
+}
+
+function costOf(call: KeyCall): number {
+  return callMemory.callBytes + valueBytesOf(call);
+}
+
+/** A call that has changed nothing that programs can see may be sent again. */
+function failureOf({ changes }: Plan, stored: Exclude<Stored, "stored">): CallResult {
+  if (changes === "none" || stored === "rejected") return moved;
+  return stored === "full" ? { type: "refused", reason: "full" } : { type: "unknown" };
+}

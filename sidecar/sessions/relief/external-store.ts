@@ -1,0 +1,157 @@
+/**
+ * Carries out a relief engine's requests at a `ReliefStore`: a Valkey, or a store of the user's. It
+ * translates records into bytes and keys into ASCII, and guarantees what the engine relies on:
+ * each request gets one response, in time, whatever the store does.
+ */
+import { createHash } from "node:crypto";
+import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";
+import { compareStamps } from "../../../runtime/pure/stamp.ts";
+import { decodeRecord, encodeRecord, keyBytes, type RecordLayout } from "../store/record-bytes.ts";
+import type { Entry, SessionRecord } from "../store/records/index.ts";
+import type { ReliefStore, StoreResult, StoreStatus } from "../store/relief-store.ts";
+import type { ServerRequest, ServerResponse } from "../protocol/backend.ts";
+
+/** The tier whose records a store has. */
+export interface ExternalStoreOptions {
+  /** The name of the SessionTier. */
+  readonly tier: string;
+  /** The hash seed of the tier's tables. With another seed, the same sessions have other keys. */
+  readonly hashSeed: string;
+  /** It is called only after the constructor has returned, and not after `close`. */
+  readonly onStatus: (status: StoreStatus) => void;
+}
+
+interface Components {
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/** A record is retained this long after its expiry, because clocks differ. */
+const retainedMs = 10_000;
+/** The keys in one page of a search. */
+const pageSize = 1_000;
+const storeTimeoutMs = 5_000;
+const results: ReadonlySet<string> = new Set<StoreResult>(["stored", "rejected", "full"]);
+
+/** The records of one tier in an open store. */
+export class ExternalStore {
+  readonly #store: ReliefStore;
+  readonly #tier: string;
+  readonly #prefixes: Readonly<Record<"session" | "tag", string>>;
+  readonly #components: Components;
+  /** The types of request that failed last time. Only the first failure in a row is logged. */
+  readonly #failing = new Set<ServerRequest["type"]>();
+  #isClosed = false;
+
+  constructor(store: ReliefStore, options: ExternalStoreOptions, components: Components) {
+    const { tier, hashSeed, onStatus } = options;
+    const digest = createHash("sha256").update(hashSeed).digest("hex").slice(0, 16);
+    this.#store = store;
+    this.#tier = tier;
+    this.#prefixes = { session: `${tier}:${digest}:session:`, tag: `${tier}:${digest}:tag:` };
+    this.#components = components;
+    const report = (status: StoreStatus): void =>
+      queueMicrotask(() => {
+        if (!this.#isClosed) onStatus(status);
+      });
+    if (store.watch === undefined) report({ runId: "" });
+    else store.watch(report);
+  }
+
+  /** The store's own time, if it has one. */
+  get clock(): WallClock | undefined {
+    return this.#store.clock;
+  }
+
+  /** Never rejects. */
+  async request(request: ServerRequest, layout?: RecordLayout): Promise<ServerResponse> {
+    const { promise, resolve, reject } = Promise.withResolvers<ServerResponse>();
+    const cancel = this.#components.timers.after(storeTimeoutMs, () =>
+      reject(new Error(`it has not responded within ${storeTimeoutMs} ms`)),
+    );
+    this.#carryOut(request, layout).then(resolve, reject);
+    try {
+      const response = await promise;
+      this.#failing.delete(request.type);
+      return response;
+    } catch (error) {
+      if (!this.#isClosed && !this.#failing.has(request.type))
+        this.#logFailure(request.type, error);
+      this.#failing.add(request.type);
+      return { type: "failed" };
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    try {
+      await this.#store.close?.();
+    } catch (error) {
+      this.#logFailure("close", error);
+    }
+  }
+
+  async #carryOut(request: ServerRequest, layout?: RecordLayout): Promise<ServerResponse> {
+    if (request.type === "load") return { type: "loaded", record: await this.#load(request.key) };
+    if (request.type === "store") {
+      const result = await this.#write(request.entry, request.over, layout);
+      return { type: "stored", result: results.has(result) ? result : "unknown" };
+    }
+    const after = request.after && this.#nameOf("session", request.after);
+    const names = await this.#store.search(this.#nameOf("tag", request.tag), after, pageSize);
+    const keys = names.map((name) => this.#keyOf(name));
+    return { type: "keys", keys, next: keys.length < pageSize ? undefined : keys.at(-1) };
+  }
+
+  async #load(key: string): Promise<SessionRecord | undefined> {
+    const bytes = await this.#store.load(this.#nameOf("session", key));
+    if (bytes === undefined) return undefined;
+    const record = decodeRecord(bytes);
+    if (record === undefined) throw new Error("it has a record that cannot be decoded");
+    return record;
+  }
+
+  #write([key, record]: Entry, over: SessionRecord | undefined, layout?: RecordLayout) {
+    return this.#store.store({
+      key: this.#nameOf("session", key),
+      // A key leaves the index of a tag only by age, so records need no former tags here.
+      record: encodeRecord({ ...record, formerTags: undefined }, layout),
+      revision: revisionOf(record),
+      over: over && revisionOf(over),
+      retainUntilMs: Math.ceil(record.expiresAtMs) + retainedMs,
+      tags: (record.tags ?? []).map((tag) => this.#nameOf("tag", tag)),
+      indexUntilMs: Math.ceil(record.hardExpiresAtMs) + retainedMs,
+      isNewVersion: over === undefined || compareStamps(over.version, record.version) !== 0,
+    });
+  }
+
+  #nameOf(kind: "session" | "tag", latin1: string): string {
+    return this.#prefixes[kind] + Buffer.from(latin1, "latin1").toString("hex");
+  }
+
+  #keyOf(name: string): string {
+    const key = Buffer.from(name.slice(this.#prefixes.session.length), "hex");
+    if (key.length !== keyBytes) throw new Error("it has listed a key that was never written");
+    return key.toString("latin1");
+  }
+
+  #logFailure(call: string, error: unknown): void {
+    // Only the message: the errors of database clients carry the arguments of their command.
+    const reason = error instanceof Error ? error.message : String(error);
+    const fields = { tier: this.#tier, call, reason };
+    this.#components.logger.warn(fields, "a call to the store of a SessionTier failed");
+  }
+}
+
+/** Term, version and expiry: what a write compares. It does not depend on the record's layout. */
+function revisionOf({ term = 0, version, expiresAtMs }: SessionRecord): string {
+  const bytes = Buffer.allocUnsafe(24);
+  bytes.writeDoubleBE(term, 0);
+  bytes.writeInt32BE(version.high | 0, 8);
+  bytes.writeInt32BE(version.low | 0, 12);
+  bytes.writeDoubleBE(expiresAtMs, 16);
+  return bytes.toString("hex");
+}

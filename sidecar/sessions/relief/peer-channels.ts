@@ -1,0 +1,160 @@
+/**
+ * The channels of a relief pod to the other relief pods of its tier.
+ *
+ * A pod opens two channels to each other member: one for elections and pings, and one for records,
+ * so that a heartbeat never waits behind megabytes. A response goes back on the channel of its
+ * request. It can therefore never reach a later process, whose requests have the same numbers.
+ *
+ * Pongs carry the facts that the engine does not know: the other pod's wall clock, the free space
+ * in its store, and the record layouts that it can read.
+ */
+import type { Clock, NodeId } from "../../../runtime/pure/ports.ts";
+import type { ChannelId, ChannelHandler } from "../../peers/channels.ts";
+import {
+  ReconnectingChannel,
+  type ReconnectingChannelComponents,
+} from "../../peers/named-channels.ts";
+import type { RecordLayout } from "../store/record-bytes.ts";
+import type { PeerMessage } from "../protocol/relief-engine.ts";
+import { Outbox } from "../wire/outbox.ts";
+import {
+  decodePeerMessages,
+  encodePeerMessages,
+  type WireMessage,
+  estimatePeerBytes,
+  peerService,
+  type Pong,
+} from "../wire/peer-codec.ts";
+
+/** One end of a channel. */
+export type PeerChannel = Pick<ReconnectingChannel, "send" | "refuse">;
+
+/** The pod that owns the channels. */
+export interface PeerChannelsClient {
+  /** @param channel Carries the response. */
+  readonly onMessage: (from: NodeId, message: PeerMessage, channel: PeerChannel) => void;
+  readonly onPong: (from: NodeId, pong: Pong) => void;
+  readonly ownState: () => Pick<Pong, "epochMs" | "growthBytes" | "ad">;
+  /** A channel to the member was lost. Its next process may be of another release. */
+  readonly onLost: (member: NodeId) => void;
+  /** The layout in which records are sent now. */
+  readonly layout: () => RecordLayout;
+}
+
+interface Peer {
+  readonly election: ReconnectingChannel;
+  readonly records: ReconnectingChannel;
+}
+
+/**
+ * Sends and receives the messages between relief pods. Messages for a channel that is down are
+ * lost.
+ */
+export class PeerChannels {
+  readonly #tier: string;
+  readonly #client: PeerChannelsClient;
+  readonly #components: ReconnectingChannelComponents & { readonly clock: Clock };
+  readonly #peers = new Map<NodeId, Peer>();
+  readonly #outbox = new Outbox<PeerChannel, WireMessage>({
+    estimateSize: estimatePeerBytes,
+    encode: (messages) => encodePeerMessages(messages, this.#client.layout()),
+    send: (channel, bytes) => void channel.send(bytes),
+  });
+
+  /** @param components Its channels must be addressed by member names. */
+  constructor(
+    tier: string,
+    client: PeerChannelsClient,
+    components: ReconnectingChannelComponents & { readonly clock: Clock },
+  ) {
+    this.#tier = tier;
+    this.#client = client;
+    this.#components = components;
+  }
+
+  /** Keeps channels open to these members, and closes all others. */
+  setMembers(members: ReadonlySet<NodeId>): void {
+    for (const [member, { election, records }] of this.#peers) {
+      if (members.has(member)) continue;
+      this.#peers.delete(member);
+      election.close();
+      records.close();
+    }
+    for (const member of members) {
+      if (this.#peers.has(member)) continue;
+      const election = this.#open(member, () => this.#ping(election));
+      this.#peers.set(member, { election, records: this.#open(member, () => undefined) });
+    }
+  }
+
+  /** Accepts a channel that a member has opened. */
+  accept(id: ChannelId, member: NodeId): ChannelHandler {
+    const { channels } = this.#components;
+    const channel: PeerChannel = {
+      send: (bytes) => {
+        channels.send(id, bytes);
+        return true;
+      },
+      refuse: (reason) => channels.refuse(id, reason),
+    };
+    return {
+      onMessage: (_id, bytes) => this.#receive(member, channel, bytes),
+      onLost: () => undefined,
+    };
+  }
+
+  /**
+   * Queues a message until `flush`.
+   * @param requestChannel The channel of the request, if the message is a response.
+   */
+  send(to: NodeId, message: PeerMessage, requestChannel: PeerChannel | undefined): void {
+    const isElection = message.type === "election";
+    const isResponse = isElection ? message.message.type === "votes" : message.type === "response";
+    const peer = this.#peers.get(to);
+    const channel = isResponse ? requestChannel : peer?.[isElection ? "election" : "records"];
+    if (channel !== undefined) this.#outbox.add(channel, message);
+  }
+
+  flush(): void {
+    this.#outbox.flush();
+  }
+
+  pingAll(): void {
+    for (const { election } of this.#peers.values()) this.#ping(election);
+  }
+
+  close(): void {
+    this.setMembers(new Set());
+  }
+
+  #ping(channel: PeerChannel): void {
+    channel.send(encodePeerMessages([{ type: "ping", sentAtMs: this.#components.clock.nowMs() }]));
+  }
+
+  #open(member: NodeId, opened: () => void): ReconnectingChannel {
+    const channel: ReconnectingChannel = new ReconnectingChannel(
+      { nodeId: member, service: peerService, name: this.#tier },
+      {
+        opened,
+        message: (bytes) => this.#receive(member, channel, bytes),
+        lost: () => this.#client.onLost(member),
+      },
+      this.#components,
+    );
+    return channel;
+  }
+
+  #receive(from: NodeId, channel: PeerChannel, bytes: Uint8Array): void {
+    // The engine gets the messages after this call, when `bytes` is no longer valid.
+    const messages = decodePeerMessages(Buffer.from(bytes));
+    if (messages === undefined) channel.refuse("a message of a relief pod is malformed");
+    for (const message of messages ?? []) {
+      if (message.type === "pong") this.#client.onPong(from, message);
+      else if (message.type !== "ping") this.#client.onMessage(from, message, channel);
+      else
+        channel.send(
+          encodePeerMessages([{ ...message, type: "pong", ...this.#client.ownState() }]),
+        );
+    }
+  }
+}

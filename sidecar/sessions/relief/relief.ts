@@ -1,0 +1,153 @@
+/** This node as a relief pod of one tier: its file, its host and its health. */
+import { mkdirSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Health } from "../../../runtime/index.ts";
+import type { OwnerState } from "../ring/index.ts";
+import { RecordFile } from "../store/record-file.ts";
+import { storePathOf } from "./store-path.ts";
+import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
+import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
+
+/** The node, and its state folder. */
+export interface ReliefLocation {
+  readonly nodeId: string;
+  /** It outlives the process. */
+  readonly stateFolder: string;
+}
+
+/** The dependencies of a relief pod. */
+export interface ReliefComponents extends ReliefHostComponents {
+  readonly health: Pick<Health, "set">;
+}
+
+/** The period of the health check. */
+const checkMs = 250;
+/** The delay of a restart after a failure. */
+const restartMs = 1_000;
+
+/** Keeps a host running for a tier, and starts another after a failure. */
+export class Relief {
+  readonly #location: ReliefLocation;
+  readonly #components: ReliefComponents;
+  #tier: SharedTierResource;
+  /** Undefined after a failure, until the next start. */
+  #running: { readonly host: ReliefHost; readonly file: RecordFile<OwnerState> } | undefined;
+  /** When the next start is due. Infinity: none is. */
+  #restartAtMs = Infinity;
+  #closingFile: Promise<unknown> = Promise.resolve();
+  #isLeaving = false;
+  #cancelCheck: () => void = () => undefined;
+
+  /** @throws if the file or the external store cannot be opened. */
+  constructor(tier: SharedTierResource, location: ReliefLocation, components: ReliefComponents) {
+    this.#tier = tier;
+    this.#location = location;
+    this.#components = components;
+    this.#start();
+    this.#check();
+  }
+
+  /** Applies new members, fronts and timeouts. */
+  configure(tier: SharedTierResource): void {
+    this.#tier = tier;
+    this.#running?.host.configure(tier);
+  }
+
+  /** Its store, as a tier's state. */
+  get state(): TierState {
+    const { host, file } = this.#running ?? {};
+    // Only an external server knows how many records it has, and its capacity.
+    const fileStats = host?.hasServer === true ? undefined : file?.stats;
+    const stored = {
+      ...(fileStats ?? { entries: 0, capacity: 0 }),
+      syncedEpoch: host?.syncedEpoch,
+      stats: host?.stats,
+    };
+    return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
+  }
+
+  /** Hands its partitions over to the other pods. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    await this.#running?.host.stop();
+  }
+
+  /** Stops the host. The file is not deleted. */
+  async close(): Promise<void> {
+    this.#cancelCheck();
+    this.#stop();
+    await this.#closingFile;
+    this.#components.health.set(`relief ${this.#tier.name}`, undefined);
+  }
+
+  #start(): void {
+    const { nodeId, stateFolder } = this.#location;
+    const tier = this.#tier;
+    const path = storePathOf(stateFolder, tier.name);
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    const file = new RecordFile<OwnerState>(path);
+    // Deferred, because it may be called before the constructor has returned.
+    const onFailure = (error: unknown): void => queueMicrotask(() => this.#fail(error));
+    const options = {
+      tier,
+      self: memberAt(nodeId, tier.participants),
+      pod: nodeId,
+      file,
+      onFailure,
+    };
+    try {
+      this.#running = { host: new ReliefHost(options, this.#components), file };
+    } catch (error) {
+      // The user's `openStore` has thrown.
+      this.#closingFile = file.close();
+      throw error;
+    }
+  }
+
+  #stop(): void {
+    const running = this.#running;
+    this.#running = undefined;
+    if (running === undefined) return;
+    this.#closingFile = Promise.all([running.host.close(), running.file.close()]);
+  }
+
+  #fail(error: unknown): void {
+    const { logger, clock } = this.#components;
+    const tier = this.#tier.name;
+    logger.error({ err: error, tier }, "the store of a SessionTier failed, and is opened again");
+    this.#stop();
+    this.#closingFile = this.#closingFile
+      .catch((err: unknown) => logger.error({ err, tier }, "the store cannot be closed"))
+      .then(() => {
+        this.#restartAtMs = clock.nowMs() + restartMs;
+      });
+  }
+
+  #check(): void {
+    const { health, timers, clock } = this.#components;
+    if (clock.nowMs() >= this.#restartAtMs && !this.#isLeaving) {
+      this.#restartAtMs = Infinity;
+      try {
+        this.#start();
+      } catch (error) {
+        this.#fail(error);
+      }
+    }
+    const [{ name }, problem] = [this.#tier, this.#problem];
+    health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
+    this.#cancelCheck = timers.after(checkMs, () => this.#check());
+  }
+
+  get #problem(): string | undefined {
+    const host = this.#running?.host;
+    if (host === undefined) return "the file with its sessions cannot be used. The log says why";
+    if (host.isReplaced)
+      return "another pod has replaced this one. Delete this pod. Without Kubernetes, stop this node, empty its folder, and start it";
+    if (host.layoutProblem !== undefined) return host.layoutProblem;
+    if (host.serverProblem !== undefined) return host.serverProblem;
+    if (!host.isVoting) return "this pod is still catching up with the others";
+    // The conditions of the tier rely on this, and so do budgets and rollouts.
+    if (host.stats.partitionsWithoutPrimary === 0) return undefined;
+    return "its sessions have no primary, because too few relief pods are in sync and reach each other";
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * The binary format of a record, on disk and between nodes: a header of 64 bytes, 8 bytes for each
+ * tag, former tag and prefix, 8 for the end of a bar if there is one, and the value. Numbers are
+ * little-endian.
+ */
+import { type Stamp, stampMs } from "../../../runtime/pure/stamp.ts";
+import { maxFormerTags, maxPrefixes, maxTags, type SessionRecord } from "./records/index.ts";
+
+/** The size of every key. Its last 8 bytes are the hash that tables use. */
+export const keyBytes = 24;
+/** A node of another release refuses a layout that it cannot read. */
+const layoutVersion = 2;
+const headerBytes = 64;
+const tagBytes = 8;
+const barBytes = 8;
+/** The maximum size of a record without its value. */
+export const maxBytesBeforeValue =
+  headerBytes + (maxTags + maxFormerTags + maxPrefixes) * tagBytes + barBytes;
+
+/** Offsets in the header. */
+const at = {
+  layout: 0,
+  flags: 1,
+  tags: 2,
+  formerTags: 3,
+  prefixes: 4,
+  firstVersion: 8,
+  version: 16,
+  expiresAt: 24,
+  hardExpiresAt: 32,
+  ttl: 40,
+  term: 48,
+  formerExpiry: 56,
+} as const;
+/** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
+const maxVersionMs = 7.258e12;
+const flag = { tombstone: 1, revoked: 2, hash: 4, barred: 8 } as const;
+const noTags: readonly string[] = [];
+
+/** The number of bytes that `writeRecord` writes. */
+export function recordSize(record: SessionRecord): number {
+  const { tags = noTags, formerTags = noTags, prefixes = noTags, value } = record;
+  const hashCount = tags.length + formerTags.length + prefixes.length;
+  const ownBarBytes = record.barredUntilMs === undefined ? 0 : barBytes;
+  return headerBytes + hashCount * tagBytes + ownBarBytes + (value?.length ?? 0);
+}
+
+function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
+  const { value, tags = noTags, formerTags = noTags, prefixes = noTags } = record;
+  const { firstVersion, version, barredUntilMs } = record;
+  to[first + at.layout] = layoutVersion;
+  to[first + at.flags] =
+    (value === undefined ? flag.tombstone : 0) |
+    (record.isRevoked === true ? flag.revoked : 0) |
+    (record.isHash === true ? flag.hash : 0) |
+    (barredUntilMs === undefined ? 0 : flag.barred);
+  to[first + at.tags] = tags.length;
+  to[first + at.formerTags] = formerTags.length;
+  to.writeInt32LE(0, first + 4);
+  to[first + at.prefixes] = prefixes.length;
+  to.writeInt32LE(firstVersion.low | 0, first + at.firstVersion);
+  to.writeInt32LE(firstVersion.high | 0, first + at.firstVersion + 4);
+  to.writeInt32LE(version.low | 0, first + at.version);
+  to.writeInt32LE(version.high | 0, first + at.version + 4);
+  to.writeDoubleLE(record.expiresAtMs, first + at.expiresAt);
+  to.writeDoubleLE(record.hardExpiresAtMs, first + at.hardExpiresAt);
+  to.writeDoubleLE(record.ownTtlMs ?? 0, first + at.ttl);
+  to.writeDoubleLE(record.term ?? 0, first + at.term);
+  to.writeDoubleLE(record.formerExpiryMs ?? 0, first + at.formerExpiry);
+  let next = first + headerBytes;
+  for (const tag of [...tags, ...formerTags, ...prefixes]) {
+    to.write(tag, next, tagBytes, "latin1");
+    next += tagBytes;
+  }
+  if (barredUntilMs !== undefined) next = to.writeDoubleLE(barredUntilMs, next);
+  if (value !== undefined) to.set(value, next);
+}
+
+/** A layout in which records can be written. `decodeRecord` reads each of them. */
+export interface RecordLayout {
+  /** The first byte of a record. */
+  readonly version: number;
+  /** Writes `recordSize(record)` bytes at an offset. */
+  readonly write: (to: Buffer, first: number, record: SessionRecord) => void;
+}
+
+/** The layouts of a release, in ascending order. The first is the baseline. */
+export type RecordLayouts = readonly [RecordLayout, ...RecordLayout[]];
+
+/** The implemented layouts. Relief pods advertise them, and negotiate which one they write. */
+export const recordLayouts: RecordLayouts = [{ version: layoutVersion, write: writeRecord }];
+
+/** Returns a new buffer, which the caller owns. */
+export function encodeRecord(record: SessionRecord, layout = recordLayouts[0]): Buffer {
+  // From Node's pool: a separate allocation would take longer than the encoding.
+  const bytes = Buffer.allocUnsafe(recordSize(record));
+  layout.write(bytes, 0, record);
+  return bytes;
+}
+
+/**
+ * @param bytes The record's value is a view of them.
+ * @returns undefined if they are malformed, or have another layout version.
+ */
+export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
+  const view = Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const tagCount = view[at.tags] ?? 0;
+  const formerAt = headerBytes + tagCount * tagBytes;
+  const formerCount = view[at.formerTags] ?? 0;
+  const prefixesAt = formerAt + formerCount * tagBytes;
+  const prefixCount = view[at.prefixes] ?? 0;
+  const flags = view[at.flags] ?? 0;
+  const barAt = prefixesAt + prefixCount * tagBytes;
+  const valueAt = (flags & flag.barred) === 0 ? barAt : barAt + barBytes;
+  if (view.length < valueAt || view[at.layout] !== layoutVersion) return undefined;
+  if (tagCount > maxTags || formerCount > maxFormerTags || prefixCount > maxPrefixes)
+    return undefined;
+  const ownTtlMs = view.readDoubleLE(at.ttl);
+  const record = {
+    term: view.readDoubleLE(at.term),
+    firstVersion: stampAt(view, at.firstVersion),
+    version: stampAt(view, at.version),
+    expiresAtMs: view.readDoubleLE(at.expiresAt),
+    hardExpiresAtMs: view.readDoubleLE(at.hardExpiresAt),
+    formerExpiryMs: view.readDoubleLE(at.formerExpiry),
+    ownTtlMs: ownTtlMs === 0 ? undefined : ownTtlMs,
+    tags: tagsAt(view, headerBytes, formerAt),
+    formerTags: tagsAt(view, formerAt, prefixesAt),
+    prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, barAt),
+    barredUntilMs: valueAt === barAt ? undefined : view.readDoubleLE(barAt),
+    isHash: (flags & flag.hash) === 0 ? undefined : true,
+    value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
+    isRevoked: (flags & flag.revoked) !== 0,
+  };
+  const { term, firstVersion, version, expiresAtMs, hardExpiresAtMs, formerExpiryMs } = record;
+  const isValid =
+    Math.max(stampMs(firstVersion), stampMs(version)) <= maxVersionMs &&
+    Math.min(term, expiresAtMs, hardExpiresAtMs, formerExpiryMs, ownTtlMs) >= 0 &&
+    (record.barredUntilMs ?? 0) >= 0 &&
+    Number.isSafeInteger(term);
+  return isValid ? record : undefined;
+}
+
+function tagsAt(view: Buffer, first: number, end: number): readonly string[] {
+  if (first === end) return noTags;
+  const tags: string[] = [];
+  for (let next = first; next < end; next += tagBytes) {
+    // For so few bytes, this is faster than `toString`, which leaves JavaScript.
+    const codes = new Array<number>(tagBytes);
+    for (let byte = 0; byte < tagBytes; byte += 1) codes[byte] = view[next + byte] ?? 0;
+    tags.push(String.fromCharCode(...codes));
+  }
+  return tags;
+}
+
+function stampAt(view: Buffer, first: number): Stamp {
+  return { low: view.readInt32LE(first), high: view.readInt32LE(first + 4) };
+}

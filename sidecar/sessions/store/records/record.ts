@@ -1,0 +1,100 @@
+/**
+ * The record that owners store for a session, and the order of records. The order is total, so
+ * replicas converge in whatever order they receive writes.
+ */
+import { compareStamps, type Stamp, stampMs } from "../../../../runtime/pure/stamp.ts";
+
+/** A session, or its tombstone. */
+export interface SessionRecord {
+  /** The term of the primary that wrote it. @default 0 */
+  readonly term?: number | undefined;
+  /** The version of the session's first write. For a tombstone, that of the deletion. */
+  readonly firstVersion: Stamp;
+  /** The version of the latest write. */
+  readonly version: Stamp;
+  /** When it expires unless it is touched, in ms since 1970. A tombstone lasts until then. */
+  readonly expiresAtMs: number;
+  /** When it expires even if it is touched, in ms since 1970. */
+  readonly hardExpiresAtMs: number;
+  /** The latest expiry of the records that it replaced, ms since 1970. @default 0 */
+  readonly formerExpiryMs?: number | undefined;
+  /** How far a touch extends it. Absent if it uses the tier's TTL. */
+  readonly ownTtlMs?: number | undefined;
+  /** The tags by which it can be revoked: hashes of 8 bytes, as Latin-1 strings. @default none */
+  readonly tags?: readonly string[] | undefined;
+  /**
+   * Tags that the key has lost by a write that may not have reached a majority. A search finds the
+   * record by them too, because the tagged record may still turn out to be the current one.
+   */
+  readonly formerTags?: readonly string[] | undefined;
+  /** Absent in a tombstone. */
+  readonly value?: Uint8Array | undefined;
+  /** Whether the value is a Redis hash, as `encodeHash` writes it. @default false */
+  readonly isHash?: boolean | undefined;
+  /** What `SessionKeys.prefixesOf` gives for its key. Only a tier with `redis` stores them. */
+  readonly prefixes?: readonly string[] | undefined;
+  /** Nothing may be written under the key until this tombstone expires. */
+  readonly isRevoked?: boolean | undefined;
+  /** The key was revoked before this record, and is barred until then, in ms since 1970. */
+  readonly barredUntilMs?: number | undefined;
+}
+
+/** A key and its record. */
+export type Entry = readonly [key: string, record: SessionRecord];
+
+/** The limit of `tags`. */
+export const maxTags = 4;
+
+/**
+ * The limit of `formerTags`. It is at least that of `tags`, because one write may remove them all.
+ */
+export const maxFormerTags = 8;
+
+/** The limit of `prefixes`: the empty one, and four that end in a colon. */
+export const maxPrefixes = 5;
+
+/**
+ * A record is retained this long after its expiry, because clocks differ and writes may be in
+ * flight. For a tombstone it is at most its own lifetime again, because anyone can delete invented
+ * ids.
+ *
+ * A known limit: a touch that failed may remain at one owner. If that owner is unavailable until
+ * the others have purged the expired session, the touched record comes back until its own expiry.
+ * Ruling that out would mean retaining every record until its hard expiry.
+ */
+const retentionMs = 5 * 60_000;
+
+/** The latest expiry that the key ever had, ms since 1970. A stale replica may still have it. */
+export function latestExpiryMs({ expiresAtMs, formerExpiryMs = 0 }: SessionRecord): number {
+  return Math.max(expiresAtMs, formerExpiryMs);
+}
+
+/** When a record may be purged, in ms since 1970. */
+export function retainedUntilMs(record: SessionRecord): number {
+  const { value, firstVersion } = record;
+  const expiresAtMs = latestExpiryMs(record);
+  const lifetimeMs =
+    value === undefined ? Math.max(0, expiresAtMs - stampMs(firstVersion)) : Infinity;
+  return expiresAtMs + Math.min(lifetimeMs, retentionMs);
+}
+
+/**
+ * Orders records by term, then by version. A touch keeps both, so the later expiry comes next.
+ * @returns A positive number if `one` is newer, and 0 if they are equal.
+ */
+export function compareRecords(one: SessionRecord, other: SessionRecord): number {
+  return (
+    (one.term ?? 0) - (other.term ?? 0) ||
+    compareStamps(one.version, other.version) ||
+    one.expiresAtMs - other.expiresAtMs
+  );
+}
+
+/** The newer of two records. Any record is newer than `undefined`. */
+export function newerRecord(
+  one: SessionRecord | undefined,
+  other: SessionRecord | undefined,
+): SessionRecord | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return compareRecords(one, other) >= 0 ? one : other;
+}

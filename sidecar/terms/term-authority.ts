@@ -1,0 +1,277 @@
+/**
+ * The authority of one replicated queue, as the operator and `spillway up` run it, and a pod's link
+ * to it. queue-term.ts has the rules.
+ */
+import type { NodeId } from "../../runtime/pure/ports.ts";
+import {
+  type DemandPod,
+  grantTerm,
+  hasEnded,
+  isLaterTerm,
+  isLoss,
+  isSameMember,
+  type Member,
+  needsReview,
+  type PodReport,
+  reportsWaitMs,
+  reviewTerm,
+  type Term,
+  type TermDecision,
+  type TermRequest,
+} from "./queue-term.ts";
+
+/** From a pod to the authority. */
+export interface PodStatus {
+  readonly report: PodReport;
+  /** The pod repeats it while it is needed, so it may be lost. */
+  readonly request?: TermRequest | undefined;
+}
+
+/** From the authority to the members of the term. Other pods get a `briefNotice`. */
+export interface TermNotice {
+  readonly term: Term;
+  /** At most 64: the members of the term, also if they have ended, and the fittest others. */
+  readonly pods: readonly DemandPod[];
+  /** No eligible pod runs outside the term, but one is starting. Only the members need it. */
+  readonly isPodStarting?: boolean;
+}
+
+/** What the list of a Demand's pods does not show. */
+export interface DemandFacts {
+  /** An eligible pod exists, but its sidecar has not started yet. */
+  readonly isPodPending?: boolean;
+  /** The queue is on disks, so it outlives all pods. */
+  readonly hasDisks?: boolean;
+}
+
+/** A sidecar's link to the authority of its replicated queues. */
+export interface AuthorityLink {
+  /**
+   * Sends at once. A pod must send its first report unasked. The link repeats the latest report of
+   * a watched Demand when it reconnects.
+   */
+  send(demand: string, status: PodStatus): void;
+  /**
+   * Calls `listener` with each notice, beginning with the latest, and never synchronously.
+   * @returns a function that stops it.
+   */
+  watch(demand: string, listener: (notice: TermNotice) => void): () => void;
+}
+
+/** Each start or stop of a pod causes a notice, so its size must not grow with the Demand. */
+const maxNoticePods = 64;
+
+/** How long a pod retains the queue of a Demand that no longer selects it, maybe by mistake. */
+export const removedRetentionMs = 600_000;
+
+/**
+ * The notice for the pods outside the term, which need only the state of its members. It must not
+ * change with other pods, or a rollout of n pods would send n² notices.
+ */
+export function briefNotice({ term, pods }: TermNotice): TermNotice {
+  const ofMember = (member: Member | undefined) =>
+    pods.filter((it) => it.nodeId === member?.nodeId);
+  return { term, pods: [term.primary, term.backup].flatMap(ofMember) };
+}
+
+/** The notice that this pod is sent. */
+export function noticeFor(nodeId: NodeId, notice: TermNotice): TermNotice {
+  const { primary, backup } = notice.term;
+  return nodeId === primary.nodeId || nodeId === backup?.nodeId ? notice : briefNotice(notice);
+}
+
+/**
+ * After each input, and at `nextDeadlineMs`, call `decide`. Store its term with a
+ * compare-and-set on `term`, call `stored`, and then send `notice()` to the pods (`noticeFor`).
+ */
+export class TermAuthority {
+  #term: Term | undefined;
+  #pods: readonly DemandPod[] = [];
+  #unselected: readonly DemandPod[] = [];
+  readonly #statuses = new Map<NodeId, PodStatus & { readonly from: Member }>();
+  readonly #patientUntilMs: number;
+  #reviewSinceMs: number | undefined;
+  #facts: DemandFacts = {};
+  /** The last report of a primary that has left. It outlasts the pod. */
+  #farewell: { readonly from: Member; readonly deadItems: number } | undefined;
+
+  /** @param patientUntilMs until then a review waits for every pod, which may still reconnect. */
+  constructor(patientUntilMs = -Infinity) {
+    this.#patientUntilMs = patientUntilMs;
+  }
+
+  get term(): Term | undefined {
+    return this.#term;
+  }
+
+  /** Whether no pod is left that could ask for a term, so that time alone may bring a decision. */
+  get isReviewing(): boolean {
+    return needsReview({ current: this.#current, pods: this.#allPods() });
+  }
+
+  /**
+   * Whether only pods that the Demand no longer selects still have the queue. No other queue begins
+   * meanwhile, because a restored selector continues this one. Poll `decide` while it is true.
+   */
+  awaitsSelector(nowMs: number): boolean {
+    const isKept = (member: Member | undefined): boolean =>
+      this.#unselected.some((it) => it.nodeId === member?.nodeId && !hasEnded(member, it));
+    if (this.#term?.isClosed === true) return false;
+    const isRetained = nowMs < (this.#reviewSinceMs ?? nowMs) + removedRetentionMs;
+    return [this.#term?.primary, this.#term?.backup].some(isKept) && isRetained && this.isReviewing;
+  }
+
+  /** When a review stops waiting for silent pods. It may be in the past. */
+  nextDeadlineMs(): number {
+    return Math.max((this.#reviewSinceMs ?? Infinity) + reportsWaitMs, this.#patientUntilMs);
+  }
+
+  /** Gives the term that is in the store now. */
+  stored(term: Term | undefined): void {
+    if (term !== undefined && isLaterTerm(term, this.#term)) this.#reviewSinceMs = undefined;
+    this.#term = term;
+  }
+
+  /**
+   * @param pods all that the Demand selects. Any other member of a term counts as ended, so that
+   *   its partner continues without it.
+   * @param unselected those that it has selected before, and that still exist. Only the members of
+   *   the term are needed, if `heard` repeats the reports of pods that are selected again.
+   */
+  setPods(
+    pods: readonly DemandPod[],
+    unselected: readonly DemandPod[] = [],
+    facts: DemandFacts = {},
+  ): void {
+    this.#facts = facts;
+    this.#pods = pods;
+    this.#unselected = unselected;
+    const known = new Set(pods.map(({ nodeId }) => nodeId));
+    const mayReturn = new Set(unselected.map(({ nodeId }) => nodeId));
+    for (const [nodeId, { from, report }] of this.#statuses) {
+      // A pod that is selected again does not repeat its report.
+      if (mayReturn.has(nodeId)) this.#statuses.set(nodeId, { from, report });
+      else if (!known.has(nodeId)) this.#statuses.delete(nodeId);
+    }
+  }
+
+  /**
+   * @param from the pod, as its connection was authenticated. Give it to `setPods` first, unless it
+   *   is the primary and has ended.
+   */
+  heard(from: Member, status: PodStatus): void {
+    const { hasLeft, deadItems = 0 } = status.report;
+    if (hasLeft && isSameMember(from, this.#term?.primary)) this.#farewell = { from, deadItems };
+    this.#statuses.set(from.nodeId, { ...status, from });
+  }
+
+  /** @returns the term to store, if any. A request is considered only once. */
+  decide(nowMs: number, nowEpochMs: number): TermDecision | undefined {
+    const current = this.#current;
+    if (!this.isReviewing && current !== undefined) {
+      this.#reviewSinceMs = undefined;
+      // A pod that was not selected for a long time has returned, and continues the term.
+      const isReopened = current.isClosed && this.#reportOf(current.primary) !== undefined;
+      if (isReopened) return { term: { ...current, isClosed: false }, cause: "recovered" };
+      return this.#grant(current);
+    }
+    this.#reviewSinceMs ??= nowMs;
+    const closing = current && this.#close(current, nowMs);
+    if (closing !== undefined) return closing;
+    const pods = this.#allPods().map((pod) => ({ ...pod, report: this.#reportOf(pod) }));
+    const waitedMs = nowMs < this.#patientUntilMs ? 0 : nowMs - this.#reviewSinceMs;
+    const decision = reviewTerm({ current, pods, waitedMs, newQueueId: Math.floor(nowEpochMs) });
+    return decision && isLoss(decision) && this.awaitsSelector(nowMs) ? undefined : decision;
+  }
+
+  notice(): TermNotice | undefined {
+    const term = this.#term;
+    if (term === undefined) return undefined;
+    // A pod that has not reported yet would not respond to a primary that tries to fill it.
+    const pods = this.#allPods().map((pod) => ({
+      ...pod,
+      isEligible: pod.isEligible && this.#reportOf(pod) !== undefined,
+    }));
+    const isMember = ({ nodeId }: Member): boolean =>
+      nodeId === term.primary.nodeId || nodeId === term.backup?.nodeId;
+    const isSpare = (pod: DemandPod): boolean =>
+      pod.isEligible && pod.state === "running" && !isMember(pod);
+    const rankOf = (pod: DemandPod): number =>
+      isMember(pod) ? 3 : Number(isSpare(pod)) * (pod.isOfJob ? 1 : 2);
+    pods.sort((one, other) => rankOf(other) - rankOf(one) || other.startedAtMs - one.startedAtMs);
+    const isPodStarting =
+      !pods.some(isSpare) && (this.#facts.isPodPending === true || this.#allPods().some(isSpare));
+    return { term, pods: pods.slice(0, maxNoticePods), ...(isPodStarting && { isPodStarting }) };
+  }
+
+  /** A stored term counts as gone if a pod knows a later one, as after a restore of etcd. */
+  get #current(): Term | undefined {
+    for (const { report } of this.#statuses.values()) {
+      if (report.term !== undefined && isLaterTerm(report.term, this.#term)) return undefined;
+    }
+    return this.#term;
+  }
+
+  /**
+   * Records the end of a queue that nobody can continue. The next pod may start days later, and
+   * meet an authority that knows only the stored term.
+   */
+  #close(current: Term, nowMs: number): TermDecision | undefined {
+    if (current.isClosed === true) return undefined;
+    const term = { ...current, isClosed: true };
+    const { from, deadItems = 0 } = this.#farewell ?? {};
+    // With a backup, the pod may have left unaware that its partner had handed the queue to it.
+    if (isSameMember(from, current.primary) && current.backup === undefined) {
+      return { term, cause: deadItems === 0 ? "finished" : "abandoned", deadItems };
+    }
+    const mayContinue =
+      this.#facts.hasDisks === true ||
+      this.awaitsSelector(nowMs) ||
+      this.#allPods().some(({ isEligible, state }) => isEligible && state !== "ended");
+    return mayContinue ? undefined : { term, cause: "abandoned" };
+  }
+
+  #grant(current: Term): TermDecision | undefined {
+    for (const { from, report, request } of this.#statuses.values()) {
+      if (request === undefined) continue;
+      this.#statuses.set(from.nodeId, { from, report });
+      const term = grantTerm(current, request, from);
+      if (term === undefined || this.#addsUnfitPod(current, term)) continue;
+      // The primary may not know yet that the backup with which it changes places has ended.
+      const pod = this.#allPods().find(({ nodeId }) => nodeId === term.primary.nodeId);
+      if (!hasEnded(term.primary, pod)) return { term, cause: "requested" };
+    }
+    return undefined;
+  }
+
+  /** Whether `next` has a new member that is known to be ineligible. */
+  #addsUnfitPod(current: Term, next: Term): boolean {
+    const isIn = ({ primary, backup }: Term, { nodeId }: Member): boolean =>
+      nodeId === primary.nodeId || nodeId === backup?.nodeId;
+    return this.#pods.some((pod) => !pod.isEligible && isIn(next, pod) && !isIn(current, pod));
+  }
+
+  #reportOf(pod: Member): PodReport | undefined {
+    const status = this.#statuses.get(pod.nodeId);
+    return isSameMember(status?.from, pod) ? status?.report : undefined;
+  }
+
+  #allPods(): readonly DemandPod[] {
+    const pods = new Map<NodeId, DemandPod>();
+    for (const pod of this.#pods) {
+      const report = this.#reportOf(pod);
+      if (report?.hasLeft === true) continue;
+      const isStopping = pod.state === "running" && report?.isStopping === true;
+      pods.set(pod.nodeId, isStopping ? { ...pod, state: "stopping" } : pod);
+    }
+    const reported = this.#current ? [] : [...this.#statuses.values()].map((it) => it.report.term);
+    for (const term of [this.#term, ...reported]) {
+      for (const member of [term?.primary, term?.backup]) {
+        if (member === undefined || pods.has(member.nodeId)) continue;
+        const gone = { state: "ended", isEligible: false, startedAtMs: 0, host: "" } as const;
+        pods.set(member.nodeId, { ...member, ...gone });
+      }
+    }
+    return [...pods.values()];
+  }
+}

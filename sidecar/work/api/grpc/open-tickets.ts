@@ -1,0 +1,190 @@
+/**
+ * Finds the outcomes of the tickets that one producer waits for.
+ *
+ * Nearly all come from a subscription to this pod's queue. The others are looked up by ticket:
+ * those that ended before the producer asked, those that ended while its stream was full, and those
+ * that another pod has added. The last kind is looked up again until it has an outcome.
+ */
+import type { Timers } from "../../../../runtime/index.ts";
+import type { ServerStream } from "../../../http/grpc/stream.ts";
+import { problemStatus, type Refusal, type Result } from "../../../refusals/refusal.ts";
+import { resultOf } from "../../service/item-pages.ts";
+import type {
+  ItemInfo,
+  OutcomeEvent,
+  Unsubscribe,
+  WorkService,
+} from "../../service/work-service.ts";
+import { smallResultBytes } from "../../host/worker-backpressure.ts";
+
+/** The limit of concurrent lookups. */
+const maxLookups = 32;
+
+/** The time between two lookups of an unfinished item at another pod. */
+const pollMs = 500;
+
+export interface OpenTicketsComponents {
+  readonly work: WorkService;
+  readonly timers: Timers;
+  readonly stream: Pick<ServerStream<unknown>, "isFull" | "end">;
+  /** Receives an item that has an outcome, or the reason why it will never have one. */
+  readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemInfo>) => void;
+}
+
+/** The tickets of one stream that have no outcome yet. */
+export class OpenTickets {
+  readonly #components: OpenTicketsComponents;
+  /** The producer's numbers for each ticket. Adds with one idempotency key share a ticket. */
+  readonly #numbers = new Map<string, bigint[]>();
+  /** Outcomes of this tick without a number. The response to their add may be about to arrive. */
+  readonly #unmatched = new Map<string, OutcomeEvent>();
+  readonly #toLookUp = new Set<string>();
+  readonly #toPoll = new Set<string>();
+  /** Tickets whose `cancel` has not reached their queue yet. */
+  readonly #toCancel = new Set<string>();
+  #demand = "";
+  #name: string | undefined;
+  #lookups = 0;
+  #cancelPoll: (() => void) | undefined;
+  #unsubscribe: Unsubscribe | undefined;
+
+  constructor(components: OpenTicketsComponents) {
+    this.#components = components;
+  }
+
+  get size(): number {
+    return this.#numbers.size;
+  }
+
+  /**
+   * @param name the producer's name. Its unacknowledged outcomes are reported with the number 0.
+   */
+  subscribe(demand: string, name: string | undefined): Refusal | undefined {
+    const { work, stream } = this.#components;
+    const options = {
+      onEnd: () =>
+        stream.end({ code: "UNKNOWN_DEMAND", detail: `The Demand ${demand} was removed.` }),
+      onMissing: () => this.#lookUpAll(),
+    };
+    const subscribed = work.subscribeOutcomes(demand, options, (event) => this.#onEvent(event));
+    if (!subscribed.ok) return subscribed.refusal;
+    this.#unsubscribe = subscribed.value;
+    this.#demand = demand;
+    this.#name = name;
+    if (name === undefined) return undefined;
+    const earlier = work.subscribeOutcomes(demand, { submitter: name, afterId: "0" }, (event) =>
+      this.#onEvent(event),
+    );
+    if (earlier.ok) earlier.value();
+    return undefined;
+  }
+
+  /** @param mayHaveEnded false if the item is known to be open, and in this pod's queue. */
+  add(number: bigint, ticket: string, mayHaveEnded: boolean): void {
+    const numbers = this.#numbers.get(ticket);
+    if (numbers === undefined) this.#numbers.set(ticket, [number]);
+    else numbers.push(number);
+    const early = this.#unmatched.size > 0 ? this.#unmatched.get(ticket) : undefined;
+    if (early !== undefined) this.#unmatched.delete(ticket);
+    if (early === undefined && !mayHaveEnded) return;
+    this.#toLookUp.add(ticket);
+    if (early === undefined) this.resume();
+    else this.#onEvent(early);
+  }
+
+  /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
+  async cancel(ticket: string): Promise<void> {
+    const cancelled = await this.#components.work.cancel(ticket);
+    const isDelivered =
+      cancelled.ok || cancelled.refusal.code === "ALREADY_ENDED" || isFinal(cancelled.refusal);
+    if (isDelivered || !this.#numbers.has(ticket)) return;
+    this.#toCancel.add(ticket);
+    this.#pollLater(ticket);
+  }
+
+  /** Continues the lookups. Call it when the stream may no longer be full. */
+  resume(): void {
+    if (this.#toLookUp.size === 0) return;
+    for (const ticket of this.#toLookUp) {
+      if (this.#lookups >= maxLookups || this.#components.stream.isFull) return;
+      this.#toLookUp.delete(ticket);
+      if (this.#numbers.has(ticket)) void this.#lookUp(ticket);
+    }
+  }
+
+  close(): void {
+    this.#unsubscribe?.();
+    this.#cancelPoll?.();
+    for (const tickets of [this.#numbers, this.#unmatched, this.#toLookUp]) tickets.clear();
+  }
+
+  #onEvent(event: OutcomeEvent): void {
+    const { item } = event;
+    if (!this.#numbers.has(item.ticket)) {
+      if (this.#unmatched.size === 0) setImmediate(() => this.#watchUnmatched());
+      this.#unmatched.set(item.ticket, event);
+    } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
+      this.#toLookUp.add(item.ticket);
+    } else this.#report(item.ticket, { ok: true, value: item });
+  }
+
+  #watchUnmatched(): void {
+    const events = [...this.#unmatched.values()];
+    this.#unmatched.clear();
+    for (const { item, submitter } of events) {
+      if (submitter !== undefined && submitter === this.#name) this.add(0n, item.ticket, true);
+    }
+  }
+
+  #lookUpAll(): void {
+    for (const ticket of this.#numbers.keys()) this.#toLookUp.add(ticket);
+    this.resume();
+  }
+
+  async #lookUp(ticket: string): Promise<void> {
+    const { work } = this.#components;
+    this.#lookups += 1;
+    if (this.#toCancel.delete(ticket)) await this.cancel(ticket);
+    const found = await work.item(ticket);
+    this.#lookups -= 1;
+    if (found.ok ? found.value.outcome !== undefined : isFinal(found.refusal)) {
+      this.#report(ticket, found);
+    } else if (this.#numbers.has(ticket) && !this.#isSubscribedTo(found)) {
+      this.#pollLater(ticket);
+    }
+    this.resume();
+  }
+
+  #isSubscribedTo(found: Result<ItemInfo>): boolean {
+    if (!found.ok || found.value.demand !== this.#demand) return false;
+    return this.#components.work.hasItem(found.value.ticket);
+  }
+
+  #pollLater(ticket: string): void {
+    this.#toPoll.add(ticket);
+    this.#cancelPoll ??= this.#components.timers.after(pollMs, () => {
+      this.#cancelPoll = undefined;
+      for (const due of this.#toPoll) this.#toLookUp.add(due);
+      this.#toPoll.clear();
+      this.resume();
+    });
+  }
+
+  #report(ticket: string, found: Result<ItemInfo>): void {
+    const numbers = this.#numbers.get(ticket) ?? [];
+    this.#numbers.delete(ticket);
+    if (this.#toCancel.size > 0) this.#toCancel.delete(ticket);
+    for (const number of numbers) this.#components.onOutcome(number, ticket, found);
+  }
+}
+
+/** Whether the status is Not Found or Gone, or the item's pod may be gone for good. */
+function isFinal({ code, retryAfterMs }: Refusal): boolean {
+  if (code === "QUEUE_AWAY") return retryAfterMs === undefined;
+  return problemStatus[code] === 404 || problemStatus[code] === 410;
+}
+
+/** Large results stay in the stream's queue if they slow the workers down there. */
+function slowsWorkers({ item, isFromOtherPod = false }: OutcomeEvent): boolean {
+  return !isFromOtherPod && resultOf(item).length > smallResultBytes;
+}

@@ -1,0 +1,326 @@
+/**
+ * The sidecar's side of the `Produce` stream, on which a program adds items and receives their
+ * outcomes. work.proto describes the protocol as a client sees it.
+ *
+ * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
+ * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). After a
+ * half-close, the stream ends when no add is pending and no ticket is open.
+ *
+ * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
+ * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
+ * buffers for a program that does not read.
+ *
+ * **Invariants.** Each add or watch gets one response. Each `added` is followed by one outcome, on
+ * this stream or, after a `watch`, on a later one. No outcome precedes its `added`.
+ *
+ * **Reconnects.** The stream has no state that a reconnect needs. The program knows which tickets
+ * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
+ * of the item's record. So whether the connection broke or the sidecar was killed, the program
+ * opens a new stream, watches its open tickets and repeats its pending adds. A repeat gets the
+ * ticket of the first add. If the old stream of a named producer still seems open, the new one
+ * replaces it.
+ *
+ * If the program dies, its items continue, and its adds that wait for capacity are withdrawn. A
+ * program that restarts under the same name gets the outcomes that were not acknowledged.
+ *
+ * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
+ */
+import {
+  type Add,
+  type OpenProducer,
+  type Outcome,
+  type ProduceCommand,
+  type ProduceEvent,
+} from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Timers } from "../../../../runtime/index.ts";
+import { validateKey } from "../../../../runtime/pure/item-key.ts";
+import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
+import { CommandWindow } from "../../../http/grpc/command-window.ts";
+import {
+  type OpenStreamHandler,
+  openingHandler,
+  refusalMessage,
+  unexpectedCommand,
+} from "../../../http/grpc/opening-handler.ts";
+import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
+import type { AddOptions, ItemInfo, WorkService } from "../../service/work-service.ts";
+import { smallResultBytes } from "../../host/worker-backpressure.ts";
+import { OpenTickets } from "./open-tickets.ts";
+import { ProgramContract } from "./program-contract.ts";
+
+/** The open stream of each named producer, by Demand and name. All listeners share one map. */
+export type ProducerNames = Map<
+  string,
+  { readonly producerId: string; readonly stream: ServerStream<ProduceEvent> }
+>;
+
+export interface ProduceContext {
+  readonly work: WorkService;
+  readonly timers: Timers;
+  readonly names: ProducerNames;
+}
+
+const maxProducerIdLength = 64;
+
+/** Creates the handler of a `Produce` stream. */
+export function produceHandler(
+  stream: ServerStream<ProduceEvent>,
+  context: ProduceContext,
+): StreamHandler<ProduceCommand, ProduceEvent> {
+  return openingHandler(stream, ({ kind }: ProduceCommand) => {
+    if (kind.case !== "open") return { ok: false, refusal: unexpectedCommand };
+    return new Producer(stream, context, kind.value).open();
+  });
+}
+
+class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
+  readonly #stream: ServerStream<ProduceEvent>;
+  readonly #context: ProduceContext;
+  readonly #open: OpenProducer;
+  readonly #contract: ProgramContract;
+  readonly #tickets: OpenTickets;
+  /** Aborting these withdraws the adds that may be waiting for capacity. */
+  readonly #waiting = new Set<AbortController>();
+  /** The queued events with large results. */
+  readonly #unread = new Map<ProduceEvent, ItemInfo>();
+  readonly #window = new CommandWindow();
+  #isHalfClosed = false;
+  #isClosed = false;
+
+  constructor(stream: ServerStream<ProduceEvent>, context: ProduceContext, open: OpenProducer) {
+    this.#stream = stream;
+    this.#context = context;
+    this.#open = open;
+    this.#contract = new ProgramContract(context.work, "demand", open.demand, open.contract);
+    this.#tickets = new OpenTickets({
+      ...context,
+      stream,
+      onOutcome: (number, ticket, found) => this.#sendOutcome(number, ticket, found),
+    });
+  }
+
+  open(): Result<this> {
+    const { demand, producerId } = this.#open;
+    const name = this.#open.name || undefined;
+    const fault =
+      producerId.length > maxProducerIdLength
+        ? `producer_id has ${producerId.length} characters. Use at most ${maxProducerIdLength}.`
+        : (validateKey("producer_id", producerId || undefined) ?? validateKey("name", name));
+    if (fault !== undefined) return refusal("INVALID_ARGUMENT", fault);
+    const contract = this.#contract.current();
+    if (!contract.ok) return contract;
+    const refused = this.#claimName() ?? this.#tickets.subscribe(demand, name);
+    if (refused !== undefined) {
+      this.onClose();
+      return { ok: false, refusal: refused };
+    }
+    this.#send({
+      case: "opened",
+      value: { $typeName: "spillway.app.v1.ProducerOpened", ...this.#window.size },
+    });
+    return { ok: true, value: this };
+  }
+
+  onCommand({ kind }: ProduceCommand): Refusal | undefined {
+    switch (kind.case) {
+      case "add":
+        return (
+          this.#takeCredit(kind.value.number, kind.value.request.length) ?? this.#add(kind.value)
+        );
+      case "watch": {
+        const { number, ticket } = kind.value;
+        const tooLong = ticket.length > apiLimits.tokenLength ? invalidTicket : undefined;
+        return tooLong ?? this.#takeCredit(number, 0) ?? this.#accept(number, ticket, true);
+      }
+      case "cancel":
+        // The item's outcome shows whether the cancel came in time.
+        void this.#tickets.cancel(kind.value);
+        return undefined;
+      case "acknowledge":
+        this.#context.work.acknowledge(this.#open.demand, kind.value);
+        return undefined;
+      case "open":
+      case undefined:
+        return unexpectedCommand;
+    }
+  }
+
+  onSent(events: readonly ProduceEvent[]): void {
+    for (const event of events) {
+      if (event.kind.case === "added" || event.kind.case === "refused")
+        this.#window.releaseCommand();
+      else if (this.#unread.size > 0) this.#markRead(event);
+    }
+    this.#tickets.resume();
+    this.#endIfDone();
+  }
+
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    // Deferred until the outcomes of earlier producers with this name have been found.
+    setImmediate(() => this.#endIfDone());
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#tickets.close();
+    // Newest first. Otherwise a small add could overtake a large one that was just withdrawn.
+    for (const waiting of [...this.#waiting].reverse()) waiting.abort();
+    for (const event of this.#unread.keys()) this.#markRead(event);
+    const { names } = this.#context;
+    if (names.get(this.#nameKey)?.stream === this.#stream) names.delete(this.#nameKey);
+  }
+
+  get #nameKey(): string {
+    return `${this.#open.demand}/${this.#open.name}`;
+  }
+
+  #claimName(): Refusal | undefined {
+    const { name, producerId } = this.#open;
+    if (name === "") return undefined;
+    const holder = this.#context.names.get(this.#nameKey);
+    const detail =
+      `Another producer has an open stream with the name ${name}. Stop it, or give each process ` +
+      "a name of its own.";
+    const inUse = { code: "NAME_IN_USE", detail } as const;
+    if (holder !== undefined && (producerId === "" || holder.producerId !== producerId))
+      return inUse;
+    // The same producer has reconnected before the sidecar noticed that its old stream closed.
+    holder?.stream.end(inUse);
+    this.#context.names.set(this.#nameKey, { producerId, stream: this.#stream });
+    return undefined;
+  }
+
+  #takeCredit(number: bigint, sizeBytes: number): Refusal | undefined {
+    if (number < 1n || number > maxNumber) {
+      const detail = `number is ${number}. Count adds from 1, up to ${maxNumber}.`;
+      return { code: "INVALID_ARGUMENT", detail };
+    }
+    return this.#window.take(sizeBytes);
+  }
+
+  #add(add: Add): undefined {
+    const { work } = this.#context;
+    const { number, repeat } = add;
+    const sizeBytes = add.request.length;
+    const contract = this.#contract.current();
+    const request = contract.ok ? this.#contract.accept(contract.value, add.request) : contract;
+    // A signal for each add is too expensive for queues that never make one wait.
+    const waiting =
+      repeat || work.addsMayWait(this.#open.demand) ? new AbortController() : undefined;
+    if (waiting !== undefined) this.#waiting.add(waiting);
+    const added = request.ok
+      ? work.add(this.#open.demand, request.value, this.#optionsOf(add), waiting?.signal)
+      : Promise.resolve(request);
+    void added.then((result) => {
+      if (waiting !== undefined) this.#waiting.delete(waiting);
+      this.#window.releaseBytes(sizeBytes);
+      if (this.#isClosed) return;
+      if (result.ok) {
+        const { ticket, state } = result.value;
+        this.#accept(number, ticket, repeat || !openStates.has(state));
+      } else {
+        this.#send({
+          case: "refused",
+          value: {
+            $typeName: "spillway.app.v1.AddRefused",
+            number,
+            refusal: refusalMessage(result.refusal),
+          },
+        });
+      }
+    });
+    return undefined;
+  }
+
+  #optionsOf(add: Add): AddOptions {
+    const { producerId, name } = this.#open;
+    return {
+      idempotencyKey: add.idempotencyKey,
+      orderingKey: add.orderingKey,
+      fairnessKey: add.fairnessKey,
+      uniqueKey: add.uniqueKey,
+      priority: add.priority,
+      delayMs: add.delayMs,
+      deadlineMs: add.deadlineMs,
+      traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
+      submitter: name || undefined,
+      origin:
+        producerId === ""
+          ? undefined
+          : {
+              producerId,
+              number: Number(add.number),
+              confirmedThrough: Number(add.confirmedThrough),
+              isRepeat: add.repeat,
+            },
+    };
+  }
+
+  #accept(number: bigint, ticket: string, mayHaveEnded: boolean): undefined {
+    this.#send({ case: "added", value: { $typeName: "spillway.app.v1.Added", number, ticket } });
+    this.#tickets.add(number, ticket, mayHaveEnded);
+    return undefined;
+  }
+
+  #sendOutcome(number: bigint, ticket: string, found: Result<ItemInfo>): void {
+    const item = found.ok ? found.value : undefined;
+    const outcome = item?.outcome;
+    const value: Outcome = {
+      $typeName: "spillway.app.v1.Outcome",
+      number,
+      ticket,
+      run: outcome?.run ?? 1,
+      provider: item?.provider ?? "",
+      kind: kindOf(found),
+    };
+    const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
+    const textBytes =
+      outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
+    const event = this.#send({ case: "outcome", value }, resultBytes + textBytes);
+    if (item === undefined || resultBytes <= smallResultBytes) return;
+    this.#unread.set(event, item);
+    this.#context.work.countReader(item, 1);
+  }
+
+  #send(kind: ProduceEvent["kind"], sizeBytes = 0): ProduceEvent {
+    // Avoids `create`, which takes as long as the encoding.
+    const event: ProduceEvent = { $typeName: "spillway.app.v1.ProduceEvent", kind };
+    this.#stream.send(event, sizeBytes);
+    return event;
+  }
+
+  #markRead(event: ProduceEvent): void {
+    const item = this.#unread.get(event);
+    if (item !== undefined) this.#context.work.countReader(item, -1);
+    this.#unread.delete(event);
+  }
+
+  #endIfDone(): void {
+    if (this.#isHalfClosed && this.#window.isEmpty && this.#tickets.size === 0) this.#stream.end();
+  }
+}
+
+const maxNumber = BigInt(Number.MAX_SAFE_INTEGER);
+
+const openStates: ReadonlySet<string> = new Set(["ready", "delayed", "leased"]);
+
+const invalidTicket: Refusal = {
+  code: "INVALID_ARGUMENT",
+  detail: "The ticket of a watch is too long. Send the ticket of `added`.",
+};
+
+function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
+  if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
+  const { outcome } = found.value;
+  if (outcome === undefined) return { case: undefined };
+  if (outcome.kind === "result") return { case: "result", value: outcome.result };
+  return outcome.kind === "error"
+    ? { case: "error", value: { $typeName: "spillway.app.v1.ApplicationError", ...outcome.error } }
+    : {
+        case: "system",
+        value: { $typeName: "spillway.app.v1.Refusal", ...outcome.system, retryAfterMs: 0 },
+      };
+}

@@ -1,0 +1,326 @@
+/**
+ * The sidecar's side of the `Work` stream, on which a program takes items and settles them.
+ * work.proto describes the protocol as a client sees it.
+ *
+ * **Leases.** The stream is a presence: while it is open, the sidecar renews the leases of its
+ * items. The program need not send heartbeats, so it keeps its leases even if its event loop is
+ * blocked.
+ *
+ * **Credit.** The program's credit becomes pulls. Each unit is unused, in a waiting pull, or spent
+ * on an item, so the program never gets more items than it asked for. An item is a *delivery* from
+ * then until its `settle`. The program need not wait for the result of a `settle`, and sends new
+ * credit in the same message. Only refused settlements are reported back.
+ *
+ * **States.** A stream is *working* until the program sends `drain`. It is then *draining*, and
+ * *drained* once its pulls have returned. No item follows the event `drained`. After a half-close,
+ * the stream ends when its pulls and settlements have returned. If the manifest's contract becomes
+ * incompatible with the program, the stream is *suspended*: its deliveries can finish, but it pulls
+ * nothing until the two match again.
+ *
+ * **Reconnects.** Deliveries and credit belong to one stream, so a program that reconnects starts
+ * from nothing. When a stream closes, the items that it has not sent yet are released, because the
+ * program cannot have started them. All other deliveries count as failed attempts, because one of
+ * them may have crashed the program. Settlements that have arrived are still carried out.
+ */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type ApplicationError,
+  type OpenWorker,
+  type Settle,
+  type WorkCommand,
+  type WorkEvent,
+  WorkEventSchema,
+} from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Timers } from "../../../../runtime/index.ts";
+import {
+  type OpenStreamHandler,
+  openingHandler,
+  refusalMessage,
+  unexpectedCommand,
+} from "../../../http/grpc/opening-handler.ts";
+import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { redactedDetail } from "../../../http/bodies/payload.ts";
+import type { Refusal, Result } from "../../../refusals/refusal.ts";
+import { contractOf } from "../http/work-context.ts";
+import type {
+  ApplicationErrorInfo,
+  Settlement,
+  PulledItem,
+  Unsubscribe,
+  WorkService,
+} from "../../service/work-service.ts";
+import { ProgramContract } from "./program-contract.ts";
+
+export interface WorkStreamContext {
+  readonly work: WorkService;
+  readonly timers: Timers;
+}
+
+/** The limit of concurrent pulls. Further credit is merged into the next pull. */
+const maxPulls = 8;
+
+/** The engine's limit of items for one pull. */
+const maxPullItems = 1_000;
+
+/** A suspended stream checks this often whether it can continue. */
+const resumeMs = 250;
+
+interface Delivery {
+  readonly lease: string;
+  readonly ticket: string;
+  unsubscribe: Unsubscribe | undefined;
+  isCancelled: boolean;
+}
+
+/** Creates the handler of a `Work` stream. */
+export function workHandler(
+  stream: ServerStream<WorkEvent>,
+  context: WorkStreamContext,
+): StreamHandler<WorkCommand, WorkEvent> {
+  return openingHandler(stream, ({ kind }: WorkCommand) => {
+    if (kind.case !== "open") return { ok: false, refusal: unexpectedCommand };
+    return new Worker(stream, context, kind.value).open();
+  });
+}
+
+class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
+  readonly #stream: ServerStream<WorkEvent>;
+  readonly #work: WorkService;
+  readonly #timers: Timers;
+  readonly #capability: string;
+  readonly #contract: ProgramContract;
+  readonly #deliveries = new Map<number, Delivery>();
+  /** Aborts on `drain`, on a half-close, and when the stream closes. */
+  readonly #pulling = new AbortController();
+  #presence: { readonly id: string; readonly close: () => void } | undefined;
+  #lastDelivery = 0;
+  #unusedCredit = 0;
+  #pulls = 0;
+  #settlements = 0;
+  /** The reason that the program was last given for a suspension. */
+  #suspension: string | undefined;
+  #cancelResume: (() => void) | undefined;
+  #phase: "working" | "draining" | "drained" | "halfClosed" = "working";
+
+  constructor(stream: ServerStream<WorkEvent>, context: WorkStreamContext, open: OpenWorker) {
+    this.#stream = stream;
+    this.#work = context.work;
+    this.#timers = context.timers;
+    this.#capability = open.capability;
+    this.#contract = new ProgramContract(
+      context.work,
+      "capability",
+      open.capability,
+      open.contract,
+    );
+  }
+
+  open(): Result<this> {
+    const view = this.#work.capability(this.#capability);
+    if (!view.ok) return view;
+    const contract = this.#contract.current();
+    if (!contract.ok) return contract;
+    const presence = this.#work.openPresence(this.#capability, () => {
+      const detail = `The Capability ${this.#capability} was removed.`;
+      this.#stream.end({ code: "UNKNOWN_CAPABILITY", detail });
+    });
+    if (!presence.ok) return presence;
+    this.#presence = presence.value;
+    this.#send({ case: "opened", value: { concurrency: view.value.slots } });
+    return { ok: true, value: this };
+  }
+
+  onCommand({ kind }: WorkCommand): Refusal | undefined {
+    switch (kind.case) {
+      case "credit":
+        // Deferred, so that all credit in this message becomes one pull.
+        if (this.#unusedCredit === 0) queueMicrotask(() => this.#pull());
+        this.#unusedCredit += kind.value;
+        return undefined;
+      case "settle":
+        return this.#settle(kind.value);
+      case "heartbeat": {
+        const lease = this.#deliveries.get(Number(kind.value.delivery))?.lease;
+        const progress = kind.value.progress?.slice(0, apiLimits.progressLength).toWellFormed();
+        if (lease !== undefined) void this.#work.settle(lease, { kind: "heartbeat", progress });
+        return undefined;
+      }
+      case "drain":
+        if (this.#phase === "working") this.#stopPulling("draining");
+        return undefined;
+      case "open":
+      case undefined:
+        return unexpectedCommand;
+    }
+  }
+
+  onSent(): void {
+    this.#pull();
+  }
+
+  onHalfClose(): void {
+    this.#stopPulling("halfClosed");
+  }
+
+  onClose(unsent: readonly WorkEvent[]): void {
+    this.#pulling.abort();
+    this.#cancelResume?.();
+    for (const { unsubscribe } of this.#deliveries.values()) unsubscribe?.();
+    for (const { kind } of unsent) {
+      const delivery = kind.case === "item" && this.#deliveries.get(Number(kind.value.delivery));
+      if (delivery) this.#release(delivery, "the application disconnected before it got the item");
+    }
+    this.#presence?.close();
+  }
+
+  #stopPulling(phase: "draining" | "halfClosed"): void {
+    this.#phase = phase;
+    this.#pulling.abort();
+    this.#continueShutdown();
+  }
+
+  #continueShutdown(): void {
+    if (this.#phase === "working" || this.#pulls > 0) return;
+    if (this.#phase === "halfClosed" && this.#settlements === 0) this.#stream.end();
+    if (this.#phase !== "draining") return;
+    this.#phase = "drained";
+    this.#send({ case: "drained", value: {} });
+  }
+
+  #pull(): void {
+    const { signal } = this.#pulling;
+    while (this.#unusedCredit > 0 && this.#pulls < maxPulls) {
+      if (signal.aborted || this.#cancelResume !== undefined || this.#stream.isFull) return;
+      const contract = this.#contract.current();
+      if (!contract.ok) {
+        this.#suspend(contract.refusal);
+        return;
+      }
+      const max = Math.min(this.#unusedCredit, maxPullItems);
+      this.#unusedCredit -= max;
+      this.#pulls += 1;
+      const options = { max, waitMs: apiLimits.waitMs, presence: this.#presence?.id };
+      void this.#work.pull(this.#capability, options, signal).then((pulled) => {
+        this.#pulls -= 1;
+        this.#unusedCredit += max;
+        if (pulled.ok) this.#deliver(pulled.value);
+        else this.#suspend(pulled.refusal);
+        this.#pull();
+        this.#continueShutdown();
+      });
+    }
+  }
+
+  #deliver(items: readonly PulledItem[]): void {
+    // The contract may have changed while the pull waited.
+    if (!this.#contract.current().ok || this.#pulling.signal.aborted) {
+      for (const item of items) this.#release(item, "the application no longer takes such items");
+      return;
+    }
+    this.#suspension = undefined;
+    this.#unusedCredit -= items.length;
+    for (const { lease, ticket, attempt, request, deadlineMs, traceparent } of items) {
+      this.#lastDelivery += 1;
+      const id = BigInt(this.#lastDelivery);
+      const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
+      this.#deliveries.set(this.#lastDelivery, delivery);
+      // Avoids `create`, which takes as long as the encoding.
+      const value = {
+        $typeName: "spillway.app.v1.Item",
+        delivery: id,
+        ticket,
+        attempt,
+        request,
+        deadlineMs,
+        traceparent,
+      } as const;
+      const kind = { case: "item", value } as const;
+      this.#stream.send({ $typeName: "spillway.app.v1.WorkEvent", kind }, request.length);
+      delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason) => {
+        delivery.isCancelled = true;
+        this.#send({ case: "cancellation", value: { delivery: id, reason } });
+      });
+    }
+  }
+
+  #suspend(reason: Refusal): void {
+    if (this.#pulling.signal.aborted) return;
+    if (reason.detail !== this.#suspension) {
+      this.#send({ case: "suspended", value: refusalMessage(reason) });
+    }
+    this.#suspension = reason.detail;
+    this.#cancelResume ??= this.#timers.after(resumeMs, () => {
+      this.#cancelResume = undefined;
+      this.#pull();
+    });
+  }
+
+  #settle({ delivery: id, kind }: Settle): Refusal | undefined {
+    const delivery = this.#deliveries.get(Number(id));
+    if (delivery === undefined || kind.case === undefined) {
+      const detail =
+        `The settle of delivery ${id} is empty, or no such delivery is open on this stream. ` +
+        "Settle each item once, on the stream on which it came.";
+      return { code: "INVALID_ARGUMENT", detail };
+    }
+    this.#deliveries.delete(Number(id));
+    delivery.unsubscribe?.();
+    if (kind.case === "complete") this.#complete(delivery, kind.value);
+    else if (kind.case === "release")
+      this.#submit(delivery, { kind: "release", reason: kind.value });
+    else if (kind.case === "reject") {
+      this.#submit(delivery, { kind: "reject", error: errorOf(kind.value, false) });
+    } else {
+      const { error, delayMs, holdKeyMs } = kind.value;
+      const failure = { error: errorOf(error, error?.retryable), delayMs, holdKeyMs };
+      this.#submit(delivery, { kind: "fail", ...failure });
+    }
+    return undefined;
+  }
+
+  #complete(delivery: Delivery, bytes: Uint8Array): void {
+    const contract = contractOf(this.#work, "capability", this.#capability);
+    const result = contract.ok ? this.#contract.accept(contract.value, bytes) : contract;
+    if (result.ok) {
+      this.#submit(delivery, { kind: "complete", result: result.value });
+      return;
+    }
+    this.#work.reportRefusedResult(delivery.lease, redactedDetail(result.refusal));
+    this.#refused(delivery, result.refusal);
+  }
+
+  #submit(delivery: Delivery, settlement: Settlement): void {
+    this.#settlements += 1;
+    void this.#work.settle(delivery.lease, settlement).then((settled) => {
+      this.#settlements -= 1;
+      if (!settled.ok && !delivery.isCancelled) this.#refused(delivery, settled.refusal);
+      this.#continueShutdown();
+    });
+  }
+
+  #refused(delivery: Delivery, refusal: Refusal): void {
+    const { code } = refusal;
+    this.#send({
+      case: "refused",
+      value: { ticket: delivery.ticket, refusal: refusalMessage(refusal) },
+    });
+    if (code !== "INVALID_PAYLOAD" && code !== "PAYLOAD_TOO_LARGE") return;
+    // Another attempt would give the same result.
+    const error = { code, message: redactedDetail(refusal), retryable: false, details: "" };
+    this.#submit({ ...delivery, isCancelled: true }, { kind: "reject", error });
+  }
+
+  #release({ lease }: { readonly lease: string }, reason: string): void {
+    void this.#work.settle(lease, { kind: "release", reason });
+  }
+
+  #send(kind: MessageInitShape<typeof WorkEventSchema>["kind"]): void {
+    this.#stream.send(create(WorkEventSchema, { kind }));
+  }
+}
+
+function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorInfo {
+  const { code = "", message = "", details = "" } = error ?? {};
+  return { code, message, retryable, details };
+}

@@ -1,0 +1,275 @@
+/** Parses the options of an add, from headers (one item) or from JSON (a batch). */
+import { isUtf8 } from "node:buffer";
+import type { Socket } from "node:net";
+import { validateKey, maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
+import { formatDuration, type Timers } from "../../../../runtime/index.ts";
+import { longPoll } from "../../../http/server/connection-queue.ts";
+import { parseDurationField } from "../../../http/bodies/duration-field.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import type { Result, Refusal } from "../../../refusals/refusal.ts";
+import type { AddOptions } from "../../service/work-service.ts";
+
+const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
+const duration = { type: "string", maxLength: 64 } as const;
+/** Says where a key holds. */
+const ofQueue = "With `durability: Replicated` the key holds for the whole Demand. Otherwise";
+const idempotency = {
+  ...key,
+  description:
+    "A call with the same key returns the same ticket and adds nothing, while the key is kept " +
+    `(\`retention.keys\`). ${ofQueue} it adds a second item at another pod.`,
+} as const;
+const delay = {
+  ...duration,
+  description: "The item starts after this time, for example 250ms.",
+} as const;
+const deadline = {
+  ...duration,
+  description:
+    "If the item has no result after this time, it expires, for example 1h30m. It must be longer than the delay.",
+} as const;
+const ordering = {
+  ...key,
+  description:
+    "Items with the same key are done one after the other, in the order in which they were " +
+    `added. ${ofQueue} items of different pods may run at the same time.`,
+} as const;
+const fairness = {
+  ...key,
+  description:
+    "Within a priority, keys such as tenants take turns. The Demand's limits `perKey` count for " +
+    `each. Items without one share a key. ${ofQueue} keys take turns in the queue of each pod.`,
+} as const;
+const unique = {
+  ...key,
+  description:
+    "If an item with this key has not started, the call replaces its request and its delay, and " +
+    "returns its ticket. If it runs, one more may wait behind it. With a delay this debounces: " +
+    `the item starts after ten delays at the latest. ${ofQueue} each pod may have such an item.`,
+} as const;
+const submitter = {
+  ...key,
+  description: "Name of the sender. A stream of outcomes can be limited to it.",
+} as const;
+const traceparent = {
+  type: "string",
+  description: "W3C trace context. It is ignored if malformed.",
+} as const;
+const priority = {
+  type: "integer",
+  minimum: 0,
+  maximum: 9,
+  description: "0 to 9. 9 is the most urgent. Default: 4.",
+} as const;
+
+/** A schema would count the bytes of a header, so its length is checked when it is decoded. */
+function keyHeader({ description }: { readonly description: string }) {
+  return {
+    type: "string",
+    description: `${description} 1 to ${maxKeyLength} characters, in UTF-8.`,
+  } as const;
+}
+
+export const addHeadersSchema = {
+  type: "object",
+  properties: {
+    "idempotency-key": keyHeader(idempotency),
+    "spillway-priority": priority,
+    "spillway-delay": delay,
+    "spillway-deadline": deadline,
+    "spillway-ordering-key": keyHeader(ordering),
+    "spillway-fairness-key": keyHeader(fairness),
+    "spillway-unique-key": keyHeader(unique),
+    "spillway-submitter": keyHeader(submitter),
+    traceparent,
+    prefer: {
+      type: "string",
+      description:
+        "`wait=SECONDS`, at most 300. The answer has the outcome if there is one in this time. By default, failed attempts are retried for about two hours. For an earlier outcome, set a deadline, `reject` in the worker, or lower `retry.maxAttempts` of the Demand.",
+    },
+  },
+} as const;
+
+/** The schema of `options` in a batch. */
+export const addOptionsSchema = {
+  type: "object",
+  additionalProperties: false,
+  properties: {
+    idempotencyKey: idempotency,
+    priority,
+    delay,
+    deadline,
+    orderingKey: ordering,
+    fairnessKey: fairness,
+    uniqueKey: unique,
+    submitter,
+    traceparent,
+  },
+} as const;
+
+/** The options as they arrive in headers and batches. Durations are still strings. */
+export interface AddOptionsInput {
+  readonly idempotencyKey?: string | undefined;
+  readonly priority?: number | undefined;
+  readonly delay?: string | undefined;
+  readonly deadline?: string | undefined;
+  readonly orderingKey?: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly submitter?: string | undefined;
+  readonly traceparent?: string | undefined;
+}
+
+/** The headers of an add, after schema validation. */
+export interface AddHeaders {
+  readonly "idempotency-key"?: string;
+  readonly "spillway-priority"?: number;
+  readonly "spillway-delay"?: string;
+  readonly "spillway-deadline"?: string;
+  readonly "spillway-ordering-key"?: string;
+  readonly "spillway-fairness-key"?: string;
+  readonly "spillway-unique-key"?: string;
+  readonly "spillway-submitter"?: string;
+  readonly traceparent?: string;
+  readonly prefer?: string;
+}
+
+/** Maps an option to the field path that a refusal shows to the caller. */
+type FieldPathOf = (field: keyof AddOptionsInput) => string;
+
+/** Parses the options of one item from its headers. Refusal: INVALID_ARGUMENT. */
+export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
+  const input: AddOptionsInput = {
+    idempotencyKey: decodeKeyHeader(headers["idempotency-key"]),
+    priority: headers["spillway-priority"],
+    delay: headers["spillway-delay"],
+    deadline: headers["spillway-deadline"],
+    orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
+    fairnessKey: decodeKeyHeader(headers["spillway-fairness-key"]),
+    uniqueKey: decodeKeyHeader(headers["spillway-unique-key"]),
+    submitter: decodeKeyHeader(headers["spillway-submitter"]),
+    traceparent: headers.traceparent,
+  };
+  return resolveAddOptions(input, (field) => `headers.${headerNames[field]}`);
+}
+
+const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
+  idempotencyKey: "Idempotency-Key",
+  priority: "Spillway-Priority",
+  delay: "Spillway-Delay",
+  deadline: "Spillway-Deadline",
+  orderingKey: "Spillway-Ordering-Key",
+  fairnessKey: "Spillway-Fairness-Key",
+  uniqueKey: "Spillway-Unique-Key",
+  submitter: "Spillway-Submitter",
+  traceparent: "traceparent",
+};
+
+/**
+ * Node returns one character for each byte of a header. curl and Go send UTF-8. `fetch` and Python
+ * send Latin-1, which is hardly ever valid UTF-8. Both must give the same key as in a JSON batch.
+ */
+function decodeKeyHeader(latin1: string | undefined): string | undefined {
+  if (latin1 === undefined || !/[\x80-\xff]/.test(latin1)) return latin1;
+  const bytes = Buffer.from(latin1, "latin1");
+  return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
+}
+
+/** Parses the options of one item of a batch. Refusal: INVALID_ARGUMENT. */
+export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<AddOptions> {
+  return resolveAddOptions(input, (field) => `${at}.${field}`);
+}
+
+const keyFields = [
+  "idempotencyKey",
+  "orderingKey",
+  "fairnessKey",
+  "uniqueKey",
+  "submitter",
+] as const;
+
+function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
+  for (const field of keyFields) {
+    if (input[field] === undefined) continue;
+    const fieldPath = pathOf(field);
+    const detail = validateKey(fieldPath, input[field]);
+    if (detail === undefined) continue;
+    return {
+      ok: false,
+      refusal: { code: "INVALID_ARGUMENT", detail, fieldPath, bound: maxKeyLength },
+    };
+  }
+  const delayMs = parseDurationField(input.delay, pathOf("delay"));
+  if (!delayMs.ok) return delayMs;
+  const deadlineMs = parseDurationField(input.deadline, pathOf("deadline"));
+  if (!deadlineMs.ok) return deadlineMs;
+  const options: AddOptions = {
+    idempotencyKey: input.idempotencyKey,
+    priority: input.priority,
+    delayMs: delayMs.value,
+    deadlineMs: deadlineMs.value,
+    orderingKey: input.orderingKey,
+    fairnessKey: input.fairnessKey,
+    uniqueKey: input.uniqueKey,
+    submitter: input.submitter,
+    traceparent: validTraceparent(input.traceparent),
+  };
+  return { ok: true, value: options };
+}
+
+/**
+ * Parses an optional wait, in seconds (`5`, `0.5`) or as a duration (`5s`).
+ * @returns 0 to 300,000 ms, or the refusal INVALID_ARGUMENT.
+ */
+export function parseWait(text: string | undefined, fieldPath: string): Result<number | undefined> {
+  const seconds = text !== undefined && /^[0-9]{1,9}(\.[0-9]{1,9})?$/.test(text);
+  const parsed: Result<number | undefined> = seconds
+    ? { ok: true, value: Math.round(Number(text) * 1_000) }
+    : parseDurationField(text, fieldPath);
+  if (!parsed.ok || parsed.value === undefined || parsed.value <= apiLimits.waitMs) return parsed;
+  const bound = formatDuration(apiLimits.waitMs);
+  const detail = `${fieldPath} is longer than ${bound}; ask again when the time is over.`;
+  const refusal: Refusal = {
+    code: "INVALID_ARGUMENT",
+    detail,
+    fieldPath,
+    bound,
+    value: text ?? "",
+  };
+  return { ok: false, refusal };
+}
+
+/** The wait of a `Prefer` header, if it has one. Other preferences are ignored (RFC 7240). */
+export function parsePreferWait(prefer: string | undefined): Result<number | undefined> {
+  for (const preference of (prefer ?? "").split(/[,;]/)) {
+    // Trimmed first, because the pattern would backtrack over a long run of spaces.
+    const match = /^wait\s*=\s*"?([^"\s]*)"?$/i.exec(preference.trim());
+    if (match !== null) return parseWait(match[1], "headers.Prefer");
+  }
+  return { ok: true, value: undefined };
+}
+
+/**
+ * Runs an add that may wait for capacity, for at most 300 s.
+ * @param wait ends the wait early. It is also aborted on timeout.
+ * @returns the result of the add, or QUEUE_FULL on timeout.
+ */
+export async function addWithTimeout<T>(
+  components: { readonly timers: Timers },
+  socket: Socket,
+  wait: AbortController,
+  add: (signal: AbortSignal) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const stop = (): void => wait.abort();
+  const cancel = components.timers.after(apiLimits.waitMs, stop);
+  try {
+    const result = await longPoll(socket, add(wait.signal), stop);
+    if (result.ok || !wait.signal.aborted) return result;
+    const detail =
+      "There was no room in the queue for 300 s, or too many calls wait. Try again later.";
+    return { ok: false, refusal: { code: "QUEUE_FULL", detail } };
+  } finally {
+    cancel();
+  }
+}

@@ -1,0 +1,353 @@
+/** The routes that show this node's Demands, list their items, and stream their outcomes. */
+import type { FastifyInstance } from "fastify";
+import type { DemandReport } from "../../../reports/demand-report.ts";
+import type { StreamingContext, WorkContext } from "./work-context.ts";
+import { OutcomeFeed } from "./outcome-feed.ts";
+import { limitNames } from "../../items/limiter.ts";
+import { resultOf } from "../../service/item-pages.ts";
+import { encodeItemJson } from "./item-json.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { paginate, type PageQuery } from "../../../http/bodies/page.ts";
+import type { ItemState, ItemsPage, QueueScope } from "../../service/work-service.ts";
+import { jsonMediaType } from "../../../http/bodies/media-type.ts";
+import { sendWithinBudget } from "../../../http/server/program-budget.ts";
+import { sendProblem } from "../../../http/problems/problem.ts";
+import {
+  responseObject,
+  jsonResponse,
+  problemResponses,
+} from "../../../http/bodies/response-schemas.ts";
+import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
+import { itemSchema, itemStateSchema, coveredPodSchema } from "./item-schemas.ts";
+
+const tag = { tags: ["Work, producer side"] } as const;
+const number = { type: "number" } as const;
+const text = { type: "string" } as const;
+
+const time = { ...text, format: "date-time" } as const;
+
+const scheduleSchema = {
+  type: "object",
+  required: ["name", "cron", "timeZone", "added", "skipped"],
+  properties: {
+    name: text,
+    cron: text,
+    timeZone: text,
+    added: { ...number, description: "The times that added an item." },
+    skipped: {
+      ...number,
+      description:
+        "The times that added none, because the item before was unfinished or a later time was " +
+        "due too. After more than 100 missed times in a row, this is a lower bound.",
+    },
+    last: {
+      ...time,
+      description: "The last time that was added or skipped, or a later change of the expression.",
+    },
+    next: time,
+    ticket: { ...text, description: "The ticket of its latest item." },
+  },
+} as const;
+
+const demandSchema = {
+  type: "object",
+  required: ["name", "request", "response", "desiredProviders", "maxProviders"],
+  properties: {
+    name: text,
+    request: text,
+    response: text,
+    counts: {
+      type: "object",
+      description:
+        "The items in each state. Absent, like the other numbers, while the primary of a " +
+        "replicated queue does not respond.",
+      additionalProperties: { type: "integer" },
+    },
+    oldestReadySeconds: number,
+    desiredProviders: number,
+    maxProviders: number,
+    deficit: number,
+    providers: {
+      type: "array",
+      items: {
+        type: "object",
+        properties: { id: text, rttMs: number, leased: number, credit: number },
+      },
+    },
+    progress: {
+      type: "object",
+      description: "The latest `progress` of the item that has been worked on longest.",
+      required: ["ticket", "runningSeconds", "text", "ageSeconds"],
+      properties: { ticket: text, runningSeconds: number, text, ageSeconds: number },
+    },
+    fullRefusals: {
+      ...text,
+      description: "How many items were refused in the last 5 minutes because the queue was full.",
+    },
+    lastDead: {
+      type: "object",
+      description: "The item that was given up last, if that was in the last 5 minutes.",
+      required: ["ticket", "code", "ageSeconds"],
+      properties: { ticket: text, code: text, ageSeconds: number },
+    },
+    deadDropped: {
+      ...text,
+      description:
+        "How many dead items were deleted in the last 5 minutes because too many were kept.",
+    },
+    droppedInSeconds: {
+      ...number,
+      description:
+        "The Demand was removed, or no longer selects this program. Its queue has stopped. Its " +
+        "items are deleted after this time, unless the manifest is back before.",
+    },
+    replication: {
+      type: "object",
+      description:
+        "Only with `durability: Replicated`: this pod's role, and the term with its primary and " +
+        "backup. `isRedundant`: the backup has every acknowledged change. `isStalled`: the " +
+        "primary waits for a silent backup. `countsFrom` names the primary that the numbers of " +
+        "this response are from.",
+      required: ["role"],
+      properties: {
+        role: { type: "string", enum: ["primary", "backup", "forwarder"] },
+        term: { type: "integer" },
+        primary: text,
+        backup: text,
+        isRedundant: { type: "boolean" },
+        isStalled: { type: "boolean" },
+        countsFrom: text,
+      },
+    },
+    isStopping: {
+      type: "boolean",
+      description: "The pod is shutting down.",
+    },
+    limited: {
+      type: "object",
+      description: "The ready items that limits or held keys stop now, and which ones do.",
+      required: ["items", "by"],
+      properties: { items: number, by: { type: "array", items: { ...text, enum: limitNames } } },
+    },
+    schedules: { type: "array", items: scheduleSchema },
+    usesKeys: {
+      type: "boolean",
+      description:
+        "Items with an idempotency, ordering or unique key were added in the last 5 minutes.",
+    },
+    recent: {
+      type: "object",
+      description:
+        "Done items and failed attempts per second, over the last 30 to 60 s. `trend` has their " +
+        "sum in up to 30 steps of 30 s. The last step began at `lastStepAtMs`, in Unix time.",
+      required: ["donePerSecond", "failedPerSecond", "trend", "lastStepAtMs"],
+      properties: {
+        donePerSecond: number,
+        failedPerSecond: number,
+        trend: { type: "array", items: { type: "integer" } },
+        lastStepAtMs: number,
+      },
+    },
+    paused: { type: "boolean" },
+  },
+} as const;
+
+const demandParams = closedObject({ demand: nameSchema }, ["demand"]);
+
+/** Leaves out the numbers that only a primary knows if none responds, because 0 would be false. */
+async function described({ node }: WorkContext, own: DemandReport): Promise<Partial<DemandReport>> {
+  const view = await node.work.describe(own);
+  const { name, request, response, desiredProviders, maxProviders, replication } = view;
+  if (replication === undefined || replication.countsFrom !== undefined) return view;
+  const { paused, isStopping, droppedInSeconds } = view;
+  const state = { replication, paused, isStopping, droppedInSeconds };
+  return { name, request, response, desiredProviders, maxProviders, ...state };
+}
+
+/** @param scope with `pod`, only its primary shows the numbers of a replicated queue. */
+export function listDemandsRoute(
+  app: FastifyInstance,
+  context: WorkContext,
+  scope: QueueScope = "pod",
+): void {
+  app.route<{ Querystring: PageQuery }>({
+    method: "GET",
+    url: "/v1/demands",
+    schema: {
+      ...tag,
+      operationId: "listDemands",
+      summary: "Lists the Demands that select your program, by name.",
+      querystring: pageQuerySchema,
+      response: {
+        200: jsonResponse("One page of the list.", {
+          type: "object",
+          required: ["demands"],
+          properties: { demands: { type: "array", items: demandSchema }, next: text },
+        }),
+        ...problemResponses(),
+      },
+    },
+    handler: async (request, reply) => {
+      const { entries, next } = paginate(
+        context.node.work.demands(),
+        ({ name }) => name,
+        request.query,
+      );
+      if (scope === "pod") return reply.send({ demands: entries, next });
+      const demands = await Promise.all(entries.map((own) => described(context, own)));
+      return reply.send({ demands, next });
+    },
+  });
+}
+
+function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
+  app.route<{ Params: { demand: string } }>({
+    method: "GET",
+    url: "/v1/demands/:demand",
+    schema: {
+      ...tag,
+      operationId: "getDemand",
+      summary:
+        "Shows a Demand: its contract, the number of items in each state, and its providers.",
+      params: demandParams,
+      response: {
+        200: jsonResponse("The Demand.", demandSchema),
+        ...problemResponses("UNKNOWN_DEMAND"),
+      },
+    },
+    handler: async (request, reply) => {
+      const found = context.node.work.demand(request.params.demand);
+      if (!found.ok) return sendProblem(reply, found.refusal);
+      return reply.send(await described(context, found.value));
+    },
+  });
+}
+
+interface ItemsRoute {
+  Params: { demand: string };
+  Querystring: PageQuery & { readonly state?: ItemState };
+}
+
+function itemsRoute(app: FastifyInstance, context: WorkContext): void {
+  app.route<ItemsRoute>({
+    method: "GET",
+    url: "/v1/demands/:demand/items",
+    schema: {
+      ...tag,
+      operationId: "listItems",
+      summary: "Lists the items of a Demand. With `state`, only those in this state.",
+      description:
+        "Items that were added at the same pod are listed together, the oldest first. Ended items " +
+        "are listed while their outcome is kept. A page may have fewer than `limit` if results " +
+        "are large. With `Memory` and `Disk`, the list covers only the queue of this pod.",
+      params: demandParams,
+      querystring: closedObject({ ...pageQuerySchema.properties, state: itemStateSchema }),
+      response: {
+        200: jsonResponse("One page of the list.", {
+          type: "object",
+          required: ["items"],
+          properties: {
+            items: { type: "array", items: itemSchema },
+            next: text,
+            pod: coveredPodSchema,
+          },
+        }),
+        ...problemResponses("UNKNOWN_DEMAND"),
+      },
+    },
+    handler: async (request, reply) => {
+      const { limit = apiLimits.defaultPageItems, cursor, state } = request.query;
+      const found = await context.node.work.items(request.params.demand, {
+        limit,
+        state,
+        after: cursor,
+      });
+      if (!found.ok) return sendProblem(reply, found.refusal);
+      const page = found.value;
+      const resultBytes = page.items.reduce((sum, item) => sum + resultOf(item).length, 0);
+      void reply.type(`${jsonMediaType}; charset=utf-8`);
+      return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>
+        encodePage(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
+      );
+    },
+  });
+}
+
+/**
+ * Encodes the items one at a time, because a decoded result of 4 KiB can take megabytes. The page
+ * ends early if the JSON becomes too long.
+ */
+function encodePage(
+  { items, more, pod }: ItemsPage,
+  context: WorkContext,
+  maxBytes: number,
+): Buffer {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for (const item of items) {
+    if (bytes > maxBytes) break;
+    const text = encodeItemJson(item, context.node.work);
+    chunks.push(text);
+    bytes += text.length;
+  }
+  const next = more || chunks.length < items.length ? items[chunks.length - 1]?.ticket : undefined;
+  const rest = JSON.stringify({ next, pod });
+  const comma = Buffer.from(",");
+  return Buffer.concat([
+    Buffer.from('{"items":['),
+    ...chunks.flatMap((text, index) => (index === 0 ? [text] : [comma, text])),
+    Buffer.from(rest === "{}" ? "]}" : `],${rest.slice(1)}`),
+  ]);
+}
+
+interface OutcomesRoute {
+  Params: { demand: string };
+  Querystring: { submitter?: string };
+  Headers: { "last-event-id"?: string };
+}
+
+function outcomesRoute(app: FastifyInstance, context: StreamingContext): void {
+  app.route<OutcomesRoute>({
+    method: "GET",
+    url: "/v1/demands/:demand/outcomes",
+    schema: {
+      ...tag,
+      operationId: "streamOutcomes",
+      summary:
+        "Streams the outcomes. There is one event `outcome` for each. Its data is the item. To continue after an event, send its id as `Last-Event-ID`.",
+      params: demandParams,
+      querystring: closedObject({
+        submitter: {
+          ...text,
+          minLength: 1,
+          maxLength: 256,
+          description: "Only items that were added with this `submitter`.",
+        },
+      }),
+      headers: {
+        type: "object",
+        properties: { "last-event-id": { ...text, maxLength: 64, pattern: "^[ -~]*$" } },
+      },
+      response: {
+        200: {
+          description: "Events, until you close the connection. A comment comes every 15 s.",
+          content: { "text/event-stream": { schema: responseObject({}) } },
+        },
+        ...problemResponses("UNKNOWN_DEMAND"),
+      },
+    },
+    handler: async (request, reply) => {
+      const feed = new OutcomeFeed(context, request.params.demand, request.query.submitter);
+      const afterId = request.headers["last-event-id"];
+      const refusal = feed.start(reply, afterId === "" ? undefined : afterId);
+      return refusal === undefined ? reply : sendProblem(reply, refusal);
+    },
+  });
+}
+
+export function demandRoutes(app: FastifyInstance, context: StreamingContext): void {
+  listDemandsRoute(app, context, "demand");
+  getDemandRoute(app, context);
+  itemsRoute(app, context);
+  outcomesRoute(app, context);
+}

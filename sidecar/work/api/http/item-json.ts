@@ -1,0 +1,193 @@
+/** Encodes items and outcomes as JSON. Payloads are converted with the contract of their Demand. */
+import { jsonExcess } from "../../../../runtime/pure/value-count.ts";
+import { encodeJson } from "../../../http/bodies/json-bytes.ts";
+import { apiLimits } from "../../../http/limits.ts";
+import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts";
+import type { Attempt } from "../../core/item.ts";
+import type {
+  ApplicationErrorInfo,
+  ItemInfo,
+  Outcome,
+  ClockReadings,
+  WorkService,
+} from "../../service/work-service.ts";
+
+/** An application error, with `details` as a JSON value. */
+export interface ApplicationErrorJson {
+  readonly code: string;
+  readonly message: string;
+  readonly retryable: boolean;
+  readonly details?: unknown;
+}
+
+/** An item as its producer reads it. */
+export interface ItemJson {
+  readonly ticket: string;
+  readonly demand: string;
+  readonly state: string;
+  readonly attempts: { readonly acquired: number; readonly failed: number };
+  readonly priority: number;
+  /** RFC 3339. */
+  readonly createdAt: string;
+  readonly provider?: string;
+  /** The progress of the running attempt, if it has reported any. */
+  readonly progress?: { readonly text: string; readonly ageSeconds: number };
+  readonly outcome?: OutcomeJson;
+  /** For a dead item: a `POST` to this path starts its next run. */
+  readonly redrive?: string;
+  /** This field and the next are only set for a dead item that is read by its ticket. */
+  readonly request?: Uint8Array;
+  /**
+   * The request in base64, if the contract is no longer configured or the JSON would be too long.
+   */
+  readonly requestProtobuf?: string;
+  /** Only set for an item that is read by its ticket. */
+  readonly lastAttempts?: readonly AttemptJson[];
+}
+
+/** Only a failed attempt has a message. */
+interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message"> {
+  /** RFC 3339. */
+  readonly startedAt: string;
+  readonly message?: string;
+}
+
+/** The outcome of a run. Exactly one of the optional fields is set. */
+export interface OutcomeJson {
+  readonly run: number;
+  /** The response message in the protobuf JSON mapping, as UTF-8. */
+  readonly result?: Uint8Array;
+  /** The result in base64, in the same cases as `requestProtobuf`. */
+  readonly resultProtobuf?: string;
+  readonly error?: ApplicationErrorJson;
+  readonly system?: { readonly code: string; readonly message: string };
+}
+
+/**
+ * The limit of an item's JSON. Escaping makes a control character six times as large. Beyond this
+ * limit payloads are sent in base64, which only adds a third.
+ */
+const maxJsonBytes = 33_554_432;
+
+type Contracts = Pick<WorkService, "contractOf">;
+type Work = Pick<WorkService, "contractOf" | "clocks">;
+
+/** Caches the JSON of items, because hundreds of clients may wait for the same one or stream it. */
+const smallCache = new WeakMap<ItemInfo, Buffer>();
+
+/** Only the last large item is cached. No budget counts this memory, and an item may live long. */
+let largeCache = new WeakMap<ItemInfo, Buffer>();
+
+/** The JSON of an item. Consecutive calls for the same object encode it only once. */
+export function encodeItemJson(item: ItemInfo, work: Work): Buffer {
+  const json = smallCache.get(item) ?? largeCache.get(item) ?? encodeUncached(item, work);
+  if (json.length <= apiLimits.uncountedBytes) smallCache.set(item, json);
+  else largeCache = new WeakMap([[item, json]]);
+  return json;
+}
+
+function encodeUncached(item: ItemInfo, work: Work): Buffer {
+  const clocks = work.clocks();
+  const json = encodeJson(itemJson(item, work, clocks));
+  if (json.length <= maxJsonBytes) return json;
+  return encodeJson(itemJson(item, { contractOf: () => undefined }, clocks));
+}
+
+/** The size of the item's binary payloads, which is an estimate of its size in JSON. */
+export function payloadBytesOf({ outcome, request }: ItemInfo): number {
+  const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
+  return resultBytes + (request?.length ?? 0);
+}
+
+/** Expensive, because it decodes the result, or the request of a dead item. */
+function itemJson(item: ItemInfo, contracts: Contracts, clocks: ClockReadings): ItemJson {
+  const { ticket, demand, state, acquired, failed, priority, provider, progress, outcome } = item;
+  const { request, lastAttempts } = item;
+  return {
+    ticket,
+    demand,
+    state,
+    attempts: { acquired, failed },
+    priority,
+    createdAt: dateOf(item.createdAtMs, clocks),
+    provider,
+    progress: progress && {
+      text: progress.text,
+      ageSeconds: (clocks.nowMs - progress.reportedAtMs) / 1_000,
+    },
+    ...(outcome === undefined ? {} : { outcome: outcomeJson(outcome, demand, contracts) }),
+    ...(state === "dead" ? { redrive: `/v1/items/${ticket}/redrive` } : {}),
+    ...(request === undefined ? {} : requestJson(request, demand, contracts)),
+    lastAttempts: lastAttempts?.map((attempt) => attemptJson(attempt, clocks)),
+  };
+}
+
+function dateOf(atMs: number, { nowMs, nowEpochMs }: ClockReadings): string {
+  return new Date(Math.round(nowEpochMs - (nowMs - atMs))).toISOString();
+}
+
+function attemptJson(
+  { startedAtMs, message, ...attempt }: Attempt,
+  clocks: ClockReadings,
+): AttemptJson {
+  return {
+    ...attempt,
+    durationMs: Math.round(attempt.durationMs),
+    startedAt: dateOf(startedAtMs, clocks),
+    ...(attempt.end === "failed" && { message }),
+  };
+}
+
+function requestJson(
+  request: Uint8Array,
+  demand: string,
+  contracts: Contracts,
+): Pick<ItemJson, "request" | "requestProtobuf"> {
+  const decoded = contracts.contractOf("demand", demand)?.request.decodeToJson(request);
+  return decoded?.ok === true
+    ? { request: decoded.value }
+    : { requestProtobuf: Buffer.from(request).toString("base64") };
+}
+
+function outcomeJson(outcome: Outcome, demand: string, contracts: Contracts): OutcomeJson {
+  const { run } = outcome;
+  switch (outcome.kind) {
+    case "result": {
+      const decoded = contracts.contractOf("demand", demand)?.response.decodeToJson(outcome.result);
+      return decoded?.ok === true
+        ? { run, result: decoded.value }
+        : { run, resultProtobuf: Buffer.from(outcome.result).toString("base64") };
+    }
+    case "error":
+      return { run, error: applicationErrorJson(outcome.error) };
+    case "system":
+      return { run, system: outcome.system };
+    default: {
+      const never: never = outcome;
+      return never;
+    }
+  }
+}
+
+function applicationErrorJson(error: ApplicationErrorInfo): ApplicationErrorJson {
+  const { code, message, retryable, details } = error;
+  return {
+    code,
+    message,
+    retryable,
+    ...(details === "" ? {} : { details: jsonOrString(details) }),
+  };
+}
+
+/** The depth that `JSON.stringify` can write without a stack overflow. */
+const detailsLimits = { maxDepth: 100, maxValues: Infinity };
+
+/** Details come from another program. Invalid or too deeply nested JSON is shown as a string. */
+function jsonOrString(details: string): unknown {
+  if (jsonExcess(Buffer.from(details), detailsLimits) !== undefined) return details;
+  try {
+    return Buffer.from(formatExactJson(parseExactJson(details)));
+  } catch {
+    return details;
+  }
+}

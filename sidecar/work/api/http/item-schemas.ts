@@ -1,0 +1,157 @@
+/** The JSON schemas of items that several routes share. */
+import { apiLimits } from "../../../http/limits.ts";
+import { itemStates } from "../../core/item.ts";
+import { reasonCodes } from "../../service/reason-code.ts";
+
+/** Tickets are opaque to clients. */
+export const ticketSchema = {
+  type: "string",
+  pattern: "^[A-Za-z0-9_-]+$",
+  maxLength: apiLimits.tokenLength,
+} as const;
+
+export const applicationErrorSchema = {
+  type: "object",
+  additionalProperties: false,
+  properties: {
+    code: { type: "string", maxLength: 64 },
+    message: { type: "string", maxLength: 4_096 },
+    details: { description: "Any JSON, at most 16 KiB." },
+  },
+} as const;
+
+const count = { type: "integer", minimum: 0 } as const;
+
+const outcomeSchema = {
+  type: "object",
+  description: "Has exactly one of `result` (or `resultProtobuf`), `error` and `system`.",
+  required: ["run"],
+  properties: {
+    run: count,
+    result: { description: "The response message as JSON." },
+    resultProtobuf: {
+      type: "string",
+      description:
+        "The result in base64. Used instead of `result` if the contract is no longer known, or the JSON would be too long.",
+    },
+    error: {
+      type: "object",
+      required: ["code", "message", "retryable"],
+      properties: {
+        code: { type: "string" },
+        message: { type: "string" },
+        retryable: { type: "boolean" },
+        details: { description: "Any JSON." },
+      },
+    },
+    system: {
+      type: "object",
+      required: ["code", "message"],
+      properties: { code: { type: "string" }, message: { type: "string" } },
+    },
+  },
+} as const;
+
+export const itemStateSchema = {
+  type: "string",
+  enum: itemStates,
+  description: `The state of an item: ${itemStates.join(", ")}.`,
+} as const;
+
+const progressSchema = {
+  type: "object",
+  description: "The latest `progress` that the worker sent with a heartbeat.",
+  required: ["text", "ageSeconds"],
+  properties: { text: { type: "string" }, ageSeconds: { type: "number" } },
+} as const;
+
+const attemptSchema = {
+  type: "object",
+  required: ["worker", "startedAt", "durationMs", "end"],
+  properties: {
+    worker: { type: "string", description: "The node id of the provider." },
+    startedAt: { type: "string", format: "date-time" },
+    durationMs: { ...count, description: "So far, if it is running." },
+    end: { type: "string", enum: ["running", "done", "failed"] },
+    code: {
+      type: "string",
+      description: "The code of its error. Absent if the lease ended or the worker was lost.",
+    },
+    message: { type: "string", description: "Why it failed." },
+  },
+} as const;
+
+export const itemSchema = {
+  type: "object",
+  required: ["ticket", "demand", "state", "attempts", "priority", "createdAt"],
+  properties: {
+    ticket: { type: "string" },
+    demand: { type: "string" },
+    state: itemStateSchema,
+    attempts: {
+      type: "object",
+      required: ["acquired", "failed"],
+      properties: { acquired: count, failed: count },
+    },
+    priority: { type: "integer", minimum: 0, maximum: 9 },
+    createdAt: { type: "string", format: "date-time" },
+    provider: { type: "string" },
+    progress: progressSchema,
+    outcome: outcomeSchema,
+    redrive: {
+      type: "string",
+      description: "Only for a dead item. `POST` to this path tries it again.",
+    },
+    request: {
+      description: "Only for a dead item that is read by its ticket: the request message as JSON.",
+    },
+    requestProtobuf: {
+      type: "string",
+      description:
+        "The request in base64. Used instead of `request` if the contract is no longer known.",
+    },
+    lastAttempts: {
+      type: "array",
+      description:
+        "Only for an item that is read by its ticket: its last 10 attempts, the oldest first. " +
+        "They include those before a redrive.",
+      items: attemptSchema,
+    },
+  },
+} as const;
+
+export const explanationSchema = {
+  type: "object",
+  required: ["state", "nodeId", "reasons"],
+  properties: {
+    state: itemStateSchema,
+    nodeId: {
+      type: "string",
+      description:
+        "The node whose queue has the item. In a cluster it is the pod's `metadata.uid`.",
+    },
+    reasons: {
+      type: "array",
+      items: {
+        type: "object",
+        required: ["code", "message", "facts"],
+        properties: {
+          code: { type: "string", enum: reasonCodes },
+          message: { type: "string" },
+          facts: {
+            type: "object",
+            additionalProperties: { type: ["string", "number", "boolean"] },
+          },
+        },
+      },
+    },
+  },
+} as const;
+
+/** Part of a response about the items of a queue. */
+export const coveredPodSchema = {
+  type: "string",
+  description:
+    "Only with `Memory` and `Disk`: the response covers the queue of this pod, and no other. In a " +
+    "cluster it is the pod's `metadata.uid`.",
+} as const;

@@ -1,0 +1,121 @@
+/**
+ * The routes of the operations listener for this pod's own queues. cli/inspect/queue-reports.ts
+ * reads them, and describes their responses.
+ */
+import type { FastifyInstance, FastifyReply } from "fastify";
+import type { ResolvedContract } from "../../../contract/contract.ts";
+import { jsonMediaType } from "../../../http/bodies/media-type.ts";
+import { sendProblem } from "../../../http/problems/problem.ts";
+import { sendWithinBudget } from "../../../http/server/program-budget.ts";
+import { notConfigured, type Result } from "../../../refusals/refusal.ts";
+import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
+import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { historyLayout } from "../../items/queue-history.ts";
+import type { ItemAction, OwnQueueService, RowQuery } from "../../service/own-queue-service.ts";
+import { payloadBytesOf } from "./item-json.ts";
+import { itemStateSchema, ticketSchema } from "./item-schemas.ts";
+import type { WorkContext } from "./work-context.ts";
+
+export interface OwnQueuesContext extends WorkContext {
+  /** `ownQueues` is absent until the sidecar has its configuration. */
+  readonly node: WorkContext["node"] & { readonly ownQueues?: OwnQueueService | undefined };
+}
+
+/** A person reads these payloads, so the rest is cut off. */
+const maxPayloadTextBytes = 1_048_576;
+
+const maxChangedItems = 100;
+
+const text = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
+const ticketRoute = { schema: { params: closedObject({ ticket: ticketSchema }, ["ticket"]) } };
+
+type TicketRoute = { Params: { ticket: string } };
+
+/** It gives numbers, error codes and node ids, but nothing of an item. So it needs no token. */
+export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): void {
+  const querystring = {
+    ...closedObject({ demand: nameSchema, steps: { type: "boolean" } }),
+    // The steps of all Demands could take megabytes.
+    dependencies: { steps: ["demand"] },
+  };
+  app.get<{ Querystring: { demand?: string; steps?: boolean } }>(
+    "/v1/queues/activity",
+    { schema: { querystring } },
+    ({ query: { demand, steps = false } }, reply) =>
+      respond(context, reply, (queues) => ({
+        ok: true,
+        value: { ...historyLayout, queues: queues.activity(demand, steps) },
+      })),
+  );
+}
+
+/** Register these only where a token is required. */
+export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): void {
+  const querystring = closedObject({
+    ...pageQuerySchema.properties,
+    ...{ demand: nameSchema, state: itemStateSchema },
+    ...{ key: text, code: text, worker: text, search: text },
+  });
+  app.get<{ Querystring: RowQuery }>(
+    "/v1/queues/items",
+    { schema: { querystring } },
+    ({ query }, reply) => respond(context, reply, (queues) => queues.list(query)),
+  );
+  app.get<TicketRoute>("/v1/queues/items/:ticket", ticketRoute, ({ params }, reply) =>
+    respond(context, reply, (queues) => queues.item(params.ticket)),
+  );
+  payloadsRoute(app, context);
+  const action = { type: "string", enum: ["cancel", "redrive", "discard"] };
+  const tickets = { type: "array", maxItems: maxChangedItems, items: ticketSchema };
+  app.post<{ Body: { action: ItemAction; tickets: string[] } }>(
+    "/v1/queues/changes",
+    { schema: { body: closedObject({ action, tickets }, ["action", "tickets"]) } },
+    ({ body }, reply) =>
+      respond(context, reply, async (queues) => ({
+        ok: true,
+        value: await queues.change(body.action, body.tickets),
+      })),
+  );
+}
+
+function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
+  app.get<TicketRoute>("/v1/queues/items/:ticket/payloads", ticketRoute, async (call, reply) => {
+    const { work, ownQueues } = context.node;
+    const found = ownQueues?.withPayloads(call.params.ticket);
+    if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);
+    const { demand, request, outcome } = found.value;
+    const contract = work.contractOf("demand", demand);
+    const result = outcome?.kind === "result" ? outcome.result : undefined;
+    return sendWithinBudget(reply.type(jsonMediaType), context, payloadBytesOf(found.value), () =>
+      Buffer.from(
+        JSON.stringify({
+          request: request && payloadText(request, contract?.request),
+          result: result && payloadText(result, contract?.response),
+        }),
+      ),
+    );
+  });
+}
+
+/** JSON is sent as a string, because a reader that parses it would round large numbers. */
+function payloadText(payload: Uint8Array, codec: ResolvedContract["request"] | undefined): object {
+  const json = codec?.decodeToJson(payload);
+  const bytes = json?.ok === true ? json.value : payload;
+  const maxBytes = json?.ok === true ? maxPayloadTextBytes : (maxPayloadTextBytes / 4) * 3;
+  const shown = Buffer.from(bytes.subarray(0, maxBytes));
+  return {
+    encoding: json?.ok === true ? "json" : "base64",
+    text: shown.toString(json?.ok === true ? "utf8" : "base64"),
+    isTruncated: shown.length < bytes.length,
+  };
+}
+
+async function respond(
+  { node }: OwnQueuesContext,
+  reply: FastifyReply,
+  call: (queues: OwnQueueService) => Result<object> | Promise<Result<object>>,
+): Promise<FastifyReply> {
+  const result = node.ownQueues && (await call(node.ownQueues));
+  if (result?.ok === true) return reply.send(result.value);
+  return sendProblem(reply, result?.refusal ?? notConfigured);
+}

@@ -1,0 +1,165 @@
+/**
+ * Maps the application's response to a pushed item to a settlement.
+ * - 2xx completes the item.
+ * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
+ *   `Spillway-Hold-Key`, it also holds the item's fairness key.
+ * - Every other status rejects the item.
+ * - A refused connection releases it. So does a missing route: see push-delivery.ts.
+ */
+import type { PayloadCodec } from "../../../contract/contract.ts";
+import { parseDuration } from "../../../../runtime/index.ts";
+import { jsonExcess } from "../../../../runtime/pure/value-count.ts";
+import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts";
+import { jsonMediaType, mediaTypeOf } from "../../../http/bodies/media-type.ts";
+import { payloadFromBytes, redactedDetail } from "../../../http/bodies/payload.ts";
+import type { ApplicationErrorInfo, Settlement } from "../../service/work-service.ts";
+import type { PushResponse } from "./push-exchange.ts";
+
+/** The limits of an application's error. A longer code or message is truncated. */
+const maxCodeLength = 64;
+const maxMessageLength = 4_096;
+const maxDetailsLength = 16 * 1024;
+/** An error body beyond these limits is not parsed as JSON. */
+const errorLimits = { maxDepth: 100, maxValues: 100_000 };
+/** The longest delay that `Retry-After` can request. */
+const maxDelayMs = 24 * 3_600_000;
+
+const retryableStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
+
+/**
+ * A response that says something about the item, because the sidecar did not abort the exchange.
+ */
+export type FinishedResponse = Exclude<PushResponse, { readonly kind: "aborted" }>;
+
+/**
+ * @param codec the codec of the contract's response message.
+ * @param nowEpochMs the wall-clock time, for a `Retry-After` that is a date.
+ */
+export function settlementOfResponse(
+  response: FinishedResponse,
+  codec: PayloadCodec,
+  nowEpochMs: number,
+): Settlement {
+  switch (response.kind) {
+    case "refused":
+      return { kind: "release", reason: `the application's port refused: ${response.reason}` };
+    case "lost": {
+      const message = `The connection to the application was lost: ${response.reason}`;
+      return { kind: "fail", error: errorOf("CONNECTION_LOST", message, true) };
+    }
+    case "tooLarge": {
+      const message = `The response with status ${String(response.status)} is larger than a message.`;
+      return { kind: "reject", error: errorOf("PAYLOAD_TOO_LARGE", message, false) };
+    }
+    case "answered":
+      return settlementOfStatus(response, codec, nowEpochMs);
+    default: {
+      const never: never = response;
+      return never;
+    }
+  }
+}
+
+type HttpResponse = Extract<PushResponse, { readonly kind: "answered" }>;
+
+/** Whether a router would respond like this to an unknown path. */
+export function isMissingRoute(response: PushResponse): response is HttpResponse {
+  return response.kind === "answered" && (response.status === 404 || response.status === 405);
+}
+
+function settlementOfStatus(
+  response: HttpResponse,
+  codec: PayloadCodec,
+  nowEpochMs: number,
+): Settlement {
+  const { status } = response;
+  if (status >= 200 && status < 300) return settlementOfResult(response, codec);
+  if (!retryableStatuses.has(status) && status < 500) {
+    return { kind: "reject", error: errorOfBody(response, false) };
+  }
+  const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
+  const error = errorOfBody(response, true);
+  const hold = response.holdKey === undefined ? undefined : parseDuration(response.holdKey);
+  return {
+    kind: "fail",
+    error,
+    ...(delayMs !== undefined && { delayMs }),
+    ...(hold?.ok === true && { holdKeyMs: hold.valueMs }),
+  };
+}
+
+/** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */
+function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadCodec): Settlement {
+  if (body.length === 0 && codec.encoding === "json") {
+    return { kind: "complete", result: new TextEncoder().encode("null") };
+  }
+  const type = body.length === 0 ? "application/x-protobuf" : contentType;
+  const result = payloadFromBytes(codec, body, type);
+  if (result.ok) return { kind: "complete", result: result.value };
+  // `explain` shows this message, also to people who may not see results.
+  const message = redactedDetail(result.refusal);
+  return { kind: "fail", error: errorOf(result.refusal.code, message, true) };
+}
+
+function errorOf(code: string, message: string, retryable: boolean): ApplicationErrorInfo {
+  return {
+    code: code.slice(0, maxCodeLength),
+    message: message.slice(0, maxMessageLength),
+    retryable,
+    details: "",
+  };
+}
+
+/** Reads `{code, message, details}`, the same inside `error`, problem+json, or plain text. */
+function errorOfBody(
+  { status, contentType, body }: HttpResponse,
+  retryable: boolean,
+): ApplicationErrorInfo {
+  const text = new TextDecoder().decode(body.subarray(0, 256 * 1024));
+  const fallback = `The application answered with status ${String(status)}.`;
+  const type = mediaTypeOf(contentType);
+  const json = type === jsonMediaType || type.endsWith("+json") ? tryParseJson(text) : undefined;
+  if (typeof json !== "object" || json === null) {
+    const message = type.startsWith("text/plain") && text !== "" ? text : fallback;
+    return errorOf(`HTTP_${String(status)}`, message, retryable);
+  }
+  const inner = field(json, "error");
+  const source = typeof inner === "object" && inner !== null ? inner : json;
+  const code = stringField(source, "code") ?? `HTTP_${String(status)}`;
+  const message = stringField(source, "message") ?? stringField(source, "detail") ?? fallback;
+  const details = field(source, "details");
+  const detailsText = details === undefined ? "" : formatExactJson(details);
+  if (detailsText.length <= maxDetailsLength) {
+    return { ...errorOf(code, message, retryable), details: detailsText };
+  }
+  const sizes = `${String(detailsText.length)} characters, at most ${String(maxDetailsLength)}`;
+  const note = ` (Details were left out: ${sizes}.)`;
+  return errorOf(code, message.slice(0, maxMessageLength - note.length) + note, retryable);
+}
+
+function tryParseJson(text: string): unknown {
+  if (jsonExcess(Buffer.from(text), errorLimits) !== undefined) return undefined;
+  try {
+    return parseExactJson(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function field(value: object, name: string): unknown {
+  return Object.getOwnPropertyDescriptor(value, name)?.value;
+}
+
+function stringField(value: object, name: string): string | undefined {
+  const found = field(value, name);
+  return typeof found === "string" && found !== "" ? found : undefined;
+}
+
+/** Parses whole seconds or an HTTP date. Source: RFC 9110 §10.2.3. */
+function parseRetryAfter(retryAfter: string | undefined, nowEpochMs: number): number | undefined {
+  if (retryAfter === undefined) return undefined;
+  // Date.parse accepts far more than HTTP does: `-5` would be a year.
+  const date = /^[A-Z][a-z]{2}, .+ GMT$/.test(retryAfter) ? Date.parse(retryAfter) : Number.NaN;
+  const delayMs = /^[0-9]{1,9}$/.test(retryAfter) ? Number(retryAfter) * 1_000 : date - nowEpochMs;
+  return Number.isFinite(delayMs) ? Math.min(Math.max(delayMs, 0), maxDelayMs) : undefined;
+}

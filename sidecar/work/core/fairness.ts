@@ -1,0 +1,150 @@
+/**
+ * Fairness between the keys of one queue. The grantable items of one key and one priority form a
+ * lane, and the lanes of a priority take turns. This is deficit round robin in which every item
+ * costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so its item
+ * waits for at most one grant of each other key.
+ *
+ * Source: M. Shreedhar, G. Varghese, "Efficient Fair Queuing Using Deficit Round Robin", 1995.
+ */
+import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+
+/** What a lane needs of an item. */
+interface Queued {
+  readonly order: number;
+  readyIndex: number;
+}
+
+const byOrder: HeapAccess<Queued> = {
+  before: (left, right) => left.order < right.order,
+  indexOf: (item) => item.readyIndex,
+  setIndex: (item, index) => {
+    item.readyIndex = index;
+  },
+};
+
+/** Apart from `byOrder`, because V8 compiles functions best that see objects of one class. */
+const byFirstItem: HeapAccess<{ readonly order: number; ageIndex: number }> = {
+  before: (left, right) => left.order < right.order,
+  indexOf: (lane) => lane.ageIndex,
+  setIndex: (lane, index) => {
+    lane.ageIndex = index;
+  },
+};
+
+/** What a key, or a whole queue, uses of its limits. See limiter.ts. */
+export interface Usage {
+  /** The number of live leases. */
+  running: number;
+  /** The number of grants that have reserved a token and have not left the pod yet. */
+  unsent: number;
+  /** When the token bucket will be full. */
+  fullAtMs: number;
+}
+
+/** The state of one fairness key. */
+export class FairnessKey<T extends Queued> implements Usage {
+  /** Empty for the items without a key. */
+  readonly name: string;
+  /** One for each priority that the key has used. */
+  lanes: readonly Lane<T>[] = [];
+  /** Its ready, delayed and leased items. */
+  openItems = 0;
+  /** The items in its lanes. */
+  queuedItems = 0;
+  /** A limit keeps its lanes out of the round. */
+  isBlocked = false;
+  running = 0;
+  unsent = 0;
+  fullAtMs = -Infinity;
+  heldUntilMs = -Infinity;
+  /** The sequence of its hold's record. */
+  holdSequence: number | undefined;
+  /** The heap that has its timer, if any. */
+  timers: IndexedHeap<FairnessKey<T>> | undefined;
+  timerIndex = -1;
+  dueMs = Infinity;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+}
+
+/** The grantable items of one key and one priority, first in, first out. */
+export class Lane<T extends Queued> {
+  readonly key: FairnessKey<T>;
+  readonly level: Level<T>;
+  readonly items = new IndexedHeap<T>(byOrder);
+  /** Its neighbours in the round, while it takes part. */
+  next: Lane<T> = this;
+  previous: Lane<T> = this;
+  /** The order of its first item, and its index in the level's heap or -1. */
+  order = 0;
+  ageIndex = -1;
+
+  constructor(key: FairnessKey<T>, level: Level<T>) {
+    this.key = key;
+    this.level = level;
+  }
+}
+
+/** The lanes of one priority that have an item to grant. */
+export class Level<T extends Queued> {
+  readonly priority: number;
+  /** The lane whose turn it is. */
+  #current: Lane<T> | undefined;
+  readonly #byAge = new IndexedHeap<Lane<T>>(byFirstItem);
+
+  constructor(priority: number) {
+    this.priority = priority;
+  }
+
+  /** The number of lanes that take turns. */
+  get size(): number {
+    return this.#byAge.size;
+  }
+
+  /** The item whose turn it is. */
+  next(): T | undefined {
+    return this.#current?.items.peek();
+  }
+
+  /** The item that has waited longest. */
+  oldest(): T | undefined {
+    return this.#byAge.peek()?.items.peek();
+  }
+
+  /** Passes the turn on, because an item of this lane is being granted. */
+  endTurn(lane: Lane<T>): void {
+    if (this.#current === lane) this.#current = lane.next;
+  }
+
+  /** Lets a lane join, stay or leave after it has changed. */
+  update(lane: Lane<T>): void {
+    const first = lane.key.isBlocked ? undefined : lane.items.peek();
+    const isMember = lane.ageIndex >= 0;
+    if (first === undefined) {
+      if (isMember) this.#leave(lane);
+    } else if (!isMember || lane.order !== first.order) {
+      if (!isMember) this.#join(lane);
+      lane.order = first.order;
+      if (!isMember || lane.next !== lane) this.#byAge.put(lane);
+    }
+  }
+
+  #join(lane: Lane<T>): void {
+    this.#current ??= lane;
+    lane.next = this.#current;
+    lane.previous = this.#current.previous;
+    lane.previous.next = lane;
+    lane.next.previous = lane;
+  }
+
+  #leave(lane: Lane<T>): void {
+    this.#byAge.remove(lane);
+    if (this.#current === lane) this.#current = lane.next === lane ? undefined : lane.next;
+    lane.previous.next = lane.next;
+    lane.next.previous = lane.previous;
+    lane.next = lane;
+    lane.previous = lane;
+  }
+}

@@ -1,0 +1,373 @@
+/**
+ * An item, its leases and its outcome. The states of an item and their transitions:
+ * - `ready`: can be granted. Grant → leased; cancel → cancelled; deadline → expired; a late
+ *   complete → done.
+ * - `delayed`: waits for its delay or backoff, then becomes ready. Cancel, deadline and a late
+ *   complete apply as in `ready`.
+ * - `leased`: one provider holds it. Complete → done; fail or lapse → delayed or dead; reject →
+ *   dead; release, or a lapse before the start → ready; cancel → cancelled; deadline → expired.
+ * - `done`, `cancelled`, `expired`: final.
+ * - `dead`: has an outcome, but a redrive makes it ready again and starts a new run.
+ */
+import type { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { Lane } from "./fairness.ts";
+import type { NotReadyReason } from "./not-ready-reason.ts";
+import type { Progress } from "./progress.ts";
+import { WorkError } from "./refusal.ts";
+
+export const itemStates = [
+  "ready",
+  "leased",
+  "delayed",
+  "done",
+  "dead",
+  "cancelled",
+  "expired",
+] as const;
+
+export type ItemState = (typeof itemStates)[number];
+
+/** The codes of outcomes that the queue produces itself. */
+export type SystemCode =
+  | "CANCELLED"
+  | "DEADLINE_EXCEEDED"
+  | "ATTEMPTS_EXHAUSTED"
+  | "DEMAND_REMOVED"
+  | "SHUTDOWN";
+
+/** An error that the application raised. */
+export interface ApplicationErrorInfo {
+  /** At most 64 characters. */
+  readonly code: string;
+  /** At most 4,096 characters. */
+  readonly message: string;
+  readonly retryable: boolean;
+  /** JSON of at most 16 KiB, or empty. */
+  readonly details: string;
+}
+
+/** Why an attempt failed. */
+export interface AttemptError {
+  /** The application's error code. Undefined if the lease lapsed. */
+  readonly code: string | undefined;
+  readonly message: string;
+}
+
+/** One attempt at an item. Unless it has failed, it has no code and an empty message. */
+export interface Attempt extends AttemptError {
+  /** The provider's node id. */
+  readonly worker: string;
+  readonly startedAtMs: number;
+  /** So far, if it is running. */
+  readonly durationMs: number;
+  readonly end: "running" | "done" | "failed";
+}
+
+/** What lists and streams leave out of an item. */
+export interface ItemDetails {
+  readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
+  /** This field and the next two are undefined once the item is in a final state. */
+  readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
+  readonly request: Uint8Array | undefined;
+  /** The last attempts of all runs, oldest first. */
+  readonly attempts: readonly Attempt[];
+  readonly failure: AttemptError | undefined;
+}
+
+/** The outcome of one run of an item: a result, an application error or a system error. */
+export type Outcome =
+  | { readonly run: number; readonly kind: "result"; readonly result: Uint8Array }
+  | { readonly run: number; readonly kind: "error"; readonly error: ApplicationErrorInfo }
+  | {
+      readonly run: number;
+      readonly kind: "system";
+      /** Usually a `SystemCode`. An item from a newer pod may have an unknown code. */
+      readonly system: { readonly code: string; readonly message: string };
+    };
+
+/** An item as its producer sees it. Times are on this process's monotonic clock. */
+export interface ItemInfo {
+  /** 0 if the item is in the queue of another pod. */
+  readonly sequence: number;
+  readonly ticket: string;
+  readonly demand: string;
+  readonly state: ItemState;
+  readonly acquired: number;
+  readonly failed: number;
+  readonly priority: number;
+  readonly createdAtMs: number;
+  /** When a delayed item becomes ready. Only its own queue knows that. */
+  readonly delayedUntilMs?: number | undefined;
+  /** The node that holds the item, or held it last. */
+  readonly provider?: string | undefined;
+  /** The progress of the delivery in flight. */
+  readonly progress?: Progress | undefined;
+  readonly submitter?: string | undefined;
+  readonly outcome?: Outcome | undefined;
+  /** Only set for a dead item that is read by its ticket. */
+  readonly request?: Uint8Array | undefined;
+  /** The last attempts, oldest first. Only set if the item is read by its ticket. */
+  readonly lastAttempts?: readonly Attempt[] | undefined;
+}
+
+/**
+ * How a lease ended. `lapsed` means that it expired or its provider was lost, so a late complete
+ * may still be accepted.
+ */
+export type LeaseEnd = (typeof leaseEnds)[number];
+
+export const leaseEnds = ["complete", "fail", "reject", "release", "lapsed", "withdrawn"] as const;
+
+/**
+ * One delivery of an item to a provider. It is live while the item is `leased` and this is the
+ * item's current lease.
+ */
+export interface ItemLease {
+  /** The identifier that both sides use. Its delivery number grows with each grant of the item. */
+  readonly wire: Lease;
+  readonly provider: DemandProvider;
+  /** The channel that the lease was granted on. Undefined if another pod granted it. */
+  readonly channelId: number | undefined;
+  /** When Started arrived. A lapse only counts as a failed attempt if this is set. */
+  startedAtMs: number | undefined;
+  /** When the lease expires unless it is renewed. */
+  untilMs: number;
+  /** When the lease expires regardless of renewals. Infinity before the start. */
+  runtimeUntilMs: number;
+  /** When the lease expires unless progress is reported. Infinity without a progress timeout. */
+  progressUntilMs: number;
+  /** Undefined until the application reports progress. */
+  progress: Progress | undefined;
+  /** Undefined exactly while the lease is live. */
+  end: LeaseEnd | undefined;
+  /** It lapsed after the start, but no failed attempt was counted. */
+  isInterrupted?: true;
+  /** The previous delivery (only one), so that a duplicate of its settlement is recognized. */
+  previous: ItemLease | undefined;
+}
+
+/** A demand's view of one Capability in one incarnation of a node. */
+export interface DemandProvider {
+  readonly nodeId: NodeId;
+  readonly capability: string;
+  readonly incarnation: Incarnation;
+  /** The provider's open channel. Undefined while it is disconnected. */
+  channelId: number | undefined;
+  /** Whether it counts towards maxProviders. Invariant: true only while it has a channel. */
+  admitted: boolean;
+  /** The items that it holds a live lease on, by sequence. */
+  readonly leased: SequenceMap<Item>;
+  /** The size of the requests for which it has not sent Started. They may still be in flight. */
+  unstartedBytes: number;
+  rttMs: number | undefined;
+  /** Its worker slots, as reported in its last Hello. */
+  slots: number;
+  /** Why its application cannot accept items, as it reported. Only used in explanations. */
+  notReady: NotReadyReason | undefined;
+}
+
+/** The properties that are fixed when an item is accepted. */
+export interface ItemInit {
+  readonly sequence: number;
+  readonly ticket: string;
+  readonly priority: number;
+  /** Rounded to an integer. */
+  readonly createdAtMs: number;
+  /** Infinity if the item has no deadline. */
+  readonly deadlineAtMs: number;
+  /** The time from the start of a run to its deadline. Infinity if the item has no deadline. */
+  readonly lifetimeMs: number;
+  readonly orderingKey: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly idempotencyKey: string | undefined;
+  /**
+   * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
+   */
+  readonly digest: string;
+  readonly traceparent: string;
+  /** The `contractTagOf` the contract that the request was checked against, or 0. */
+  readonly contractTag: number;
+  readonly submitter: string | undefined;
+  /** A forwarder or an earlier incarnation has issued the ticket, so it must be stored. */
+  readonly isAdopted?: boolean;
+}
+
+/** What an add with a unique key changes in an existing item. */
+export type Replacement = Pick<
+  Item,
+  "request" | "contractTag" | "traceparent" | "deadlineAtMs" | "lifetimeMs"
+>;
+
+const noAttempts: readonly Attempt[] = [];
+
+/** An item that can be granted, now or after a redrive. Only `ItemStore` changes `state`. */
+export class Item implements ItemInit {
+  readonly sequence: number;
+  readonly ticket: string;
+  readonly priority: number;
+  readonly createdAtMs: number;
+  /** The deadline of the current run. Each run gets the full `lifetimeMs`. */
+  deadlineAtMs: number;
+  readonly orderingKey: string | undefined;
+  readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
+  readonly idempotencyKey: string | undefined;
+  readonly digest: string;
+  traceparent: string;
+  contractTag: number;
+  /** Removed when the submitter acknowledges the outcome. */
+  submitter: string | undefined;
+  request: Uint8Array;
+  lifetimeMs: number;
+  readonly isAdopted: boolean;
+  state: ItemState = "ready";
+  acquired = 0;
+  failed = 0;
+  /**
+   * Deliveries of this run that were in flight when their queue was lost or restarted. Each raises
+   * the attempt number, but does not count towards `maxAttempts`: the item was not at fault.
+   */
+  interrupted = 0;
+  run = 1;
+  /** The number of the latest delivery. */
+  delivery = 0;
+  /** The latest lease. Invariant: its `end` is undefined exactly while the state is `leased`. */
+  lease: ItemLease | undefined;
+  /** The item's rank by when it was added or last redriven. Ordering keys follow this rank. */
+  position = 0;
+  /** The item's rank within its priority. Assigned when it first becomes ready in a run. */
+  order = 0;
+  readySinceMs = 0;
+  /** Meaningful while `delayed`. */
+  delayedUntilMs = 0;
+  outcome: Outcome | undefined;
+  /** The attempts that it stores, oldest first. See item-attempts.ts. */
+  attempts = noAttempts;
+  /** The number of its outcome in the queue's outcome log. 0 before the first outcome. */
+  outcomeNumber = 0;
+  /** Where it waits whenever it is grantable. Set exactly while the item is open. */
+  lane: Lane<Item> | undefined;
+  /** The item's indexes in the three heaps, or -1 while it is not in that heap. */
+  readyIndex = -1;
+  keyIndex = -1;
+  timerIndex = -1;
+  /** The item's key in the timer heap. It may be earlier than necessary, but never later. */
+  dueMs = Infinity;
+
+  constructor(init: ItemInit, request: Uint8Array) {
+    this.sequence = init.sequence;
+    this.ticket = init.ticket;
+    this.priority = init.priority;
+    this.createdAtMs = init.createdAtMs;
+    this.deadlineAtMs = init.deadlineAtMs;
+    this.orderingKey = init.orderingKey;
+    this.fairnessKey = init.fairnessKey;
+    this.uniqueKey = init.uniqueKey;
+    this.idempotencyKey = init.idempotencyKey;
+    this.digest = init.digest;
+    this.traceparent = init.traceparent;
+    this.contractTag = init.contractTag;
+    this.submitter = init.submitter;
+    this.request = request;
+    this.lifetimeMs = init.lifetimeMs;
+    this.isAdopted = init.isAdopted ?? false;
+  }
+}
+
+/** The lane of an open item. */
+export function laneOf({ lane, sequence }: Item): Lane<Item> {
+  if (lane !== undefined) return lane;
+  throw new WorkError("BROKEN_INVARIANT", `item ${String(sequence)} is not open`);
+}
+
+/** The states that an item never leaves. */
+export type FinalState = "done" | "cancelled" | "expired";
+
+/**
+ * What is retained of an item in a final state. Ten thousand of these are alive at once and all
+ * outlive the young generation of the garbage collector, so one object replaces the item, its lease
+ * and its log entry.
+ */
+export class EndedItem {
+  readonly sequence: number;
+  readonly state: FinalState;
+  readonly run: number;
+  readonly position: number;
+  readonly acquired: number;
+  readonly failed: number;
+  readonly priority: number;
+  readonly createdAtMs: number;
+  readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
+  readonly digest: string;
+  submitter: string | undefined;
+  /** Undefined if the ticket can be computed from the sequence. */
+  readonly adoptedTicket: string | undefined;
+  readonly outcome: Outcome;
+  readonly outcomeNumber: number;
+  /** When the item ended, rounded up. */
+  readonly atMs: number;
+  /** The provider of the last delivery. Undefined if the item was never granted. */
+  readonly provider: DemandProvider | undefined;
+  /** When the last delivery was started, rounded. */
+  readonly startedAtMs: number;
+  readonly attempts: readonly Attempt[];
+  /** The number of the last delivery, or 0, and how it ended. */
+  readonly delivery: number;
+  readonly end: LeaseEnd | undefined;
+  readonly #previous: ItemLease | undefined;
+
+  /** @param item must be in a final state and have its outcome. */
+  constructor(item: Item, nowMs: number) {
+    const { state, outcome, lease } = item;
+    if (outcome === undefined || !isFinal(state)) {
+      throw new WorkError("BROKEN_INVARIANT", `item ${String(item.sequence)} is not over`);
+    }
+    this.sequence = item.sequence;
+    this.state = state;
+    this.run = item.run;
+    this.position = item.position;
+    this.acquired = item.acquired;
+    this.failed = item.failed;
+    this.priority = item.priority;
+    this.createdAtMs = item.createdAtMs;
+    this.idempotencyKey = item.idempotencyKey;
+    this.orderingKey = item.orderingKey;
+    this.digest = item.digest;
+    this.submitter = item.submitter;
+    this.adoptedTicket = item.isAdopted ? item.ticket : undefined;
+    this.outcome = outcome;
+    this.outcomeNumber = item.outcomeNumber;
+    this.atMs = Math.ceil(nowMs);
+    this.provider = lease?.provider;
+    this.startedAtMs = Math.round(lease?.startedAtMs ?? nowMs);
+    this.attempts = item.attempts;
+    this.delivery = lease?.wire.delivery ?? 0;
+    this.end = lease?.end;
+    this.#previous = lease?.previous;
+  }
+
+  /** Finds a delivery by its number. Only the last two are known. */
+  findDelivery(delivery: number): PastDelivery | undefined {
+    if (this.provider !== undefined && this.delivery === delivery) {
+      return { provider: this.provider, end: this.end };
+    }
+    const previous = this.#previous;
+    return previous?.wire.delivery === delivery ? previous : undefined;
+  }
+}
+
+/** A delivery that has ended. */
+export type PastDelivery = Pick<ItemLease, "provider" | "end">;
+
+/** An item that the queue still retains. */
+export type KnownItem = Item | EndedItem;
+
+function isFinal(state: Item["state"]): state is FinalState {
+  return state === "done" || state === "cancelled" || state === "expired";
+}

@@ -1,0 +1,186 @@
+import { type Result, refusal } from "../../refusals/refusal.ts";
+import type {
+  NotReadyReason,
+  CapabilityView,
+  Settlement,
+  ProviderService,
+  PulledItem,
+  Unsubscribe,
+  SettlementResult,
+} from "../service/work-service.ts";
+import { leaseRefusal } from "../core/ticket.ts";
+import { CapabilityHost } from "./capability-host.ts";
+import type { HostComponents } from "./host-components.ts";
+import type { PreparedCapability } from "./work-options.ts";
+
+export interface CapabilitiesComponents extends HostComponents {
+  /** Receives all nodes to which any pool wants a connection. */
+  readonly onWanted: (nodeIds: ReadonlySet<string>) => void;
+  /** Called for a new pool, which must be told about the known Demands and connections. */
+  readonly onStarted: (host: CapabilityHost) => void;
+}
+
+/** The provider's side of the API. It has one host for each configured Capability. */
+export class Capabilities implements ProviderService {
+  readonly #components: CapabilitiesComponents;
+  readonly #hosts = new Map<string, CapabilityHost>();
+  readonly #wanted = new Map<string, readonly string[]>();
+
+  constructor(components: CapabilitiesComponents) {
+    this.#components = components;
+  }
+
+  /** The hosts by name. */
+  get hosts(): ReadonlyMap<string, CapabilityHost> {
+    return this.#hosts;
+  }
+
+  /** Applies a configuration: starts new Capabilities, updates existing ones, closes the rest. */
+  configure(capabilities: readonly PreparedCapability[]): void {
+    const names = new Set(capabilities.map((capability) => capability.name));
+    for (const [name, host] of this.#hosts) {
+      if (!names.has(name)) {
+        this.#hosts.delete(name);
+        host.close(`the Capability ${name} was removed`);
+        this.#setWanted(name, []);
+      }
+    }
+    for (const capability of capabilities) {
+      this.#apply(capability);
+    }
+  }
+
+  capabilities(): readonly CapabilityView[] {
+    return [...this.#hosts.values()].map(viewOf);
+  }
+
+  capability(name: string): Result<CapabilityView> {
+    const host = this.#hosts.get(name);
+    return host === undefined ? this.#unknown(name) : { ok: true, value: viewOf(host) };
+  }
+
+  async pull(
+    capability: string,
+    options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
+    signal?: AbortSignal,
+  ): Promise<Result<readonly PulledItem[]>> {
+    const host = this.#hosts.get(capability);
+    return host === undefined ? this.#unknown(capability) : host.pull(options, signal);
+  }
+
+  settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
+    const host = this.#holderOf(lease);
+    return host === undefined
+      ? Promise.resolve({ ok: false, refusal: leaseRefusal(lease) })
+      : host.settle(lease, settlement);
+  }
+
+  capabilityOfLease(lease: string): string | undefined {
+    return this.#holderOf(lease)?.name;
+  }
+
+  openPresence(
+    capability: string,
+    onEnd?: () => void,
+  ): Result<{ readonly id: string; readonly close: () => void }> {
+    const host = this.#hosts.get(capability);
+    return host === undefined
+      ? this.#unknown(capability)
+      : { ok: true, value: host.openPresence(onEnd) };
+  }
+
+  reportNotReady(capability: string, reason: NotReadyReason | undefined): void {
+    this.#hosts.get(capability)?.notify({ type: "notReady", notReady: reason });
+  }
+
+  reportRefusedResult(lease: string, reason: string): void {
+    this.#holderOf(lease)?.notify({ type: "resultRefused", lease, reason });
+  }
+
+  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe {
+    return this.#holderOf(lease)?.onLeaseEnded(lease, listener) ?? (() => undefined);
+  }
+
+  /**
+   * Stops the named Capabilities from taking new items, and resumes all others. It does not affect
+   * Capabilities that are configured later.
+   */
+  quiesce(names: ReadonlySet<string>): void {
+    for (const [name, host] of this.#hosts) {
+      host.notify({ type: "quiesce", quiesced: names.has(name) });
+    }
+  }
+
+  /** Stops taking items. Resolves when no leases are held. */
+  async drain(): Promise<void> {
+    await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
+  }
+
+  /** Releases the remaining leases and leaves every Demand. */
+  close(reason: string): void {
+    for (const host of this.#hosts.values()) {
+      host.close(reason);
+    }
+    this.#hosts.clear();
+  }
+
+  #apply(capability: PreparedCapability): void {
+    const { name } = capability;
+    const existing = this.#hosts.get(name);
+    if (existing !== undefined) {
+      existing.configure(capability);
+      return;
+    }
+    const host = new CapabilityHost(capability, this.#components, {
+      wanted: (nodeIds) => {
+        this.#setWanted(name, nodeIds);
+      },
+    });
+    this.#hosts.set(name, host);
+    this.#components.onStarted(host);
+  }
+
+  #setWanted(capability: string, nodeIds: readonly string[]): void {
+    this.#wanted.set(capability, nodeIds);
+    if (nodeIds.length === 0) this.#wanted.delete(capability);
+    this.#components.onWanted(new Set([...this.#wanted.values()].flat()));
+  }
+
+  #holderOf(lease: string): CapabilityHost | undefined {
+    for (const host of this.#hosts.values()) if (host.holds(lease)) return host;
+    return undefined;
+  }
+
+  #unknown(name: string): ReturnType<typeof refusal> {
+    const existing = [...this.#hosts.keys()].slice(0, 10).join(", ") || "none";
+    return refusal(
+      "UNKNOWN_CAPABILITY",
+      `This pod has no Capability ${name}. It has: ${existing}. Check the name and the ` +
+        "Capability's selector.",
+    );
+  }
+}
+
+function viewOf(host: CapabilityHost): CapabilityView {
+  const { request, response } = host.contract.work;
+  const { name, running, slots, demands, ...more } = host.snapshot();
+  const { notDelivering, lostLeases, refusedResults } = more;
+  return {
+    name,
+    request,
+    response,
+    running,
+    slots,
+    demands: demands.map(({ nodeId: node, demand, state, score, rttMs, reason }) => ({
+      demand,
+      node,
+      state,
+      score,
+      rttMs,
+      reason,
+    })),
+    notDelivering,
+    lostLeases,
+    refusedResults,
+  };
+}

@@ -1,0 +1,720 @@
+/**
+ * Runs the `QueuePod` of one Demand. It supplies the time, connects the pod to its authority, its
+ * disk, other pods and workers, and returns replies to their callers. replication/queue-pod.ts
+ * explains the protocol.
+ */
+import type { BatchEngine, BatchPump } from "../../../runtime/engine/batch-pump.ts";
+import { nextCronEpochMs } from "../../../runtime/calendar.ts";
+import type { DemandReport, ReplicationReport } from "../../reports/demand-report.ts";
+import { assertNever } from "../../../runtime/pure/ports.ts";
+import type { Term, TermRequest } from "../../terms/queue-term.ts";
+import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import { compareContracts } from "../../contract/contract-difference.ts";
+import type { Refusal, Result } from "../../refusals/refusal.ts";
+import type { ChannelHandler, ChannelId } from "../../peers/channels.ts";
+import { AddedOutcomes } from "./added-outcomes.ts";
+import { type NodeContract, validatePayload } from "./contracts.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import type { DeadSelection, DemandReply, WorkPeer } from "../queue/demand-events.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import { DemandQueue } from "../queue/demand-queue.ts";
+import type { ItemInfo, SystemCode } from "../core/item.ts";
+import { QueueHistory } from "../items/queue-history.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type {
+  DemandSnapshot,
+  DemandTotals,
+  OutcomeEntry,
+  QueueExposure,
+} from "../core/snapshot.ts";
+import {
+  droppedOutcome,
+  isTicket,
+  lostItem,
+  type TicketParts,
+  type Tickets,
+} from "../core/ticket.ts";
+import { explanationViewOf } from "../service/explanation-view.ts";
+import { createHostPump, type HostComponents } from "./host-components.ts";
+import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
+import { OutcomeStreams } from "./outcome-streams.ts";
+import { PendingCalls, refusalOf } from "./pending-calls.ts";
+import { LogSlots } from "./log-slots.ts";
+import {
+  QueuePod,
+  type QueuePodEffect,
+  type QueuePodInput,
+  type StoredReplica,
+} from "../replication/index.ts";
+import { PodChannels } from "./pod-channels.ts";
+import { primaryAway } from "./queue-away.ts";
+import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
+import type {
+  AddOptions,
+  DeadItemsResult,
+  ExplanationView,
+  ItemState,
+  Unsubscribe,
+} from "../service/work-service.ts";
+import { WorkerBackpressure } from "./worker-backpressure.ts";
+
+/** The callbacks from a `DemandHost` to its node. */
+export interface DemandHostEvents {
+  /** The desired, maximum or connected number of providers has changed. */
+  providersChanged(): void;
+  /** A ticket has an outcome. */
+  itemEnded(ticket: string, viewOf: () => ItemInfo): void;
+  /** Some awaited outcomes will not come, because the queue does not have their items. */
+  itemsMissing(): void;
+  /** A replicated queue has another primary, or its first. */
+  primaryChanged(): void;
+  /** The terms of all replicated queues of the node. */
+  terms(): readonly Term[];
+}
+
+/** A drain that takes longer warns of its items, because the process may be killed first. */
+const warnAfterMs = 1_000;
+const lossRemedies = {
+  memory: "To keep them, set spec.queue.durability to Replicated or Disk",
+  disk: "To keep them, give the pod a volume claim with spillway.dev/state-volume",
+  replicated: "To keep them, run a second pod, or set spec.queue.dedicated.storage",
+} as const;
+
+export class DemandHost implements ChannelHandler {
+  readonly name: string;
+  /** Whether all pods of the Demand have one queue. Otherwise this pod is a group of one. */
+  readonly isReplicated: boolean;
+  readonly outcomes: OutcomeStreams;
+  readonly backpressure: WorkerBackpressure;
+  readonly history: QueueHistory;
+  readonly podChannels: PodChannels;
+  readonly #components: HostComponents;
+  readonly #events: DemandHostEvents;
+  readonly #pod: QueuePod;
+  readonly #pump: BatchPump<QueuePodInput, QueuePodEffect>;
+  readonly #disk: LogSlots | undefined;
+  readonly #unwatch: (() => void) | undefined;
+  readonly #added = new AddedOutcomes();
+  readonly #slabs = new SlabAllocator();
+  readonly #calls = new PendingCalls<DemandReply>();
+  readonly #drained = Promise.withResolvers<void>();
+  #prepared: PreparedDemand;
+  /** The term and the queue as of the last tick. */
+  #last: { readonly term: Term; readonly queue: DemandQueue | undefined } | undefined;
+  /** An empty queue, which a pod shows while it is not the primary. */
+  #standIn: DemandQueue | undefined;
+  /** The totals of the queues that this pod had before, so that no counter goes back. */
+  #earlierTotals: DemandTotals | undefined;
+  #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
+  #removedUntilMs = Infinity;
+  #isShortOfMemory = false;
+  #hasMissingItems = false;
+  #runs = 0;
+
+  /** @param replaced the host of an earlier Demand, whose disk may not be cleared yet. */
+  constructor(
+    prepared: PreparedDemand,
+    components: HostComponents,
+    events: DemandHostEvents,
+    replaced?: DemandHost,
+  ) {
+    this.name = prepared.name;
+    this.isReplicated = prepared.options.queue.durability === "replicated";
+    this.#components = components;
+    this.#events = events;
+    this.#prepared = prepared;
+    this.#disk = this.#openDisk();
+    this.#pod = this.#createPod(this.#disk?.read({ isCleared: replaced?.isReplicated === false }));
+    this.outcomes = new OutcomeStreams({
+      incarnation: components.self.incarnation,
+      source: {
+        outcomes: (...args) => (this.isReplicated ? this.#added : this.queue).outcomes(...args),
+      },
+      isFromOtherPod: () => !this.isPrimary,
+    });
+    const uncommittedBytes = (): number => (this.isPrimary ? this.#pod.pendingBytes : 0);
+    this.backpressure = new WorkerBackpressure(components, uncommittedBytes);
+    this.history = new QueueHistory(components.wallClock.nowEpochMs());
+    this.#pump = createHostPump(this.#engine(), components, {
+      perform: (effect) => this.#perform(effect),
+      onFailure: (error, input) => this.#onFailure(error, input),
+      onRan: () => this.#onRan(),
+    });
+    const later = (input: QueuePodInput): void => this.#pump.later(input);
+    this.podChannels = new PodChannels(this.name, components, later);
+    this.#unwatch = this.#authority?.watch(this.name, (it) => later({ type: "authority", ...it }));
+    this.#reportToAuthority();
+    this.#applyConfiguration();
+  }
+
+  /**
+   * Only for reading. It may show changes that are not committed yet, and is empty at every pod but
+   * the primary.
+   */
+  get queue(): DemandQueue {
+    return this.#pod.queue ?? (this.#standIn ??= this.#createQueue(0));
+  }
+
+  get options(): DemandOptions {
+    return this.#prepared.options;
+  }
+
+  get contract(): NodeContract {
+    return this.#prepared.contract;
+  }
+
+  /** How often the engine has run. Its state changes only then. */
+  get runs(): number {
+    return this.#runs;
+  }
+
+  /** See `QueuePod.waitsForTerm`. */
+  get waitsForTerm(): boolean {
+    return this.#pod.waitsForTerm(this.#components.clock.nowMs());
+  }
+
+  get term(): Term | undefined {
+    return this.#pod.term;
+  }
+
+  get isPrimary(): boolean {
+    return this.#pod.queue !== undefined;
+  }
+
+  /** Whether this pod is the primary, and can expect its backup to confirm a call. */
+  get isServing(): boolean {
+    if (!this.isReplicated) return true;
+    return this.isPrimary && !this.#pod.isStalled(this.#components.clock.nowMs());
+  }
+
+  /** See `QueuePod.isSettled`. */
+  get isSettled(): boolean {
+    return this.isReplicated && this.#pod.isSettled;
+  }
+
+  /** When a Demand that was removed from the configuration will be closed. Otherwise Infinity. */
+  get removedUntilMs(): number {
+    return this.#removedUntilMs;
+  }
+
+  /** What would be lost if this pod and its backup ended now. */
+  get exposure(): QueueExposure {
+    const isSaved = this.#isOnClaim && !this.isReplicated;
+    const unsavedItems = isSaved ? 0 : (this.#pod.queue?.openItems ?? 0);
+    return { unsavedItems, isOnDisk: this.#disk !== undefined };
+  }
+
+  /** The primary's outcomes share their results with its queue. */
+  get bytes(): DemandQueue["bytes"] {
+    return this.#pod.queue?.bytes ?? { open: this.#pod.pendingBytes, ended: this.#added.bytes };
+  }
+
+  get lacksMemory(): boolean {
+    return this.#pod.queue?.lacksMemory(this.#components.clock.nowMs()) ?? false;
+  }
+
+  /** Adds an item. With overflow `wait`, it waits until there is capacity or `signal` aborts. */
+  add(
+    request: Uint8Array,
+    options: AddOptions,
+    signal?: AbortSignal,
+  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+    const contractTag = contractTagOf(this.contract.work);
+    const mayExist = options.origin !== undefined || this.options.queue.durability !== "memory";
+    return new Promise((resolve) => {
+      const call = this.#calls.open((reply) => {
+        if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
+        else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
+      }, signal && { signal, onAbort: this.#abandon });
+      const refusal = this.#addRefusal();
+      this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
+    });
+  }
+
+  cancel(sequence: number): Promise<Result<ItemInfo>> {
+    return this.#change("cancel", sequence);
+  }
+
+  /** Starts the next run of a dead item. */
+  redrive(sequence: number): Promise<Result<ItemInfo>> {
+    return this.#change("redrive", sequence);
+  }
+
+  /** Discards dead items, or redrives as many as the queue has capacity for. */
+  deadItems(
+    action: "redrive" | "discard",
+    selection: DeadSelection,
+  ): Promise<Result<DeadItemsResult>> {
+    if (!this.isPrimary) return Promise.resolve({ ok: true, value: { done: 0, left: 0 } });
+    if (!this.isServing) return Promise.resolve(this.#stalled());
+    return new Promise((resolve) => {
+      const call = this.#calls.open((reply) => {
+        if (reply.kind !== "deadItems") resolve(refusalOf(reply, noReply));
+        else resolve({ ok: true, value: { done: reply.sequences.length, left: reply.left } });
+      });
+      this.#pump.handle({ type: "deadItems", call, action, selection });
+    });
+  }
+
+  /** Resolves when every change so far is committed, or to false if it may never be. */
+  commit(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const call = this.#calls.open(({ kind }) => resolve(kind === "committed"));
+      this.#pump.later({ type: "commit", call });
+    });
+  }
+
+  /** See `ProducerService.acknowledge`. */
+  acknowledge(ticket: string): void {
+    this.#added.acknowledge(ticket);
+    if (isTicket(ticket)) this.#pump.later({ type: "acknowledgeTicket", ticket });
+  }
+
+  /** Subscribes to outcomes. Earlier acknowledgements count, even those of the same tick. */
+  subscribe(...args: Parameters<OutcomeStreams["subscribe"]>): Unsubscribe {
+    if (args[0].submitter !== undefined) this.#pump.later({ type: "watchUnacknowledged" });
+    this.#pump.flush();
+    return this.outcomes.subscribe(...args);
+  }
+
+  /** Whether the outcome of this unfinished item will reach the subscribers. */
+  awaits(ticket: string): boolean {
+    if (this.isReplicated) return this.#pod.awaits(ticket);
+    return this.queue.sequenceOf(ticket) !== undefined;
+  }
+
+  /** Whether this pod is a group of one, and the ticket is of its queue. */
+  isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
+    return !this.isReplicated && (this.#pod.isOrSucceeds(nodeId) || this.awaits(ticket));
+  }
+
+  /** The item, as long as it is pending in this queue or its outcome is retained. */
+  item(sequence: number): ItemInfo | undefined {
+    const item = this.queue.item(sequence);
+    return item === undefined ? undefined : this.#withDetails(item);
+  }
+
+  /** Why this pod does not have an item. `QUEUE_LOST` also stands for "it is at another pod". */
+  whyMissing(ticket: string, parts: TicketParts): Refusal {
+    const { queue } = this.#pod;
+    if (queue === undefined || this.#pod.hasLost(parts)) return lostItem;
+    if (this.isReplicated) {
+      const hasAllOutcomes = queue.lastOutcome() + queue.openItems === queue.itemCount;
+      return hasAllOutcomes ? neverAdded : notInQueue;
+    }
+    if (!this.isIssuerOf(ticket, parts)) return lostItem;
+    // Only the process that issued a ticket can verify it.
+    const own = this.#tickets.resolve(ticket, parts);
+    return own.ok || own.refusal === lostItem ? droppedOutcome() : own.refusal;
+  }
+
+  /** Explains why the item is not moving. Undefined if this queue does not have it. */
+  explain(sequence: number): ExplanationView | undefined {
+    const { self, clock, wallClock } = this.#components;
+    const explanation = this.queue.explain(sequence, clock.nowMs());
+    const { nodeId } = self;
+    return explanation && { ...explanationViewOf(explanation, wallClock.nowEpochMs()), nodeId };
+  }
+
+  /** The queue as the API shows it. */
+  report(): DemandReport {
+    const { clock, wallClock } = this.#components;
+    const recent = this.history.recent(wallClock.nowEpochMs());
+    return { ...this.queue.report(clock.nowMs()), ...this.#podReport(), recent };
+  }
+
+  /** Undefined for a group of one. */
+  replication(): ReplicationReport | undefined {
+    if (!this.isReplicated) return undefined;
+    const { term, phase } = this.#pod;
+    const pair = term && {
+      term: term.number,
+      primary: term.primary.nodeId,
+      ...(term.backup && { backup: term.backup.nodeId }),
+    };
+    if (phase === "backup" || phase === "forwarder") return { role: phase, ...pair };
+    const { self, clock } = this.#components;
+    const isRedundant = this.#pod.isRedundant(clock.nowMs());
+    const countsFrom = self.nodeId;
+    return { role: "primary", ...pair, isRedundant, isStalled: !this.isServing, countsFrom };
+  }
+
+  /** Counters and sizes, for metrics and reports. Only the primary counts items and providers. */
+  snapshot(): DemandSnapshot {
+    const snapshot = this.queue.snapshot(this.#components.clock.nowMs());
+    const totals = addCounts(snapshot.totals, this.#earlierTotals);
+    return { ...snapshot, ...this.#podReport(), totals };
+  }
+
+  /** Accepts a channel. Its first message, a Hello, follows. */
+  channelOpened(channel: ChannelId, peer: WorkPeer, rttMs: number | undefined): void {
+    const rtt = rttMs === undefined ? {} : { rttMs };
+    this.backpressure.channelOpened(channel);
+    this.#pump.later({ type: "channelOpened", channelId: channel, peer, ...rtt });
+  }
+
+  onMessage(channel: ChannelId, message: Uint8Array): void {
+    const decoded = decodeToDemand(message, this.#slabs);
+    if (!decoded.ok) {
+      this.#components.channels.refuse(channel, decoded.reason);
+      return;
+    }
+    if (decoded.value.kind.case === "hello" || this.backpressure.admits(message.length)) {
+      this.#pump.later({ type: "message", channelId: channel, message: decoded.value });
+      return;
+    }
+    // The worker resends its unconfirmed messages on its next channel.
+    this.#components.channels.close(channel);
+    this.onLost(channel, false);
+  }
+
+  onLost(channel: ChannelId, clean: boolean): void {
+    this.backpressure.channelClosed(channel);
+    this.#pump.later({ type: "channelLost", channelId: channel, clean });
+  }
+
+  rtt(nodeId: string, rttMs: number): void {
+    this.#pump.later({ type: "rtt", nodeId, rttMs });
+  }
+
+  /** Marks the Demand as removed. The queue retains its items, but starts no new work. */
+  remove(untilMs: number): void {
+    this.#removedUntilMs = untilMs;
+    this.#standIn = undefined;
+    this.#pump.handle({ type: "remove", untilMs });
+  }
+
+  /** Applies a configuration. Does nothing if it is unchanged. */
+  configure(prepared: PreparedDemand): void {
+    const isSame = this.#removedUntilMs === Infinity && isSamePrepared(prepared, this.#prepared);
+    this.#prepared = prepared;
+    if (!isSame) this.#applyConfiguration();
+  }
+
+  /** Passes a memory sample to the queue. See the input `memory` of `DemandInput`. */
+  memorySampled(isShort: boolean, dropBytes: number): void {
+    if (isShort === this.#isShortOfMemory && dropBytes === 0) return;
+    this.#isShortOfMemory = isShort;
+    const maxBytes = this.#added.bytes - dropBytes;
+    this.#added.trim({ ...this.options.retention, maxBytes }, this.#components.clock.nowMs());
+    this.#pump.handle({ type: "memory", isShort, dropBytes });
+  }
+
+  /** The pod is shutting down, so others should take its part. The program can still add items. */
+  stopping(): void {
+    this.#pump.handle({ type: "stopping" });
+  }
+
+  /** Stops accepting items. Resolves when the pod can end without a loss. */
+  drain(): Promise<void> {
+    const { timers, logger } = this.#components;
+    this.stopping();
+    this.#pump.handle({ type: "drain" });
+    if (this.#isOnClaim && !this.isReplicated) this.#drained.resolve();
+    const cancelWarning = timers.after(warnAfterMs, () => {
+      const items = this.#endangeredItems;
+      const remedy = lossRemedies[this.options.queue.durability];
+      const message = `unfinished items are lost unless they are done in time. ${remedy}`;
+      if (items > 0 && !this.#pod.hasSuccessor) logger.warn({ demand: this.name, items }, message);
+    });
+    return this.#drained.promise.finally(cancelWarning);
+  }
+
+  /** Closes the host. Pending items end with `code`, unless a disk or another pod may have them. */
+  close(code: SystemCode, reason: string): void {
+    const { channels, logger } = this.#components;
+    const items = code === "SHUTDOWN" ? this.#endangeredItems : 0;
+    if (items > 0) logger.warn({ demand: this.name, items }, "unfinished items are lost");
+    const mayContinue = this.isReplicated || (this.#disk !== undefined && code === "SHUTDOWN");
+    if (!mayContinue) {
+      this.#pump.handle({ type: "close", code, reason });
+      void this.#disk?.clear();
+    } else if (!this.isReplicated) this.#pump.flush();
+    this.#pump.close();
+    this.#unwatch?.();
+    this.podChannels.close();
+    if (mayContinue) for (const it of this.backpressure.channels) channels.close(it);
+    this.backpressure.close();
+    this.#calls.closeAll();
+    this.#drained.resolve();
+  }
+
+  get #authority(): HostComponents["authority"] {
+    return this.isReplicated ? this.#components.authority : undefined;
+  }
+
+  /** Whether the queue is on a disk that outlives the pod. */
+  get #isOnClaim(): boolean {
+    return this.#disk !== undefined && this.#components.isPersistent === true;
+  }
+
+  /** The unfinished items that neither such a disk nor a pod which stays has. */
+  get #endangeredItems(): number {
+    if (this.isReplicated) return this.#pod.unsavedItems(this.#components.clock.nowMs());
+    return this.exposure.unsavedItems;
+  }
+
+  get #tickets(): Tickets {
+    const queueId = this.#pod.term?.queueId ?? 0;
+    if (this.#issuer?.queueId !== queueId) {
+      this.#issuer = { queueId, tickets: this.#components.tickets.of(this.name, queueId) };
+    }
+    return this.#issuer.tickets;
+  }
+
+  #openDisk(): LogSlots | undefined {
+    const { openStore, isPersistent = false } = this.#components;
+    const { durability, dedicated } = this.options.queue;
+    // The producers of a dedicated queue are never sent a replica, and usually have no claim.
+    const hasDisk = durability === "disk" || (dedicated?.storage !== undefined && isPersistent);
+    const store = hasDisk ? openStore?.() : undefined;
+    const uid = (): string => this.#prepared.uid ?? "";
+    const demand = { name: this.name, uid, isGroupOfOne: !this.isReplicated };
+    return store && new LogSlots(demand, { ...this.#components, store });
+  }
+
+  #createPod(stored: StoredReplica | undefined): QueuePod {
+    const { self, random } = this.#components;
+    const tickets = (): Tickets => this.#tickets;
+    const components = {
+      self: { nodeId: self.nodeId, incarnation: self.incarnation },
+      random,
+      isGroupOfOne: !this.isReplicated,
+      spread: { demand: this.name, terms: () => this.#events.terms() },
+      options: () => this.options,
+      createQueue: (queueId: number) => this.#createQueue(queueId),
+      get tickets() {
+        return tickets();
+      },
+    };
+    return new QueuePod(components, stored);
+  }
+
+  #engine(): BatchEngine<QueuePodInput, QueuePodEffect> {
+    const pod = this.#pod;
+    return {
+      begin: (nowMs) => {
+        // This comes before the tick, so that each outcome can be read until the next one.
+        this.#added.trim(this.options.retention, nowMs);
+        pod.begin(nowMs);
+      },
+      take: (input, nowMs) => pod.take(input, nowMs),
+      finish: (nowMs) => pod.finish(nowMs),
+      nextDeadlineMs: () => pod.nextDeadlineMs(),
+    };
+  }
+
+  #createQueue(queueId: number): DemandQueue {
+    const { name, contract, options } = this.#prepared;
+    const { self, random, clock, wallClock } = this.#components;
+    const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
+    const queue = new DemandQueue(
+      { name, contract: contract.work, options },
+      {
+        self,
+        random,
+        tickets: this.#tickets,
+        ...(this.isReplicated && { queueId }),
+        // The stand-in runs no schedules.
+        ...(queueId > 0 && { calendar }),
+        // Read on each call, because the contract of a running Demand can change.
+        results: { check: (result) => validatePayload(this.contract.resolved.response, result) },
+        compareContracts,
+        digestOf: (request) => this.contract.resolved.request.digest(request),
+      },
+    );
+    const [nowMs, untilMs] = [clock.nowMs(), this.#removedUntilMs];
+    queue.take({ type: "memory", isShort: this.#isShortOfMemory, dropBytes: 0 }, nowMs);
+    if (untilMs !== Infinity) queue.take({ type: "remove", untilMs }, nowMs);
+    return queue;
+  }
+
+  #applyConfiguration(): void {
+    this.#removedUntilMs = Infinity;
+    this.#standIn = undefined;
+    this.#pump.handle({ type: "configure", contract: this.contract.work, options: this.options });
+  }
+
+  #addRefusal(): WorkRefusal | undefined {
+    if (this.#removedUntilMs === Infinity) return undefined;
+    const detail =
+      `The Demand ${this.name} was removed, or no longer selects this program. Restore its ` +
+      "manifest to add items.";
+    return { code: "UNKNOWN_DEMAND", detail };
+  }
+
+  readonly #abandon = (call: number): void => {
+    this.#pump.handle({ type: "addCancelled", call });
+  };
+
+  #stalled(): Result<never> {
+    return { ok: false, refusal: primaryAway(this.#components.self.nodeId) };
+  }
+
+  #change(type: "cancel" | "redrive", sequence: number): Promise<Result<ItemInfo>> {
+    if (!this.isServing) return Promise.resolve(this.#stalled());
+    return new Promise((resolve) => {
+      const call = this.#calls.open((reply) => {
+        const changed = reply.kind === "cancelled" || reply.kind === "redriven";
+        // Read the item now, because a later tick may drop it.
+        const item = changed ? this.item(sequence) : undefined;
+        resolve(item === undefined ? refusalOf(reply, noReply) : { ok: true, value: item });
+      });
+      this.#pump.handle({ type, call, sequence });
+    });
+  }
+
+  /** Adds the attempts and a dead item's request, which lists and streams leave out. */
+  #withDetails(item: ItemInfo): ItemInfo {
+    const details = this.queue.details(item.sequence, this.#components.clock.nowMs());
+    const request = item.state === "dead" ? details?.request : undefined;
+    return { ...item, request, lastAttempts: details?.attempts };
+  }
+
+  /** The part of the report that the queue does not know. */
+  #podReport(): Partial<DemandReport> {
+    return {
+      replication: this.replication(),
+      ...(!this.isPrimary && { deficit: 0 }),
+      ...(this.#pod.isStopping && { isStopping: true }),
+    };
+  }
+
+  #reportToAuthority(request?: TermRequest): void {
+    this.#authority?.send(this.name, { report: this.#pod.report(), ...(request && { request }) });
+  }
+
+  #onRan(): void {
+    const { wallClock, onItemTimes } = this.#components;
+    this.#runs += 1;
+    this.backpressure.update();
+    const times = this.queue.takeTimes();
+    const tally = addCounts(this.queue.tally(), this.#earlierTotals);
+    this.history.record(tally, times, wallClock.nowEpochMs());
+    onItemTimes?.(this.name, times);
+    if (!this.isReplicated) return;
+    if (this.#pod.isDrained) this.#drained.resolve();
+    if (!this.#hasMissingItems) return;
+    this.#hasMissingItems = false;
+    // Their waiters look them up, and so learn why.
+    this.#events.itemsMissing();
+    this.outcomes.notifyMissing();
+  }
+
+  #perform(effect: QueuePodEffect): void {
+    const { channels, logger, clock } = this.#components;
+    switch (effect.type) {
+      case "send":
+        return void channels.send(effect.channelId, encodeToProvider(effect.message));
+      case "closeChannel":
+        logger.debug({ demand: this.name, reason: effect.reason }, "channel closed");
+        this.backpressure.channelClosed(effect.channelId);
+        return channels.close(effect.channelId);
+      case "reply":
+        return void this.#calls.resolve(effect.call, effect.reply);
+      case "outcome":
+        // An outcome of a replicated queue goes to the streams of the pod that added the item.
+        if (!this.isReplicated) this.outcomes.append(effect);
+        return this.#events.itemEnded(effect.item.ticket, () => this.#withDetails(effect.item));
+      case "addedItemEnded":
+        if (effect.item === undefined) this.#hasMissingItems = true;
+        else this.#addedItemEnded(this.#added.add(effect.item, clock.nowMs()));
+        return;
+      case "providersChanged":
+        return this.#events.providersChanged();
+      case "incompatible": {
+        const { nodeId: peer, capability, reason } = effect;
+        const demand = this.name;
+        return this.#components.onIncompatible({ own: "demand", demand, capability, peer, reason });
+      }
+      case "drained":
+        return this.#drained.resolve();
+      case "sendToPod":
+        return this.podChannels.send(effect.to, effect.message);
+      case "writeReplica":
+        return void this.#disk?.write(effect).then((written) => this.#pump.later(written));
+      case "requestTerm":
+        return this.#reportToAuthority(effect.request);
+      case "reportChanged":
+        if (this.isReplicated) this.#noteTerm();
+        return this.#reportToAuthority();
+      default:
+        assertNever(effect);
+    }
+  }
+
+  #addedItemEnded(entry: OutcomeEntry): void {
+    this.outcomes.append(entry);
+    this.#events.itemEnded(entry.item.ticket, () => entry.item);
+  }
+
+  #noteTerm(): void {
+    const { logger, clock } = this.#components;
+    const { term, queue } = this.#pod;
+    const before = this.#last;
+    if (term === undefined) return;
+    this.#last = { term, queue };
+    if (before?.queue !== undefined && before.queue !== queue) {
+      const { totals } = before.queue.snapshot(clock.nowMs());
+      this.#earlierTotals = addCounts(totals, this.#earlierTotals);
+    }
+    if (term === before?.term) return;
+    this.podChannels.setPair(term.primary.nodeId, term.backup?.nodeId);
+    const { role, primary, backup } = this.replication() ?? {};
+    const fields = { demand: this.name, term: term.number, role, primary, backup };
+    const isSameQueue = before?.term.queueId === term.queueId;
+    if (before === undefined || isSameQueue) logger.info(fields, "the queue has a new term");
+    else logger.info(fields, "the queue has ended, and another begins");
+    if (!isSameQueue || before.term.primarySince !== term.primarySince) {
+      this.#events.primaryChanged();
+    }
+  }
+
+  /** A bug in the engine fails the channel or call that sent the input, not the process. */
+  #onFailure(error: unknown, input: QueuePodInput | undefined): void {
+    const { channels, logger } = this.#components;
+    if (input?.type === "message") {
+      channels.fail(input.channelId, error);
+      return;
+    }
+    logger.error({ err: error, demand: this.name, input: input?.type }, "a queue failed");
+    if (input !== undefined && "call" in input) this.#calls.resolve(input.call, { kind: "failed" });
+  }
+}
+
+/** Adds to each counter the earlier one with its name, if there is one. */
+function addCounts<Name extends string>(
+  counts: Readonly<Record<Name, number>>,
+  earlier: DemandTotals | undefined,
+): Record<Name, number> {
+  if (earlier === undefined) return counts;
+  const byName: Readonly<Record<string, number>> = { ...earlier };
+  const sums: Record<Name, number> = { ...counts };
+  for (const name in sums) sums[name] += byName[name] ?? 0;
+  return sums;
+}
+
+const notInQueue: Refusal = {
+  code: "OUTCOME_DROPPED",
+  detail:
+    "The queue does not have the item. If its add was acknowledged, it has ended, and its " +
+    "outcome is no longer kept. Raise `retention` of the Demand to keep outcomes longer.",
+};
+
+const neverAdded: Refusal = {
+  code: "UNKNOWN_TICKET",
+  detail: "The queue has never had an item with this ticket.",
+};
+
+/** The refusal of a call that got no reply. */
+const noReply: Refusal = {
+  code: "DRAINING",
+  detail: "The caller disconnected, or the queue ended, before the answer.",
+};
+
+/** The same for an add whose item may outlive this host. `DRAINING` would deny that. */
+const uncommitted: Refusal = {
+  code: "QUEUE_AWAY",
+  detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",
+  retryAfterMs: 1_000,
+};

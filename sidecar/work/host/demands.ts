@@ -1,0 +1,406 @@
+import type { DemandReport } from "../../reports/demand-report.ts";
+import { isNodeId } from "../../../runtime/pure/node-id.ts";
+import { removedRetentionMs } from "../../terms/term-authority.ts";
+import { type Result, refusal } from "../../refusals/refusal.ts";
+import type {
+  AddOptions,
+  ClockReadings,
+  DeadItemsQuery,
+  DeadItemsResult,
+  ExplanationView,
+  ItemsPage,
+  ItemsQuery,
+  ItemState,
+  ItemInfo,
+  OutcomeEvent,
+  ProducerService,
+  Unsubscribe,
+} from "../service/work-service.ts";
+import { invalidTicket } from "../core/refusal.ts";
+import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
+import { truncatePage } from "../service/item-pages.ts";
+import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
+import { Scheduler } from "../../../runtime/engine/scheduler.ts";
+import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
+import type { HostComponents } from "./host-components.ts";
+import type { OutcomeWaiters } from "./outcome-streams.ts";
+import type { PreparedDemand } from "./work-options.ts";
+
+/**
+ * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
+ */
+const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
+
+export interface DemandsComponents extends HostComponents {
+  readonly waiters: OutcomeWaiters<ItemInfo>;
+  /** Called when the list of Demands changes, or the numbers of providers of one of them. */
+  readonly onChange: () => void;
+  readonly primaryChanged: (demand: string) => void;
+  /**
+   * Closes a Demand as soon as it is removed from the configuration. This is for programs that
+   * close their Demands themselves.
+   * @default its items are retained for 10 minutes
+   */
+  readonly endsRemoved?: boolean;
+}
+
+/** The Demands of this node and the items of their queues. It has one host for each Demand. */
+export class Demands {
+  readonly #components: DemandsComponents;
+  readonly #hosts = new Map<string, DemandHost>();
+  readonly #drops: Scheduler;
+  readonly #stopSamples: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(components: DemandsComponents) {
+    this.#components = components;
+    this.#stopSamples = components.memory?.listen((sample) => this.#memorySampled(sample));
+    this.#drops = new Scheduler({
+      ...components,
+      nextDeadlineMs: () =>
+        Math.min(...[...this.#hosts.values()].map((host) => host.removedUntilMs)),
+      onDeadline: (nowMs) => {
+        for (const host of this.#hosts.values()) {
+          if (host.removedUntilMs <= nowMs) this.#drop(host);
+        }
+        components.onChange();
+      },
+    });
+  }
+
+  /** The hosts by name, including those of removed Demands whose items are still retained. */
+  get hosts(): ReadonlyMap<string, DemandHost> {
+    return this.#hosts;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The hosts of the configured Demands. Only these accept providers. */
+  get configured(): readonly DemandHost[] {
+    return [...this.#hosts.values()].filter((host) => host.removedUntilMs === Infinity);
+  }
+
+  /**
+   * Applies a configuration: starts new Demands, updates existing ones, and removes the rest. A
+   * removed Demand that still has items or outcomes is retained for a while.
+   */
+  configure(demands: readonly PreparedDemand[]): void {
+    const named = new Set(demands.map((demand) => demand.name));
+    for (const host of this.configured) {
+      if (named.has(host.name)) continue;
+      if (this.#components.endsRemoved === true) this.#drop(host);
+      else this.#remove(host);
+    }
+    for (const demand of demands) {
+      this.#apply(demand);
+    }
+    this.#drops.arm();
+    this.#components.onChange();
+  }
+
+  /** See `ProducerService.clocks`. */
+  clocks(): ClockReadings {
+    const { clock, wallClock } = this.#components;
+    return { nowMs: clock.nowMs(), nowEpochMs: wallClock.nowEpochMs() };
+  }
+
+  demands(): readonly DemandReport[] {
+    return [...this.#hosts.values()].map((host) => host.report());
+  }
+
+  demand(name: string): Result<DemandReport> {
+    const host = this.#hosts.get(name);
+    return host === undefined ? this.#unknown(name) : { ok: true, value: host.report() };
+  }
+
+  add(
+    demand: string,
+    request: Uint8Array,
+    options: AddOptions,
+    signal?: AbortSignal,
+  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+    const host = this.#hosts.get(demand);
+    return host === undefined
+      ? Promise.resolve(this.#unknown(demand))
+      : host.add(request, options, signal);
+  }
+
+  /** QUEUE_LOST, here and below, only means that this node does not have the item. */
+  item(ticket: string): Result<ItemInfo> {
+    const found = this.find(ticket);
+    return found.ok ? { ok: true, value: found.value.item } : found;
+  }
+
+  /** One page of this node's own queue. */
+  items(demand: string, { after, ...query }: ItemsQuery): Result<ItemsPage> {
+    const host = this.#hosts.get(demand);
+    if (host === undefined) return this.#unknown(demand);
+    const cursor = after === undefined ? undefined : parseUntrustedTicket(after);
+    if (after !== undefined && cursor?.demand !== demand) return invalidCursor;
+    const page = truncatePage(host.queue.list({ ...query, after: cursor }));
+    return { ok: true, value: { ...page, ...this.#coverageOf(host) } };
+  }
+
+  explain(ticket: string): Result<ExplanationView> {
+    const found = this.find(ticket);
+    if (!found.ok) return found;
+    const { host, sequence } = found.value;
+    const explanation = host.explain(sequence);
+    return explanation === undefined
+      ? { ok: false, refusal: droppedOutcome() }
+      : { ok: true, value: explanation };
+  }
+
+  async waitForItem(
+    ticket: string,
+    waitMs: number,
+    signal?: AbortSignal,
+  ): Promise<Result<ItemInfo>> {
+    const { clock, waiters } = this.#components;
+    const untilMs = clock.nowMs() + waitMs;
+    for (;;) {
+      const now = this.item(ticket);
+      const remainingMs = signal?.aborted === true ? 0 : untilMs - clock.nowMs();
+      if (!now.ok || now.value.outcome !== undefined || remainingMs <= 0) return now;
+      if (waiters.isFull) {
+        return refusal("TOO_MANY_WAITERS", "Too many calls wait for an outcome. Try again later.");
+      }
+      const ended = await waiters.wait(ticket, remainingMs, signal);
+      if (ended !== undefined) return { ok: true, value: ended };
+    }
+  }
+
+  /** Waits if the outcome of an item at the primary will arrive at this pod. */
+  async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
+    const { waiters } = this.#components;
+    const isAwaited = this.awaits(ticket) && !waiters.isFull;
+    return isAwaited ? waiters.wait(ticket, waitMs, signal) : undefined;
+  }
+
+  /** See `ProducerService.hasItem`. */
+  awaits(ticket: string): boolean {
+    return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "")?.awaits(ticket) ?? false;
+  }
+
+  /** Whether this class has the last word on a ticket. Otherwise a primary or the issuer has. */
+  isLocal(ticket: string): boolean {
+    const parts = parseUntrustedTicket(ticket);
+    return (parts && this.#hosts.get(parts.demand)?.isIssuerOf(ticket, parts)) ?? true;
+  }
+
+  cancel(ticket: string): Promise<Result<ItemInfo>> {
+    const found = this.find(ticket);
+    if (!found.ok) return Promise.resolve(found);
+    return found.value.host.cancel(found.value.sequence);
+  }
+
+  redrive(ticket: string): Promise<Result<ItemInfo>> {
+    const found = this.find(ticket);
+    if (!found.ok) return Promise.resolve(found);
+    return found.value.host.redrive(found.value.sequence);
+  }
+
+  /** Covers only this node's queue. Tickets of items at other pods match nothing. */
+  async deadItems(
+    demand: string,
+    action: "redrive" | "discard",
+    { tickets, ...selection }: DeadItemsQuery,
+  ): Promise<Result<DeadItemsResult>> {
+    const host = this.#hosts.get(demand);
+    if (host === undefined) return this.#unknown(demand);
+    const sequences = tickets && new Set<number>();
+    for (const [index, ticket] of tickets?.entries() ?? []) {
+      if (parseUntrustedTicket(ticket) === undefined) {
+        return { ok: false, refusal: { ...invalidTicket, fieldPath: `tickets[${index}]` } };
+      }
+      sequences?.add(host.queue.sequenceOf(ticket) ?? 0);
+    }
+    const result = await host.deadItems(action, { ...selection, sequences });
+    return result.ok ? { ok: true, value: { ...result.value, ...this.#coverageOf(host) } } : result;
+  }
+
+  subscribeOutcomes(
+    demand: string,
+    options: Parameters<ProducerService["subscribeOutcomes"]>[1],
+    listener: (event: OutcomeEvent) => void,
+  ): Result<Unsubscribe> {
+    const host = this.#hosts.get(demand);
+    return host === undefined
+      ? this.#unknown(demand)
+      : { ok: true, value: host.subscribe(options, listener) };
+  }
+
+  acknowledge(demand: string, ticket: string): void {
+    this.#hosts.get(demand)?.acknowledge(ticket);
+  }
+
+  countReader({ demand, outcome }: ItemInfo, change: 1 | -1): void {
+    if (outcome?.kind === "result")
+      this.#hosts.get(demand)?.backpressure.countReader(outcome.result, change);
+  }
+
+  /**
+   * While the memory alarm is on, queues accept few new items. At `critical` they also drop their
+   * oldest ended items. At `high` they do so only if adds are refused although open items use less
+   * than their share. Otherwise dead items could block a queue for a day.
+   */
+  #memorySampled({ level, excessBytes, limitBytes }: MemorySample): void {
+    const hosts = [...this.#hosts.values()].sort(
+      (one, other) => other.bytes.ended - one.bytes.ended,
+    );
+    const [open = 0, ended = 0] = (["open", "ended"] as const).map((kind) =>
+      hosts.reduce((sum, { bytes }) => sum + bytes[kind], 0),
+    );
+    const isLacking = excessBytes > 0 && hosts.some((host) => host.lacksMemory);
+    const lackingBytes = isLacking ? Math.max(0, guaranteedShares.open * limitBytes - open) : 0;
+    const maxBytes = Math.max(0, ended - guaranteedShares.ended * limitBytes);
+    let remainingBytes = Math.min(level === "critical" ? excessBytes : lackingBytes, maxBytes);
+    for (const host of hosts) {
+      const dropBytes = Math.min(remainingBytes, host.bytes.ended);
+      remainingBytes -= dropBytes;
+      host.memorySampled(level !== "ok", dropBytes);
+    }
+  }
+
+  /** See `DemandHost.stopping`. */
+  stopping(): void {
+    for (const host of this.#hosts.values()) host.stopping();
+  }
+
+  /** Stops accepting items. Resolves when the pod can end without a loss. */
+  async drain(): Promise<void> {
+    await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
+  }
+
+  close(reason: string): void {
+    this.#isClosed = true;
+    this.#drops.close();
+    this.#stopSamples?.();
+    for (const host of this.#hosts.values()) {
+      host.close("SHUTDOWN", reason);
+    }
+    this.#hosts.clear();
+    this.#components.waiters.wakeAll();
+  }
+
+  #remove(host: DemandHost): void {
+    const { clock, wallClock, logger } = this.#components;
+    host.remove(clock.nowMs() + removedRetentionMs);
+    const { pendingItems, counts } = host.snapshot();
+    // Dead items count, because they can still be redriven.
+    const items = pendingItems + counts.dead;
+    // Ended items keep the Demand alive too, because their outcomes may still be fetched.
+    // The pods of a replicated queue must drop it together, and only the primary knows its items.
+    if (!host.isReplicated && Object.values(counts).every((count) => count === 0)) {
+      this.#drop(host);
+      return;
+    }
+    if (items === 0) return;
+    const until = new Date(wallClock.nowEpochMs() + removedRetentionMs).toISOString();
+    const message = "the Demand was removed. Its unfinished items are kept for 10 minutes";
+    logger.warn({ demand: host.name, items, until }, message);
+  }
+
+  #drop(host: DemandHost): void {
+    this.#hosts.delete(host.name);
+    host.close("DEMAND_REMOVED", `the Demand ${host.name} was removed`);
+    host.outcomes.end();
+    this.#components.waiters.wakeAll();
+  }
+
+  #apply(demand: PreparedDemand): void {
+    const host = this.#hosts.get(demand.name);
+    if (host !== undefined && isContinuedBy(host, demand)) {
+      host.configure(demand);
+      return;
+    }
+    if (host !== undefined) this.#drop(host);
+    const { waiters, onChange, primaryChanged } = this.#components;
+    const events: DemandHostEvents = {
+      providersChanged: onChange,
+      itemEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
+      terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),
+      itemsMissing: () => waiters.wakeAll(),
+      primaryChanged: () => {
+        primaryChanged(demand.name);
+        onChange();
+        waiters.wakeAll();
+      },
+    };
+    this.#hosts.set(demand.name, new DemandHost(demand, this.#components, events, host));
+  }
+
+  /** The refusals are those of `item`. */
+  find(
+    ticket: string,
+  ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly item: ItemInfo }> {
+    const parts = parseUntrustedTicket(ticket);
+    if (parts === undefined) return { ok: false, refusal: invalidTicket };
+    if (this.#isClosed) return shuttingDown;
+    const host = this.#hosts.get(parts.demand);
+    if (host === undefined) return this.#unknown(parts.demand);
+    const sequence = host.queue.sequenceOf(ticket) ?? 0;
+    const item = host.item(sequence);
+    if (item === undefined) return { ok: false, refusal: host.whyMissing(ticket, parts) };
+    return { ok: true, value: { host, sequence, item } };
+  }
+
+  #coverageOf({ isReplicated }: DemandHost): Pick<ItemsPage, "pod"> {
+    return isReplicated ? {} : { pod: this.#components.self.nodeId };
+  }
+
+  #unknown(name: string): ReturnType<typeof refusal> {
+    const known =
+      this.configured
+        .map((host) => host.name)
+        .slice(0, 10)
+        .join(", ") || "none";
+    return refusal(
+      "UNKNOWN_DEMAND",
+      `This pod has no Demand ${name}. It has: ${known}. Check the name and the Demand's selector.`,
+    );
+  }
+}
+
+/**
+ * A removed Demand that is added again with other message types is a new Demand. So is one with
+ * another durability, which cannot be changed: it was deleted and recreated.
+ */
+function isContinuedBy(host: DemandHost, demand: PreparedDemand): boolean {
+  const { removedUntilMs, contract, options } = host;
+  if (options.queue.durability !== demand.options.queue.durability) return false;
+  const [before, now] = [contract.work, demand.contract.work];
+  const hasSameRoute = before.request === now.request && before.response === now.response;
+  return removedUntilMs === Infinity || hasSameRoute;
+}
+
+/**
+ * Parses an untrusted ticket: visitors of a website can send any string. The names in it end up in
+ * responses.
+ */
+function parseUntrustedTicket(text: string): TicketParts | undefined {
+  const parts = parseTicket(text);
+  return parts && validName.test(parts.demand) && isNodeId(parts.nodeId) ? parts : undefined;
+}
+
+const validName = /^[-A-Za-z0-9.]{1,63}$/;
+
+const shuttingDown = {
+  ok: false,
+  refusal: {
+    code: "QUEUE_AWAY",
+    detail: "This sidecar is shutting down. Try again, or ask another pod of the Demand.",
+    retryAfterMs: 1_000,
+  },
+} as const;
+
+const invalidCursor = {
+  ok: false,
+  refusal: {
+    code: "INVALID_ARGUMENT",
+    detail: "This is no cursor of this list. Send `next` of the page before, or no cursor.",
+    fieldPath: "query.cursor",
+  },
+} as const;

@@ -1,0 +1,210 @@
+import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
+import type { DemandHost } from "./demand-host.ts";
+import type { Demands } from "./demands.ts";
+import type { Age } from "../items/age-index.ts";
+import { searchItems } from "../queue/item-search.ts";
+import type { HostComponents } from "./host-components.ts";
+import type {
+  ItemAction,
+  ItemChanges,
+  ItemRow,
+  OwnQueueService,
+  QueueActivity,
+  RowPage,
+  RowQuery,
+} from "../service/own-queue-service.ts";
+import type { ItemState, ItemInfo } from "../service/work-service.ts";
+
+type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
+
+/** A row has this many characters of an error message. */
+const maxMessageLength = 300;
+
+/** A smaller change in the difference between the two clocks is taken for noise. */
+const maxClockDriftMs = 100;
+
+/** Reads and changes the items of this node. */
+export class OwnQueues implements OwnQueueService {
+  readonly #demands: Demands;
+  readonly #components: Components;
+  #clockOffsetMs = Infinity;
+
+  constructor(demands: Demands, components: Components) {
+    this.#demands = demands;
+    this.#components = components;
+  }
+
+  activity(demand: string | undefined, withSteps: boolean): QueueActivity[] {
+    const nowEpochMs = this.#components.wallClock.nowEpochMs();
+    const offsetMs = this.#offsetMs();
+    return this.#hosts(demand).map(({ name, history, queue }) => ({
+      demand: name,
+      steps: withSteps ? history.steps(nowEpochMs) : [],
+      failures: queue.deadGroups().map((group) => ({
+        ...group,
+        lastAtMs: Math.round(group.lastAtMs + offsetMs),
+      })),
+      workers: queue.workerCounts(),
+    }));
+  }
+
+  list({ demand, cursor, ...search }: RowQuery): Result<RowPage> {
+    const scope = this.#cursorScope();
+    const after = cursor === undefined ? undefined : parseCursor(scope, cursor);
+    if (cursor !== undefined && after === undefined) return { ok: false, refusal: invalidCursor };
+    const hosts = this.#hosts(demand);
+    const queues = new Map(hosts.map((host) => [host, host.queue]));
+    const found = searchItems(queues, { ...search, after });
+    const offsetMs = this.#offsetMs();
+    const items = found.items.flatMap(({ owner, age }) => {
+      const row = this.#rowOf(owner, age.sequence, offsetMs);
+      return row === undefined ? [] : [{ ...row, cursor: cursorOf(scope, age) }];
+    });
+    const next = found.next && {
+      cursor: cursorOf(scope, found.next),
+      createdAtMs: found.next.createdAtMs + offsetMs,
+    };
+    return { ok: true, value: { items, next } };
+  }
+
+  item(ticket: string): ReturnType<OwnQueueService["item"]> {
+    const found = this.#find(ticket);
+    if (!found.ok) return found;
+    const { host, sequence, item } = found.value;
+    const offsetMs = this.#offsetMs();
+    const row = this.#rowOf(host, sequence, offsetMs);
+    if (row === undefined) return notHere;
+    const attempts = (item.lastAttempts ?? []).map(({ startedAtMs, message, ...attempt }) => ({
+      ...attempt,
+      startAtMs: Math.round(startedAtMs + offsetMs),
+      durationMs: Math.round(attempt.durationMs),
+      ...(attempt.end === "failed" && { message }),
+    }));
+    return { ok: true, value: { ...row, attempts } };
+  }
+
+  withPayloads(ticket: string): Result<ItemInfo> {
+    const found = this.#find(ticket);
+    if (!found.ok) return found;
+    const { host, sequence, item } = found.value;
+    const details = host.queue.details(sequence, this.#components.clock.nowMs());
+    return { ok: true, value: { ...item, request: details?.request } };
+  }
+
+  async change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges> {
+    // One call for each queue, because a discard scans all its dead items.
+    const discards = new Map<DemandHost, Promise<Result<unknown>>>();
+    const change = (ticket: string): Result<unknown> | Promise<Result<unknown>> => {
+      const found = this.#find(ticket);
+      if (!found.ok) return found;
+      const { host, sequence, item } = found.value;
+      if (action === "redrive") return host.redrive(sequence);
+      if (action === "cancel") return item.state === "cancelled" ? repeated : host.cancel(sequence);
+      if (item.state !== "dead") return notDead(item.state);
+      const discard = discards.get(host) ?? discardLater(host, tickets);
+      discards.set(host, discard);
+      return discard;
+    };
+    const results = await Promise.all(
+      [...new Set(tickets)].map(async (ticket) => ({ ticket, result: await change(ticket) })),
+    );
+    return {
+      changed: results.filter(({ result }) => result.ok).map(({ ticket }) => ticket),
+      refused: results.flatMap(({ ticket, result }) => {
+        if (result.ok || result === notHere) return [];
+        return [{ ticket, code: result.refusal.code, detail: result.refusal.detail }];
+      }),
+    };
+  }
+
+  #find(ticket: string): ReturnType<Demands["find"]> {
+    const found = this.#demands.find(ticket);
+    const isElsewhere = !found.ok && ["QUEUE_LOST", "UNKNOWN_DEMAND"].includes(found.refusal.code);
+    return isElsewhere ? notHere : found;
+  }
+
+  #hosts(demand: string | undefined): DemandHost[] {
+    return [...this.#demands.hosts.values()].filter(({ name }) => name === (demand ?? name));
+  }
+
+  #rowOf({ name, queue }: DemandHost, sequence: number, offsetMs: number): ItemRow | undefined {
+    const item = queue.item(sequence);
+    const details = queue.details(sequence, this.#components.clock.nowMs());
+    if (item === undefined || details === undefined) return undefined;
+    return {
+      ticket: item.ticket,
+      demand: name,
+      state: item.state,
+      createdAtMs: item.createdAtMs + offsetMs,
+      priority: item.priority,
+      attemptCount: item.acquired,
+      idempotencyKey: details.idempotencyKey,
+      orderingKey: details.orderingKey,
+      fairnessKey: details.fairnessKey,
+      uniqueKey: details.uniqueKey,
+      worker: details.attempts.at(-1)?.worker || undefined,
+      code: details.failure?.code,
+      message: details.failure?.message.slice(0, maxMessageLength),
+    };
+  }
+
+  /** Unix time minus monotonic time. It is held steady, so that an item keeps its date. */
+  #offsetMs(): number {
+    const { clock, wallClock } = this.#components;
+    const offsetMs = Math.round(wallClock.nowEpochMs() - clock.nowMs());
+    if (Math.abs(offsetMs - this.#clockOffsetMs) > maxClockDriftMs) this.#clockOffsetMs = offsetMs;
+    return this.#clockOffsetMs;
+  }
+
+  /**
+   * Monotonic time and sequences only mean something within one incarnation. A restored item may be
+   * placed before a cursor, which would then skip it.
+   */
+  #cursorScope(): string {
+    const terms = this.#hosts(undefined).reduce(
+      (sum, { term }) => sum + (term?.primarySince ?? 0),
+      0,
+    );
+    return `${this.#components.self.incarnation}.${terms}`;
+  }
+}
+
+function cursorOf(scope: string, { createdAtMs, sequence }: Age): string {
+  return [scope, createdAtMs, sequence].join("_");
+}
+
+function parseCursor(scope: string, cursor: string): Age | undefined {
+  const [, createdAtMs = 0, sequence = 0] = cursor.split("_").map(Number);
+  const age = { createdAtMs, sequence };
+  return Number.isFinite(createdAtMs + sequence) && cursorOf(scope, age) === cursor
+    ? age
+    : undefined;
+}
+
+/** Begins after the caller has looked up all tickets, so that none has been discarded by then. */
+async function discardLater(
+  host: DemandHost,
+  tickets: readonly string[],
+): Promise<Result<unknown>> {
+  await Promise.resolve();
+  const sequences = new Set(tickets.flatMap((ticket) => host.queue.sequenceOf(ticket) ?? []));
+  return host.deadItems("discard", { sequences, limit: sequences.size });
+}
+
+function notDead(state: ItemState): Result<never> {
+  return refusal("INVALID_ARGUMENT", `The item is ${state}. Only a dead item can be discarded.`);
+}
+
+const repeated = refusal("ALREADY_ENDED", "The item was already cancelled. Nothing was changed.");
+
+const notHere = refusal(
+  "QUEUE_LOST",
+  "This pod does not have the item. Its explanation names the pod that has it, if there is one.",
+);
+
+const invalidCursor: Refusal = {
+  code: "INVALID_ARGUMENT",
+  detail:
+    "The cursor is not from this sidecar, or the sidecar has restarted or has a new primary. List from the start.",
+  fieldPath: "query.cursor",
+};

@@ -1,0 +1,99 @@
+/**
+ * The last attempts of an item, and its failure. An item stores only attempts that have failed or
+ * were restored. Its running or successful attempt is derived from its lease, so an item that
+ * succeeds at once allocates nothing here.
+ */
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { type Attempt, type AttemptError, Item, type KnownItem } from "../core/item.ts";
+
+/** How many attempts an item retains, and the characters of each message (1,024 with the code). */
+const normalLimits = { maxAttempts: 10, maxLength: 960 } as const;
+/** The limits while memory for attempts is short. */
+const briefLimits = { maxAttempts: 1, maxLength: 100 } as const;
+/** The limit of an error code and of a node id. */
+const maxNameLength = 64;
+
+/** The memory of one attempt, without the characters of its strings. */
+const attemptOverheadBytes = 160;
+
+/** Returns the latest attempts, with their strings truncated. */
+export function truncateAttempts(attempts: readonly Attempt[], isBrief = false): Attempt[] {
+  const { maxAttempts, maxLength } = isBrief ? briefLimits : normalLimits;
+  return attempts.slice(-maxAttempts).map(({ worker, code, message, ...rest }) => ({
+    ...rest,
+    worker: truncate(worker, maxNameLength),
+    code: code === undefined ? undefined : truncate(code, maxNameLength),
+    message: truncate(message, maxLength),
+  }));
+}
+
+/** An upper bound on the memory of an item's stored attempts. */
+export function attemptBytes({ attempts }: KnownItem): number {
+  let bytes = 0;
+  for (const { worker, code = "", message } of attempts) {
+    bytes += attemptOverheadBytes + 2 * (worker.length + code.length + message.length);
+  }
+  return bytes;
+}
+
+/** The total number of characters in a record's failed attempts and in its error outcome. */
+export function countErrorChars({
+  errors,
+  outcome,
+}: Pick<ItemRecord, "errors" | "outcome">): number {
+  const kind = outcome?.kind;
+  let length = kind?.case === "error" ? kind.value.details.length : 0;
+  if (kind?.case === "error" || kind?.case === "system") {
+    length += kind.value.code.length + kind.value.message.length;
+  }
+  for (const { worker, code = "", message } of errors) {
+    length += worker.length + code.length + message.length;
+  }
+  return length;
+}
+
+/** The last attempts that have ended, in any run, oldest first. */
+export function endedAttempts(item: KnownItem): readonly Attempt[] {
+  if (item instanceof Item || item.state !== "done" || item.provider === undefined) {
+    return item.attempts;
+  }
+  const { provider, startedAtMs, atMs } = item;
+  return withLast(item, "done", { worker: provider.nodeId, startedAtMs, untilMs: atMs });
+}
+
+/** The same, followed by the attempt that is running. */
+export function lastAttempts(item: KnownItem, nowMs: number): readonly Attempt[] {
+  const lease = item.state === "leased" ? item.lease : undefined;
+  if (lease?.startedAtMs === undefined) return endedAttempts(item);
+  const { provider, startedAtMs } = lease;
+  return withLast(item, "running", { worker: provider.nodeId, startedAtMs, untilMs: nowMs });
+}
+
+/**
+ * Why an item has failed: the error in its outcome, or in its last attempt while it is open. A done
+ * item has none. Dead items are grouped, listed, redriven and discarded by this code.
+ */
+export function failureOf({ outcome, attempts }: KnownItem): AttemptError | undefined {
+  if (outcome?.kind === "result") return undefined;
+  const failure = outcome?.kind === "system" ? outcome.system : (outcome?.error ?? attempts.at(-1));
+  // A filter cannot name an empty code.
+  return failure?.code === "" ? { code: "UNKNOWN", message: failure.message } : failure;
+}
+
+function withLast(
+  { attempts }: KnownItem,
+  end: Attempt["end"],
+  last: { readonly worker: string; readonly startedAtMs: number; readonly untilMs: number },
+): Attempt[] {
+  const { worker, startedAtMs, untilMs } = last;
+  const durationMs = untilMs - startedAtMs;
+  const attempt = { worker, startedAtMs, durationMs, end, code: undefined, message: "" };
+  return attempts.length === 0
+    ? [attempt]
+    : [...attempts.slice(1 - normalLimits.maxAttempts), attempt];
+}
+
+/** Splitting and joining forces a copy. A plain slice would keep the whole string in memory. */
+function truncate(text: string, maxLength: number): string {
+  return text.length > maxLength ? text.slice(0, maxLength).split("").join("") : text;
+}

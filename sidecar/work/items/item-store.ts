@@ -1,0 +1,553 @@
+import type { ItemCounts } from "../../reports/demand-report.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
+import { type Age, AgeIndex } from "./age-index.ts";
+import type { DemandOptions } from "./demand-options.ts";
+import { DeadCounts, type DeadGroup, WorkerCounts } from "./failure-counts.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import {
+  type Attempt,
+  type AttemptError,
+  EndedItem,
+  type FinalState,
+  type KnownItem,
+  Item,
+  type ItemLease,
+  type ItemState,
+  laneOf,
+  type Outcome,
+  type Replacement,
+} from "../core/item.ts";
+import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
+import { ticketOf } from "./item-snapshot.ts";
+import { Limiter } from "./limiter.ts";
+import { OutcomeLog } from "./outcome-log.ts";
+import { ReadyQueue } from "./ready-queue.ts";
+import { Receipts } from "./receipts.ts";
+import { WorkError } from "../core/refusal.ts";
+import { RetainedKeys } from "./retained-keys.ts";
+import type { ItemTimes } from "../core/snapshot.ts";
+import { StateRecords } from "./state-records.ts";
+import type { Tickets } from "../core/ticket.ts";
+
+/** The states in which an item has an outcome. */
+export type EndState = FinalState | "dead";
+
+/** Once the attempts of all pending items exceed this, an item retains only its last attempt. */
+const maxAttemptBytes = 16 * 1_048_576;
+
+const noChanges: ReadonlySet<number> = new Set();
+
+/**
+ * The items of one queue, with their counts, timers and retained outcomes. This is the only code
+ * that changes an item's state. It knows nothing about channels or messages. A transition costs
+ * O(log n).
+ */
+export class ItemStore {
+  readonly ready = new ReadyQueue();
+  readonly records: StateRecords;
+  readonly limiter: Limiter;
+  readonly retainedKeys: RetainedKeys;
+  readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
+  readonly workers = new WorkerCounts();
+  /** Whether the whole process is short of memory. */
+  isShortOfMemory = false;
+  readonly #tickets: Tickets;
+  readonly #items = new SequenceMap<KnownItem>();
+  readonly #keys = new ChurnMap<string, KnownItem>();
+  readonly #timers = new IndexedHeap<Item>({
+    before: (left, right) => left.dueMs < right.dueMs,
+    indexOf: (item) => item.timerIndex,
+    setIndex: (item, index) => {
+      item.timerIndex = index;
+    },
+  });
+  readonly #outcomes = new OutcomeLog();
+  readonly #dead = new OutcomeLog();
+  readonly #deadCounts = new DeadCounts();
+  readonly #byState: Readonly<Record<ItemState, AgeIndex<KnownItem>>> = {
+    ready: new AgeIndex(),
+    leased: new AgeIndex(),
+    delayed: new AgeIndex(),
+    done: new AgeIndex(),
+    dead: new AgeIndex(),
+    cancelled: new AgeIndex(),
+    expired: new AgeIndex(),
+  };
+  /** The sequences of adopted items, by ticket. */
+  readonly #adopted = new Map<string, number>();
+  /** The sequences that changed since the last `takeChanges`. Undefined while tracking is off. */
+  #changed: Set<number> | undefined;
+  /** Undefined until the first `takeTimes`, so that unread samples cannot pile up. */
+  #times: ItemTimes | undefined;
+  #pendingBytes = 0;
+  #attemptBytes = 0;
+  #lastOrder = 0;
+  #lastPosition = 0;
+  #lastOutcome = 0;
+
+  constructor(tickets: Tickets) {
+    this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
+    this.limiter = new Limiter(this.ready, this.records);
+    this.retainedKeys = new RetainedKeys(this.records);
+    this.#tickets = tickets;
+  }
+
+  get pendingItems(): number {
+    const { ready, leased, delayed } = this.#byState;
+    return ready.size + leased.size + delayed.size;
+  }
+
+  /** The number of retained items, including ended ones. */
+  get size(): number {
+    return this.#items.size;
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  get endedBytes(): number {
+    return this.#outcomes.sizeBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
+  }
+
+  /** The number of the last outcome, or 0. */
+  get lastOutcome(): number {
+    return this.#lastOutcome;
+  }
+
+  /** Lets a restored queue continue the numbers of its outcomes. They never go back. */
+  skipOutcomes(through: number): void {
+    this.#lastOutcome = Math.max(this.#lastOutcome, through);
+  }
+
+  get deadLettersDropped(): number {
+    return this.#dead.dropped;
+  }
+
+  /** When a dead item was last dropped because of a size limit. */
+  get deadOverflowAtMs(): number {
+    return this.#dead.overflowAtMs;
+  }
+
+  get outcomesDropped(): number {
+    return this.#outcomes.dropped;
+  }
+
+  counts(): ItemCounts {
+    const { ready, leased, delayed, done, dead, cancelled, expired } = this.#byState;
+    return {
+      ready: ready.size,
+      leased: leased.size,
+      delayed: delayed.size,
+      done: done.size,
+      dead: dead.size,
+      cancelled: cancelled.size,
+      expired: expired.size,
+    };
+  }
+
+  /** The items in a state that are older than `age`, the newest first. */
+  olderThan(state: ItemState, age: Age): Iterator<KnownItem, undefined> {
+    return this.#byState[state].olderThan(age);
+  }
+
+  /** The codes with the most dead items. */
+  deadGroups(): DeadGroup[] {
+    return this.#deadCounts.largest(() => this.deadBefore(Infinity));
+  }
+
+  get(sequence: number): KnownItem | undefined {
+    return this.#items.get(sequence);
+  }
+
+  /** The item that was added with this idempotency key, while it is retained. */
+  byKey(idempotencyKey: string): KnownItem | undefined {
+    return this.#keys.get(idempotencyKey);
+  }
+
+  /** The item with this ticket, while it is retained. */
+  byTicket(ticket: string): KnownItem | undefined {
+    const own = this.#tickets.resolve(ticket);
+    const found = this.get(this.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
+    // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
+    return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
+  }
+
+  /** The sequence of the item that was adopted with this ticket, while it is retained. */
+  adoptedSequence(ticket: string): number | undefined {
+    return this.#adopted.get(ticket);
+  }
+
+  /** Turns change tracking on or off. */
+  trackChanges(enabled: boolean): void {
+    this.#changed = enabled ? (this.#changed ?? new Set()) : undefined;
+  }
+
+  /** Has the item's record written again, after a change that is not recorded otherwise. */
+  markChanged(item: Item): void {
+    this.#changed?.add(item.sequence);
+  }
+
+  /** The sequences that changed since the last call. Some of their items may have been dropped. */
+  takeChanges(): ReadonlySet<number> {
+    const changed = this.#changed ?? noChanges;
+    if (changed.size > 0) this.#changed = new Set();
+    return changed;
+  }
+
+  /** All items, ordered by sequence. */
+  all(): IterableIterator<KnownItem> {
+    return this.#items.values();
+  }
+
+  /** Adds a new item. It is ready at once, or delayed until `readyAtMs`. */
+  add(item: Item, readyAtMs: number, nowMs: number): void {
+    this.#items.set(item.sequence, item);
+    this.#changed?.add(item.sequence);
+    if (item.isAdopted) this.#adopted.set(item.ticket, item.sequence);
+    if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
+    this.#countPending(item, 1);
+    this.#byState[item.state].add(item);
+    this.#append(item);
+    if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
+    else this.#makeReady(item, nowMs);
+  }
+
+  /** Changes an item that was never granted. It is ready at once, or delayed until `readyAtMs`. */
+  replace(item: Item, replacement: Replacement, readyAtMs: number, nowMs: number): void {
+    expectState(item, item.state === "ready" || item.state === "delayed");
+    this.#changed?.add(item.sequence);
+    this.#countPending(item, -1);
+    Object.assign(item, replacement);
+    this.#countPending(item, 1);
+    if (readyAtMs > nowMs) {
+      if (item.state === "ready") this.ready.remove(item, false);
+      // The producer's delay is not waiting time, so it must not age the item.
+      item.order = 0;
+      this.#delay(item, readyAtMs);
+    } else if (item.state === "delayed") this.#makeReady(item, nowMs);
+    else this.reschedule(item);
+  }
+
+  /** ready → leased. */
+  lease(item: Item, lease: ItemLease): void {
+    expectState(item, item.state === "ready");
+    const lane = laneOf(item);
+    lane.level.endTurn(lane);
+    this.ready.remove(item, false);
+    this.limiter.countRunning(lane.key, 1);
+    this.#setState(item, "leased");
+    lease.previous = item.lease;
+    if (lease.previous !== undefined) lease.previous.previous = undefined;
+    item.lease = lease;
+    item.acquired += 1;
+    lease.provider.leased.set(item.sequence, item);
+    lease.provider.unstartedBytes += item.request.length;
+    this.reschedule(item);
+  }
+
+  /** The ready item is about to be granted. Only the first grant of a run ends its waiting time. */
+  recordWait(item: Item, nowMs: number): void {
+    if (item.acquired === 0) this.#times?.waitedMs.push(nowMs - item.readySinceMs);
+  }
+
+  /** @returns the samples since the last call. The first call starts the recording. */
+  takeTimes(): ItemTimes {
+    const times = this.#times ?? { waitedMs: [], ranMs: [] };
+    this.#times = { waitedMs: [], ranMs: [] };
+    return times;
+  }
+
+  /** Records that the provider's application has received the leased item. */
+  start(item: Item, lease: ItemLease, nowMs: number): void {
+    lease.startedAtMs = nowMs;
+    lease.provider.unstartedBytes -= item.request.length;
+  }
+
+  /** Records that the attempt at a leased item has failed. */
+  recordFailure(item: Item, { code, message }: AttemptError, nowMs: number): void {
+    const { provider, startedAtMs = nowMs } = item.lease ?? {};
+    const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
+    const durationMs = nowMs - startedAtMs;
+    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message }]);
+  }
+
+  /** Takes back the last failure of a pending item, because its result has come after all. */
+  retractFailure(item: Item): void {
+    this.#setAttempts(item, item.attempts.slice(0, -1));
+  }
+
+  /** leased → ready, or delayed until `readyAtMs`. */
+  requeue(item: Item, readyAtMs: number, nowMs: number): void {
+    expectState(item, item.state === "leased");
+    this.#changed?.add(item.sequence);
+    this.#endAttempt(item, nowMs);
+    if (readyAtMs > nowMs) this.#delay(item, readyAtMs);
+    else this.#makeReady(item, nowMs);
+  }
+
+  /** delayed → ready. */
+  wake(item: Item, nowMs: number): void {
+    expectState(item, item.state === "delayed");
+    this.#makeReady(item, nowMs);
+  }
+
+  /** Any pending state → an end state. Records the outcome. */
+  end(item: Item, state: EndState, outcome: Outcome, nowMs: number): void {
+    expectState(item, item.outcome === undefined);
+    this.#changed?.add(item.sequence);
+    if (item.state === "leased") this.#endAttempt(item, nowMs);
+    this.#close(item);
+    this.#byState[item.state].remove(item);
+    item.state = state;
+    item.outcome = outcome;
+    this.#lastOutcome += 1;
+    item.outcomeNumber = this.#lastOutcome;
+    if (state === "dead") {
+      this.#dead.add(item, nowMs);
+      this.#deadCounts.add(item);
+      this.#byState.dead.add(item);
+    } else {
+      const ended = new EndedItem(item, nowMs);
+      this.#items.set(item.sequence, ended);
+      if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
+      this.#outcomes.add(ended, nowMs);
+      this.#byState[state].add(ended);
+    }
+  }
+
+  /** Removes the submitter of an ended item, so that its outcome is not replayed to it. */
+  acknowledge(sequence: number): void {
+    const known = this.#items.get(sequence);
+    if (known?.outcome === undefined || known.submitter === undefined) return;
+    known.submitter = undefined;
+    this.#changed?.add(sequence);
+  }
+
+  /** The dead items that ended at or before `atMs`, oldest first. Scans all dead items. */
+  deadBefore(atMs: number): Item[] {
+    return this.#dead.endedBy(atMs).filter((known) => known instanceof Item);
+  }
+
+  /** The most recent item that is still dead, and when it died. */
+  lastDead(): { readonly item: Item; readonly atMs: number } | undefined {
+    return this.#dead.lastDead();
+  }
+
+  /** Removes a dead item and its idempotency key, so that the work can be added again. */
+  discard(item: Item): void {
+    expectState(item, item.state === "dead");
+    this.#dead.remove(item);
+    if (this.#ownsKey(item)) this.#keys.delete(item.idempotencyKey ?? "");
+    this.#remove(item);
+  }
+
+  /** dead → ready. Starts run n + 1 at the back of the queue, with a new deadline. */
+  redrive(item: Item, nowMs: number): void {
+    expectState(item, item.state === "dead");
+    this.#changed?.add(item.sequence);
+    this.#dead.remove(item);
+    this.#deadCounts.remove(item);
+    item.outcome = undefined;
+    item.attempts = this.#truncate(item.attempts);
+    item.run += 1;
+    item.acquired = 0;
+    item.failed = 0;
+    item.interrupted = 0;
+    item.order = 0;
+    item.deadlineAtMs = nowMs + item.lifetimeMs;
+    this.#countPending(item, 1);
+    this.#append(item);
+    this.#makeReady(item, nowMs);
+  }
+
+  /** Evicts whatever exceeds the retention limits. */
+  trim(options: DemandOptions, nowMs: number): void {
+    for (const item of this.#outcomes.trim(options.retention, nowMs)) this.#remove(item);
+    for (const item of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(item);
+    this.receipts.expire(nowMs);
+    this.retainedKeys.trim(options, nowMs);
+  }
+
+  /** Evicts the oldest outcomes, dead items or retained keys: whichever use the most memory. */
+  evictEnded(dropBytes: number, nowMs: number): void {
+    const log = this.#dead.sizeBytes > this.#outcomes.sizeBytes ? this.#dead : this.#outcomes;
+    if (this.retainedKeys.sizeBytes > log.sizeBytes) {
+      this.retainedKeys.evict(dropBytes);
+      return;
+    }
+    const maxBytes = log.sizeBytes - dropBytes;
+    for (const item of log.trim({ maxBytes, maxItems: Infinity, maxAgeMs: Infinity }, nowMs)) {
+      this.#remove(item);
+    }
+  }
+
+  /** Up to `limit` outcomes with a number above `after`, oldest first. */
+  outcomesAfter(after: number, limit: number): KnownItem[] {
+    const merged = [...this.#outcomes.after(after, limit), ...this.#dead.after(after, limit)];
+    return merged.sort((left, right) => left.outcomeNumber - right.outcomeNumber).slice(0, limit);
+  }
+
+  /**
+   * Updates the item's timer after a change. An earlier time is applied at once, and a later one
+   * lazily by `due`.
+   */
+  reschedule(item: Item): void {
+    const dueMs = dueTimeOf(item);
+    if (item.timerIndex >= 0 && dueMs >= item.dueMs) return;
+    if (dueMs === Infinity) return;
+    item.dueMs = dueMs;
+    this.#timers.put(item);
+  }
+
+  /**
+   * @returns an item whose timer is due, or undefined. The same item is returned until its state or
+   *   its due time changes.
+   */
+  due(nowMs: number): Item | undefined {
+    for (;;) {
+      const item = this.#timers.peek();
+      if (item === undefined || item.dueMs > nowMs) return undefined;
+      const dueMs = dueTimeOf(item);
+      if (dueMs <= nowMs) return item;
+      if (dueMs === Infinity) {
+        this.#timers.remove(item);
+      } else {
+        item.dueMs = dueMs;
+        this.#timers.put(item);
+      }
+    }
+  }
+
+  nextDeadlineMs(options: DemandOptions): number {
+    return Math.min(
+      this.#timers.peek()?.dueMs ?? Infinity,
+      this.#outcomes.nextDeadlineMs(options.retention),
+      this.#dead.nextDeadlineMs(options.deadLetter),
+      this.receipts.nextDeadlineMs,
+      this.limiter.nextDeadlineMs(),
+      this.retainedKeys.nextDeadlineMs(options),
+    );
+  }
+
+  #countPending(item: Item, change: 1 | -1): void {
+    this.#pendingBytes += change * item.request.length;
+    if (item.attempts.length > 0) this.#attemptBytes += change * attemptBytes(item);
+  }
+
+  #setAttempts(item: Item, attempts: readonly Attempt[]): void {
+    const truncated = this.#truncate(attempts);
+    this.#countPending(item, -1);
+    item.attempts = truncated;
+    this.#countPending(item, 1);
+  }
+
+  #truncate(attempts: readonly Attempt[]): Attempt[] {
+    return truncateAttempts(attempts, this.isShortOfMemory || this.#attemptBytes > maxAttemptBytes);
+  }
+
+  /**
+   * Puts the item behind all others. A restored item retains its position, so its record stays
+   * valid.
+   */
+  #append(item: Item): void {
+    this.#lastPosition = Math.max(this.#lastPosition + 1, item.position);
+    item.position = this.#lastPosition;
+    this.ready.join(item, this.limiter.join(item.fairnessKey));
+  }
+
+  /** Takes an item out of everything that lists or counts open items. */
+  #close(item: Item): void {
+    this.ready.remove(item, true);
+    this.#timers.remove(item);
+    this.#countPending(item, -1);
+    this.limiter.leave(laneOf(item).key);
+    item.lane = undefined;
+  }
+
+  #endAttempt(item: Item, nowMs: number): void {
+    const startedAtMs = item.lease?.startedAtMs;
+    if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
+    if (item.lease !== undefined) this.workers.count(item.lease, nowMs);
+    takeFromProvider(item);
+    this.limiter.countRunning(laneOf(item).key, -1);
+  }
+
+  #makeReady(item: Item, nowMs: number): void {
+    if (item.order === 0) {
+      this.#lastOrder += 1;
+      item.order = this.#lastOrder;
+      item.readySinceMs = nowMs;
+    }
+    this.#setState(item, "ready");
+    this.ready.add(item);
+    this.reschedule(item);
+  }
+
+  #delay(item: Item, untilMs: number): void {
+    item.delayedUntilMs = untilMs;
+    this.#setState(item, "delayed");
+    this.reschedule(item);
+  }
+
+  #remove(known: KnownItem): void {
+    if (this.#ownsKey(known)) this.#releaseKey(known);
+    this.#items.delete(known.sequence);
+    this.receipts.itemDropped(known.sequence);
+    this.#changed?.add(known.sequence);
+    const ticket = known instanceof Item ? known.ticket : known.adoptedTicket;
+    if (ticket !== undefined) this.#adopted.delete(ticket);
+    this.#byState[known.state].remove(known);
+    if (known.state === "dead") this.#deadCounts.remove(known);
+  }
+
+  #releaseKey(known: KnownItem): void {
+    const { idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
+    this.#keys.delete(key);
+    this.retainedKeys.add({ key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
+  }
+
+  #ownsKey({ idempotencyKey, sequence }: KnownItem): boolean {
+    return idempotencyKey !== undefined && this.#keys.get(idempotencyKey)?.sequence === sequence;
+  }
+
+  #setState(item: Item, state: ItemState): void {
+    if (state === item.state) return;
+    this.#byState[item.state].remove(item);
+    this.#byState[state].add(item);
+    item.state = state;
+  }
+}
+
+/** The earliest of the item's timers, or Infinity. */
+function dueTimeOf(item: Item): number {
+  const deadlineMs = item.deadlineAtMs;
+  switch (item.state) {
+    case "ready":
+      return deadlineMs;
+    case "delayed":
+      return Math.min(deadlineMs, item.delayedUntilMs);
+    case "leased": {
+      const lease = item.lease;
+      if (lease === undefined) return deadlineMs;
+      return Math.min(deadlineMs, lease.untilMs, lease.runtimeUntilMs, lease.progressUntilMs);
+    }
+    default:
+      return Infinity;
+  }
+}
+
+function takeFromProvider({ lease, sequence, request }: Item): void {
+  if (lease === undefined) return;
+  lease.provider.leased.delete(sequence);
+  if (lease.startedAtMs === undefined) lease.provider.unstartedBytes -= request.length;
+}
+
+function expectState(item: Item, condition: boolean): void {
+  if (condition) return;
+  throw new WorkError(
+    "BROKEN_INVARIANT",
+    `item ${String(item.sequence)} is ${item.state}, which this transition does not leave`,
+  );
+}

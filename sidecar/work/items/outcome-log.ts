@@ -1,0 +1,208 @@
+import { assertNever } from "../../../runtime/pure/ports.ts";
+import type { DemandSettings } from "../../../resources/settings/index.ts";
+import { EndedItem, type KnownItem, type Item, type Outcome } from "../core/item.ts";
+import { attemptBytes } from "./item-attempts.ts";
+
+/** The memory of an entry without its payloads: the item and its map entries. */
+const entryOverheadBytes = 512;
+
+/** A dead item, which can still be redriven or discarded. */
+interface DeadEntry {
+  readonly outcomeNumber: number;
+  readonly item: Item;
+  readonly atMs: number;
+}
+
+/** A removed entry leaves its outcome number behind, because the binary search needs it. */
+type Tombstone = number;
+
+type LiveEntry = EndedItem | DeadEntry;
+type Entry = LiveEntry | Tombstone;
+
+/**
+ * Ended items in the order of their outcomes, limited by count, bytes and age. The oldest are
+ * evicted first.
+ */
+export class OutcomeLog {
+  /** The slots before `#first` are cleared, so that evicted items can be garbage collected. */
+  #entries: (Entry | undefined)[] = [];
+  #first = 0;
+  #live = 0;
+  #bytes = 0;
+  #dropped = 0;
+  #overflowAtMs = -Infinity;
+
+  /** The number of entries that were evicted by a limit. */
+  get dropped(): number {
+    return this.#dropped;
+  }
+
+  /** When an entry was last evicted by the count or byte limit, and not by age. */
+  get overflowAtMs(): number {
+    return this.#overflowAtMs;
+  }
+
+  /** The most recent dead item, and when it died. */
+  lastDead(): { readonly item: Item; readonly atMs: number } | undefined {
+    return this.#entries.findLast(isDead);
+  }
+
+  /** The number of entries, without tombstones. */
+  get size(): number {
+    return this.#live;
+  }
+
+  get sizeBytes(): number {
+    return this.#bytes;
+  }
+
+  /** Appends an item that has just received its outcome. */
+  add(known: KnownItem, nowMs: number): void {
+    const { outcomeNumber } = known;
+    this.#entries.push(
+      known instanceof EndedItem ? known : { outcomeNumber, item: known, atMs: nowMs },
+    );
+    this.#live += 1;
+    this.#bytes += sizeOf(known);
+  }
+
+  /** Replaces the item's entry with a tombstone. Call this before clearing the item's outcome. */
+  remove(item: KnownItem): void {
+    this.#entries[this.#lowerBound(item.outcomeNumber - 1)] = item.outcomeNumber;
+    this.#live -= 1;
+    this.#bytes -= sizeOf(item);
+    this.#compact();
+  }
+
+  /** The items that ended at or before `atMs`, oldest first. Scans the whole log. */
+  endedBy(atMs: number): KnownItem[] {
+    const out: KnownItem[] = [];
+    for (const entry of this.#entries) {
+      if (isLive(entry) && entry.atMs <= atMs) out.push(itemOf(entry));
+    }
+    return out;
+  }
+
+  /**
+   * Evicts the entries that exceed the limits.
+   * @returns their items, oldest first.
+   */
+  trim(limits: Omit<DemandSettings["retention"], "keys">, nowMs: number): readonly KnownItem[] {
+    let out: KnownItem[] | undefined;
+    for (;;) {
+      const entry = this.#head();
+      if (entry === undefined) break;
+      if (entry.atMs + limits.maxAgeMs > nowMs) {
+        if (!this.#exceeds(limits)) break;
+        this.#overflowAtMs = nowMs;
+      }
+      const known = itemOf(entry);
+      this.#dropFirst();
+      this.#live -= 1;
+      this.#bytes -= sizeOf(known);
+      this.#dropped += 1;
+      out ??= [];
+      out.push(known);
+    }
+    if (out === undefined) return noItems;
+    this.#compact();
+    return out;
+  }
+
+  /** When `trim` is next needed: at once, when the oldest entry gets too old, or never. */
+  nextDeadlineMs(limits: Omit<DemandSettings["retention"], "keys">): number {
+    const entry = this.#head();
+    if (entry === undefined) return Infinity;
+    return this.#exceeds(limits) ? entry.atMs : entry.atMs + limits.maxAgeMs;
+  }
+
+  /** Up to `limit` items whose outcome number is above `after`, oldest first. */
+  after(after: number, limit: number): KnownItem[] {
+    const out: KnownItem[] = [];
+    for (let index = this.#lowerBound(after); index < this.#entries.length; index++) {
+      if (out.length >= limit) break;
+      const entry = this.#entries[index];
+      if (isLive(entry)) out.push(itemOf(entry));
+    }
+    return out;
+  }
+
+  #exceeds(limits: Omit<DemandSettings["retention"], "keys">): boolean {
+    return this.#live > limits.maxItems || this.#bytes > limits.maxBytes;
+  }
+
+  #head(): LiveEntry | undefined {
+    for (;;) {
+      const entry = this.#entries[this.#first];
+      if (typeof entry !== "number") return entry;
+      this.#dropFirst();
+    }
+  }
+
+  #dropFirst(): void {
+    this.#entries[this.#first] = undefined;
+    this.#first += 1;
+  }
+
+  /** The first index whose outcome number is above `after`. Entries are sorted by that number. */
+  #lowerBound(after: number): number {
+    let low = this.#first;
+    let high = this.#entries.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const entry = this.#entries[middle];
+      if (entry !== undefined && numberOf(entry) <= after) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Removes cleared slots and tombstones once they make up half of the array. */
+  #compact(): void {
+    if (this.#entries.length < 256 || this.#entries.length < 2 * this.#live) return;
+    this.#entries = this.#entries.filter(isLive);
+    this.#first = 0;
+  }
+}
+
+const noItems: readonly KnownItem[] = [];
+
+function itemOf(entry: LiveEntry): KnownItem {
+  return entry instanceof EndedItem ? entry : entry.item;
+}
+
+function numberOf(entry: Entry): number {
+  return typeof entry === "number" ? entry : entry.outcomeNumber;
+}
+
+function isLive(entry: Entry | undefined): entry is LiveEntry {
+  return entry !== undefined && typeof entry !== "number";
+}
+
+function isDead(entry: Entry | undefined): entry is DeadEntry {
+  return isLive(entry) && !(entry instanceof EndedItem);
+}
+
+function sizeOf(known: KnownItem): number {
+  const dead = known instanceof EndedItem ? undefined : known;
+  const ownKeyChars = (dead?.fairnessKey?.length ?? 0) + (dead?.uniqueKey?.length ?? 0);
+  const ownBytes = (dead?.request.length ?? 0) + 2 * ownKeyChars;
+  const keyBytes = 2 * (known.orderingKey?.length ?? 0);
+  return (
+    entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
+  );
+}
+
+function outcomeBytes(outcome: Outcome | undefined): number {
+  if (outcome === undefined) return 0;
+  switch (outcome.kind) {
+    case "result":
+      return outcome.result.length;
+    case "error":
+      return 2 * (outcome.error.message.length + outcome.error.details.length);
+    case "system":
+      return 2 * outcome.system.message.length;
+    default:
+      return assertNever(outcome);
+  }
+}

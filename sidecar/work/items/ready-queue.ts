@@ -1,0 +1,160 @@
+/**
+ * The ready items of a queue in grant order: highest priority first. Within a priority the fairness
+ * keys take turns (fairness.ts), and each key is first in, first out. A priority gains one point
+ * for each 30 s that its oldest item has waited. The item whose turn it is does not decide that,
+ * or a new item would hold up the older ones of its priority.
+ *
+ * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
+ * Only the first, its head, can be granted, and it stays the head until it ends. So the order
+ * depends on positions alone, which stay with the items through a failover and a restart.
+ * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.
+ */
+import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { type FairnessKey, Lane, Level } from "../core/fairness.ts";
+import { type Item, laneOf } from "../core/item.ts";
+import { UniqueKeys } from "./unique-keys.ts";
+
+/** Waiting this long raises an item's priority by one. */
+export const agingStepMs = 30_000;
+
+const byPosition: HeapAccess<Item> = {
+  before: (left, right) => left.position < right.position,
+  indexOf: (item) => item.keyIndex,
+  setIndex: (item, index) => {
+    item.keyIndex = index;
+  },
+};
+
+/** Each change costs O(log n). */
+export class ReadyQueue {
+  readonly uniqueKeys = new UniqueKeys();
+  /** The priorities that have been used. Most queues have one. */
+  readonly #levels: Level<Item>[] = [];
+  /** The open items of each ordering key. No heap is empty. */
+  readonly #keys = new Map<string, IndexedHeap<Item>>();
+  #grantable = 0;
+
+  /** The number of items that could be granted now, unless the whole queue is at a limit. */
+  get grantable(): number {
+    return this.#grantable;
+  }
+
+  /** Lists a new or redriven item under its keys. Its position is the highest so far. */
+  join(item: Item, fairnessKey: FairnessKey<Item>): void {
+    item.lane = this.#lane(fairnessKey, item.priority);
+    this.uniqueKeys.join(item);
+    const name = item.orderingKey;
+    if (name === undefined) return;
+    const key = this.#keys.get(name) ?? new IndexedHeap<Item>(byPosition);
+    this.#keys.set(name, key);
+    key.put(item);
+  }
+
+  /** Adds an item that has become ready. */
+  add(item: Item): void {
+    if (this.blockedBy(item) !== undefined) return;
+    if ((this.uniqueKeys.first(item.uniqueKey) ?? item) !== item) return;
+    const lane = laneOf(item);
+    lane.items.put(item);
+    this.#count(lane, 1);
+  }
+
+  /**
+   * Removes an item that is granted, delayed or ended.
+   * @param hasEnded the item will not return in this run, so its ordering key moves to the next
+   *   item.
+   */
+  remove(item: Item, hasEnded: boolean): void {
+    if (item.readyIndex >= 0) {
+      const lane = laneOf(item);
+      lane.items.remove(item);
+      this.#count(lane, -1);
+    }
+    if (!hasEnded) return;
+    this.uniqueKeys.leave(item);
+    this.#leaveKey(item);
+    const next = this.uniqueKeys.first(item.uniqueKey);
+    if (next?.state === "ready" && next.readyIndex < 0) this.add(next);
+  }
+
+  /** Takes the items of a key out of the round, or puts them back, without touching any. */
+  setBlocked(key: FairnessKey<Item>, isBlocked: boolean): void {
+    if (key.isBlocked === isBlocked) return;
+    key.isBlocked = isBlocked;
+    this.#grantable += isBlocked ? -key.queuedItems : key.queuedItems;
+    for (const lane of key.lanes) lane.level.update(lane);
+  }
+
+  /** The next item to grant, without removing it. Takes at most ten comparisons. */
+  next(nowMs: number): Item | undefined {
+    if (this.#grantable === 0) return undefined;
+    if (this.#levels.length === 1) return this.#levels[0]?.next();
+    let best: Item | undefined;
+    let bestPriority = -1;
+    for (const level of this.#levels) {
+      const item = level.oldest();
+      if (item === undefined) continue;
+      const priority = agedPriority(item, nowMs);
+      if (
+        best === undefined ||
+        priority > bestPriority ||
+        (priority === bestPriority && item.order < best.order)
+      ) {
+        best = item;
+        bestPriority = priority;
+      }
+    }
+    return best?.lane?.level.next();
+  }
+
+  /** When the oldest grantable item became ready. Undefined if there is none. */
+  oldestSinceMs(): number | undefined {
+    let oldest: number | undefined;
+    for (const level of this.#levels) {
+      const item = level.oldest();
+      if (item !== undefined && (oldest === undefined || item.readySinceMs < oldest)) {
+        oldest = item.readySinceMs;
+      }
+    }
+    return oldest;
+  }
+
+  /** The head of the item's ordering key, if that is another item. */
+  blockedBy(item: Item): Item | undefined {
+    const name = item.orderingKey;
+    const head = name === undefined ? undefined : this.#keys.get(name)?.peek();
+    return head === item ? undefined : head;
+  }
+
+  #leaveKey(item: Item): void {
+    const name = item.orderingKey;
+    const key = name === undefined ? undefined : this.#keys.get(name);
+    if (name === undefined || key === undefined) return;
+    const wasHead = key.peek() === item;
+    key.remove(item);
+    const head = key.peek();
+    if (head === undefined) this.#keys.delete(name);
+    else if (wasHead && head.state === "ready") this.add(head);
+  }
+
+  #count(lane: Lane<Item>, change: 1 | -1): void {
+    lane.level.update(lane);
+    lane.key.queuedItems += change;
+    if (!lane.key.isBlocked) this.#grantable += change;
+  }
+
+  #lane(key: FairnessKey<Item>, priority: number): Lane<Item> {
+    for (const lane of key.lanes) if (lane.level.priority === priority) return lane;
+    const level = this.#levels.find((it) => it.priority === priority) ?? new Level<Item>(priority);
+    if (!this.#levels.includes(level)) this.#levels.push(level);
+    const lane = new Lane(key, level);
+    // `push` would reserve room for 16 more lanes in every key.
+    key.lanes = key.lanes.concat(lane);
+    return lane;
+  }
+}
+
+/** The item's priority plus aging, which counts from when it first became ready. */
+function agedPriority(item: Item, nowMs: number): number {
+  return item.priority + Math.floor((nowMs - item.readySinceMs) / agingStepMs);
+}

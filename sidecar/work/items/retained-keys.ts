@@ -1,0 +1,120 @@
+/**
+ * Idempotency keys that no item carries: the item was evicted with its outcome, or the add only
+ * replaced the request of an item (unique-keys.ts). Each is a small record, written in the same
+ * tick as the deletion of its item. Its age counts from its add, and the oldest go first.
+ */
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import type { DemandOptions } from "./demand-options.ts";
+import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
+
+/** An add that had an idempotency key. */
+export interface KeyedAdd {
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+}
+
+/** Expired keys are removed this much later, so that they need few ticks of their own. */
+const sweepDelayMs = 1_000;
+
+/** The memory of an entry besides the key itself. A test compares it with the heap. */
+const entryOverheadBytes = 512;
+
+class RetainedKey implements KeyedAdd, Recorded {
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+  sequence = 0;
+  heapIndex = -1;
+
+  constructor({ key, digest, ticket, addedAtMs }: KeyedAdd) {
+    this.key = key;
+    this.digest = digest;
+    this.ticket = ticket;
+    this.addedAtMs = addedAtMs;
+  }
+
+  fields(nowMs: number): ReturnType<Recorded["fields"]> {
+    const { key: idempotencyKey, digest, ticket: receiptFor, addedAtMs } = this;
+    return { state: "key", idempotencyKey, digest, receiptFor, createdMsAgo: nowMs - addedAtMs };
+  }
+}
+
+export class RetainedKeys {
+  readonly #records: StateRecords;
+  readonly #byKey = new ChurnMap<string, RetainedKey>();
+  readonly #byAge = new IndexedHeap<RetainedKey>({
+    before: (left, right) => left.addedAtMs < right.addedAtMs,
+    indexOf: (entry) => entry.heapIndex,
+    setIndex: (entry, index) => {
+      entry.heapIndex = index;
+    },
+  });
+  #sizeBytes = 0;
+
+  constructor(records: StateRecords) {
+    this.#records = records;
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  get(key: string): KeyedAdd | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
+  add(add: KeyedAdd, restored?: RestoredRecord): void {
+    if (this.#byKey.has(add.key)) return;
+    const entry = new RetainedKey(add);
+    entry.sequence = this.#records.put(entry, restored?.sequence);
+    this.#byKey.set(entry.key, entry);
+    this.#byAge.put(entry);
+    this.#sizeBytes += sizeOf(entry);
+  }
+
+  restore(restored: RestoredRecord): void {
+    const { idempotencyKey: key, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    if (key === undefined || ticket === "") return;
+    const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
+    this.add({ key, digest, ticket, addedAtMs }, restored);
+  }
+
+  /** Evicts the keys that exceed the limits. */
+  trim({ retention }: DemandOptions, nowMs: number): void {
+    const { maxItems, maxAgeMs } = retention.keys;
+    for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
+      if (this.#byAge.size <= maxItems && oldest.addedAtMs + maxAgeMs > nowMs) return;
+      this.#remove(oldest);
+    }
+  }
+
+  /** Evicts the oldest keys, because memory is short. */
+  evict(dropBytes: number): void {
+    const maxBytes = this.#sizeBytes - dropBytes;
+    for (let it = this.#byAge.peek(); it && this.#sizeBytes > maxBytes; it = this.#byAge.peek()) {
+      this.#remove(it);
+    }
+  }
+
+  nextDeadlineMs({ retention }: DemandOptions): number {
+    const oldest = this.#byAge.peek();
+    if (oldest === undefined) return Infinity;
+    return oldest.addedAtMs + retention.keys.maxAgeMs + sweepDelayMs;
+  }
+
+  #remove(entry: RetainedKey): void {
+    this.#byAge.remove(entry);
+    this.#byKey.delete(entry.key);
+    this.#records.remove(entry.sequence);
+    this.#sizeBytes -= sizeOf(entry);
+  }
+}
+
+function sizeOf({ key }: KeyedAdd): number {
+  return entryOverheadBytes + 2 * key.length;
+}

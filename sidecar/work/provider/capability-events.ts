@@ -1,0 +1,195 @@
+/**
+ * The inputs and effects of a CapabilityPool. The messages are in
+ * proto/spillway/work/v1/work.proto.
+ */
+import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { TermId } from "../../terms/queue-term.ts";
+import type { NotReadyReason } from "../core/not-ready-reason.ts";
+import type { CapabilityOptions } from "./capability-options.ts";
+import type { WorkContract } from "../../contract/work-contract.ts";
+import type { ApplicationErrorInfo, ItemState } from "../core/item.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+
+/** A demand on the capability's route, as it was announced. */
+export interface Candidate {
+  readonly nodeId: NodeId;
+  readonly incarnation: Incarnation;
+  /** The name of the demand. */
+  readonly demand: string;
+  /** The demand's desiredProviders. */
+  readonly desired: number;
+  /** The demand's maxProviders. */
+  readonly max: number;
+  /** The number of connected providers at the time of the announcement. */
+  readonly connected: number;
+  readonly rttMs?: number;
+  /** The node is only known from announcements, so it may not exist. */
+  readonly isUnverified?: boolean;
+  /** Only for a replicated queue: the term in which this node is its primary. */
+  readonly term?: TermId;
+}
+
+/** An item as the application receives it. */
+export interface PulledItem {
+  readonly ticket: string;
+  /** The opaque lease token, which settlements and heartbeats refer to. */
+  readonly lease: string;
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number;
+  readonly request: Uint8Array;
+  /** The time that remained until the item's deadline when it arrived. */
+  readonly deadlineMs?: number;
+  readonly traceparent?: string;
+}
+
+/** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */
+export type Settlement =
+  | { readonly kind: "complete"; readonly result: Uint8Array }
+  | {
+      readonly kind: "fail";
+      readonly error: ApplicationErrorInfo;
+      readonly delayMs?: number;
+      /** Stops the grants of the item's fairness key for this long, and counts no attempt. */
+      readonly holdKeyMs?: number;
+    }
+  | { readonly kind: "reject"; readonly error: ApplicationErrorInfo }
+  | {
+      readonly kind: "release";
+      readonly reason: string;
+      /** Delays the item, so that other items are granted first. @default 0 */
+      readonly delayMs?: number;
+    }
+  | { readonly kind: "heartbeat"; readonly progress?: string };
+
+/**
+ * An input of a CapabilityPool. The caller chooses `call`, which is unique among its open calls.
+ */
+export type CapabilityInput =
+  /** All known demands on the route, including this node's. Replaces the previous list. */
+  | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
+  /** A connection to a node is open. The pool's own node is always connected, in process. */
+  | { readonly type: "connectionUp"; readonly nodeId: NodeId; readonly incarnation: Incarnation }
+  /** The connection has closed, and all its channels with it. No `channelLost` is needed. */
+  | { readonly type: "connectionDown"; readonly nodeId: NodeId }
+  /**
+   * Dialing a wanted node has failed. The dialer retries with its own backoff while it is wanted.
+   */
+  | { readonly type: "dialFailed"; readonly nodeId: NodeId }
+  /**
+   * A message on an open channel. The pool retains its bytes, so the caller must not modify them.
+   */
+  | { readonly type: "message"; readonly channelId: number; readonly message: ToProvider }
+  /** The channel has closed, or could not be opened. */
+  | { readonly type: "channelLost"; readonly channelId: number }
+  /** A new moving average of the round-trip time to a node. */
+  | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
+  /**
+   * The application asks for up to `max` items (1 … 1,000), and waits up to `waitMs` (0 … 300 s)
+   * for the first. The reply is `pulled`, possibly with no items, or `refused`.
+   */
+  | {
+      readonly type: "pull";
+      readonly call: number;
+      readonly max: number;
+      readonly waitMs: number;
+      readonly presence?: string;
+    }
+  /**
+   * The caller of a waiting pull has gone. If the reply was already sent, the host releases each of
+   * its leases, so that no attempt is counted.
+   */
+  | { readonly type: "pullCancelled"; readonly call: number }
+  /**
+   * A settlement or heartbeat for a lease of this pool. The reply is `settled` or `refused`. For a
+   * settlement, `settled` only comes after the demand has recorded it.
+   */
+  | {
+      readonly type: "leaseAction";
+      readonly call: number;
+      readonly lease: string;
+      readonly action: Settlement;
+    }
+  /**
+   * The host refused a result before it reached the pool. The lease stays valid. `reason` is a
+   * sentence or two, and must not contain payload, because its readers may not be allowed to see
+   * that.
+   */
+  | { readonly type: "resultRefused"; readonly lease: string; readonly reason: string }
+  /** An application process has opened its presence stream. The host chooses the id. */
+  | { readonly type: "presenceOpened"; readonly presence: string }
+  /** The presence stream has closed. Its running leases fail, and its waiting pulls end. */
+  | { readonly type: "presenceClosed"; readonly presence: string }
+  /**
+   * Why the application cannot accept items, or undefined if it can again. This is forwarded to the
+   * demands for their explanations. It affects no decision, because such an application does not
+   * pull.
+   */
+  | { readonly type: "notReady"; readonly notReady: NotReadyReason | undefined }
+  /** The options or the contract have changed. */
+  | {
+      readonly type: "configure";
+      readonly contract: WorkContract;
+      readonly options: CapabilityOptions;
+    }
+  /**
+   * Stops or resumes taking new items. Leases and channels are not affected. Once the snapshot
+   * shows no credit and nothing running or unsettled, no delivery is in flight either.
+   */
+  | { readonly type: "quiesce"; readonly quiesced: boolean }
+  /** Stops taking new items. `drained` follows when no lease is held. */
+  | { readonly type: "drain" }
+  /**
+   * The grace period is over. Releases the remaining leases with this reason and leaves all
+   * demands.
+   */
+  | { readonly type: "close"; readonly reason: string };
+
+/** Why a lease ended without a settlement from the application. */
+export type LeaseEndReason = "CANCELLED" | "LEASE_LOST" | "QUEUE_LOST" | "DRAINING";
+
+/** The reply to a call. */
+export type CapabilityReply =
+  | { readonly kind: "pulled"; readonly items: readonly PulledItem[] }
+  /** `state` is the item's new state. `cancelled` tells the worker to stop working on it. */
+  | { readonly kind: "settled"; readonly state: ItemState; readonly cancelled: boolean }
+  | { readonly kind: "refused"; readonly refusal: WorkRefusal };
+
+/** An effect of a CapabilityPool. The host must execute effects in the order given. */
+export type CapabilityEffect =
+  /** The complete set of nodes that this pool needs connections to. */
+  | { readonly type: "want"; readonly nodeIds: readonly NodeId[] }
+  /**
+   * Open a channel to this demand on this node. `send` effects follow at once. The channel's id is
+   * unique only within the pool, and is never reused. Report a failure with `channelLost`.
+   */
+  | {
+      readonly type: "openChannel";
+      readonly channelId: number;
+      readonly nodeId: NodeId;
+      readonly demand: string;
+    }
+  | { readonly type: "send"; readonly channelId: number; readonly message: ToDemand }
+  /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
+  | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
+  | { readonly type: "reply"; readonly call: number; readonly reply: CapabilityReply }
+  /**
+   * The application should stop working on the item (`ctx.signal`). The slot becomes free at its
+   * next settlement, or after one lease duration.
+   */
+  | {
+      readonly type: "leaseEnded";
+      readonly lease: string;
+      readonly reason: LeaseEndReason;
+      /** One sentence for a person. */
+      readonly detail: string;
+    }
+  /** A demand has refused the contract. Emitted once for each distinct `reason`. */
+  | {
+      readonly type: "incompatible";
+      readonly nodeId: NodeId;
+      readonly demand: string;
+      readonly reason: string;
+    }
+  /** Follows `drain` or `close` when no lease is held any more. */
+  | { readonly type: "drained" };

@@ -1,0 +1,195 @@
+/**
+ * Passes delivered items to the application. An item is parked until a pull takes it, and Started
+ * is sent before the application gets it.
+ */
+import { create } from "@bufbuild/protobuf";
+import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
+import type { CapabilityInput, PulledItem } from "./capability-events.ts";
+import { abandonChannel } from "./capability-channels.ts";
+import type { CapabilityState } from "./capability-state.ts";
+import type { HeldLease, PoolChannel } from "./held-lease.ts";
+import { outstandingOf } from "./held-lease.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import { toDemand } from "../core/messages.ts";
+import type { WaitingPull } from "./waiting-pulls.ts";
+import { recordAttempt } from "./target.ts";
+
+/** The limits on a pull's number of items and on its waiting time. */
+const maxPull = 1_000;
+const maxWaitMs = 300_000;
+
+/** Parks delivered items. `assign` hands them out at the end of the tick. */
+export function handleDeliveries(
+  state: CapabilityState,
+  channel: PoolChannel,
+  deliveries: readonly Delivery[],
+  nowMs: number,
+): void {
+  for (const delivery of deliveries) {
+    if (outstandingOf(channel) === 0 || !park(state, channel, delivery, nowMs)) {
+      recordAttempt(state, channel.target, true, nowMs);
+      abandonChannel(state, channel, "MALFORMED: a delivery without credit or without a lease");
+      return;
+    }
+  }
+}
+
+/** Hands parked items to waiting pulls. */
+export function assign(state: CapabilityState, nowMs: number): void {
+  if (state.draining) return;
+  while (state.parked.length > 0) {
+    const pull = state.pulls.first();
+    if (pull === undefined) return;
+    fulfillPull(state, pull, nowMs);
+  }
+}
+
+/** Responds to a pull at once if items are parked. Otherwise the pull waits. */
+export function handlePull(
+  state: CapabilityState,
+  input: Extract<CapabilityInput, { readonly type: "pull" }>,
+  nowMs: number,
+): void {
+  const { call, max, waitMs, presence } = input;
+  const refuse = (
+    code: "INVALID_ARGUMENT" | "UNKNOWN_PRESENCE" | "TOO_MANY_WAITERS" | "DRAINING",
+    detail: string,
+  ): void => {
+    state.reply(call, { kind: "refused", refusal: { code, detail } });
+  };
+  if (state.draining) {
+    refuse("DRAINING", `The Capability ${state.name} is ending and gives out no more items.`);
+  } else if (!Number.isInteger(max) || max < 1 || max > maxPull) {
+    refuse("INVALID_ARGUMENT", `max is ${String(max)}. It must be 1 to ${String(maxPull)}.`);
+  } else if (!(waitMs >= 0 && waitMs <= maxWaitMs)) {
+    refuse(
+      "INVALID_ARGUMENT",
+      `wait is ${String(waitMs)} ms. It must be 0 to ${String(maxWaitMs)} ms.`,
+    );
+  } else if (presence !== undefined && !state.presences.has(presence)) {
+    refuse("UNKNOWN_PRESENCE", "The presence is not open. Open the presence stream first.");
+  } else if (state.pulls.size >= state.options.maxPulls) {
+    refuse(
+      "TOO_MANY_WAITERS",
+      `${String(state.pulls.size)} pulls are already waiting. Pull less often.`,
+    );
+  } else {
+    const pull: WaitingPull = { call, max, untilMs: nowMs + waitMs, presence, timerIndex: -1 };
+    state.lingerSlots = Math.max(0, state.lingerSlots - max);
+    state.pulls.enqueue(pull);
+    if (state.parked.length > 0 && state.pulls.first() === pull) fulfillPull(state, pull, nowMs);
+  }
+}
+
+/** Responds to a pull that has timed out, with no items. */
+export function timeOutPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
+  state.pulls.remove(pull.call);
+  linger(state, pull.max, nowMs);
+  state.reply(pull.call, { kind: "pulled", items: [] });
+}
+
+/** Releases a parked item. No attempt is counted, because it was never started. */
+export function releaseParked(state: CapabilityState, lease: HeldLease, reason: string): void {
+  const value = { $typeName: "spillway.work.v1.Release", lease: lease.wire, reason } as const;
+  state.trySend(lease.target, toDemand({ case: "release", value }));
+  state.unpark(lease);
+  state.leases.remove(lease);
+}
+
+function park(
+  state: CapabilityState,
+  channel: PoolChannel,
+  delivery: Delivery,
+  nowMs: number,
+): boolean {
+  if (delivery.lease === undefined) return false;
+  const token = state.tokens.write(delivery.ticket, delivery.lease.delivery);
+  if (token === undefined || state.leases.get(token) !== undefined) return false;
+  channel.received += 1;
+  channel.creditAtMs = nowMs;
+  if (rejectIfInvalid(state, channel, delivery)) return true;
+  // The value becomes an HTTP header. An invalid one would make the item undeliverable.
+  const traceparent = validTraceparent(delivery.traceparent);
+  const item: PulledItem = {
+    ticket: delivery.ticket,
+    lease: token,
+    attempt: delivery.attempt,
+    request: delivery.request,
+    ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
+    ...(traceparent !== undefined && { traceparent }),
+  };
+  const { term, leaseDurationMs } = channel.target;
+  const lease: HeldLease = {
+    token,
+    wire: delivery.lease,
+    item,
+    target: channel.target,
+    phase: "parked",
+    presence: undefined,
+    autoRenewed: false,
+    untilMs: (term !== undefined ? channel.acknowledgedMs : nowMs) + leaseDurationMs,
+    settlement: undefined,
+    endReason: undefined,
+    endDetail: "",
+    resultRefused: false,
+    dueMs: nowMs + state.options.parkMs,
+    timerIndex: -1,
+  };
+  state.parked.push(lease);
+  state.leases.add(lease);
+  // The grant has waited for a backup, and might end before its first renewal.
+  if (lease.untilMs <= nowMs + leaseDurationMs / 3) releaseParked(state, lease, "it came too late");
+  return true;
+}
+
+/**
+ * Validates a request again if the producer's sidecar checked it against another contract. Parked
+ * items need no new check, because a change of contract drops them with their channels.
+ * @returns whether the item was rejected.
+ */
+function rejectIfInvalid(
+  state: CapabilityState,
+  channel: PoolChannel,
+  delivery: Delivery,
+): boolean {
+  if (delivery.contractTag === contractTagOf(state.contract)) return false;
+  const message = state.components.requests?.check(delivery.request);
+  if (message === undefined) return false;
+  const error = { code: "INVALID_PAYLOAD", message, retryable: false };
+  const value = create(RejectSchema, { lease: delivery.lease, error });
+  state.send(channel, toDemand({ case: "reject", value }));
+  return true;
+}
+
+function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
+  state.pulls.remove(pull.call);
+  const leases = state.parked.splice(0, pull.max);
+  const items = leases.flatMap(({ item }) => item ?? []);
+  for (const lease of leases) start(state, lease, pull.presence, nowMs);
+  linger(state, pull.max - leases.length, nowMs);
+  state.reply(pull.call, { kind: "pulled", items });
+}
+
+function start(
+  state: CapabilityState,
+  lease: HeldLease,
+  presence: string | undefined,
+  nowMs: number,
+): void {
+  state.leases.setPhase(lease, "running");
+  lease.item = undefined;
+  lease.presence = presence;
+  lease.autoRenewed = presence !== undefined;
+  lease.untilMs = Math.max(lease.untilMs, nowMs);
+  state.leases.schedule(lease, lease.untilMs);
+  state.sendStarted(lease);
+}
+
+/** Keeps credit on offer for a moment, because an application usually pulls again at once. */
+function linger(state: CapabilityState, slots: number, nowMs: number): void {
+  if (slots <= 0 || state.options.lingerMs === 0) return;
+  const lingering = nowMs < state.lingerUntilMs ? state.lingerSlots : 0;
+  state.lingerSlots = Math.max(lingering, slots);
+  state.lingerUntilMs = nowMs + state.options.lingerMs;
+}

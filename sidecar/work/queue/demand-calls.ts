@@ -1,0 +1,404 @@
+import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
+import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
+import type { DemandState } from "./demand-state.ts";
+import { formatUsage, fullRetryMs, keyFullRefusal, memoryAdvice } from "./queue-full.ts";
+import { defaultPriority, validateItem } from "./item-validation.ts";
+import { EndedItem, type KnownItem, Item, type ItemInit } from "../core/item.ts";
+import { failureOf } from "../items/item-attempts.ts";
+import { ticketOf } from "../items/item-snapshot.ts";
+import type { AddId } from "../items/receipts.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { ScheduledQueue } from "../items/schedules.ts";
+import { droppedOutcome } from "../core/ticket.ts";
+import { debouncedUntilMs } from "../items/unique-keys.ts";
+
+/**
+ * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
+ * others.
+ */
+const lowMemoryLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
+
+type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
+
+/** Handles the producer's calls to a queue: add, cancel and redrive. */
+export class DemandCalls {
+  readonly #state: DemandState;
+  readonly #waiting = new WaitingAdds();
+
+  constructor(state: DemandState) {
+    this.#state = state;
+  }
+
+  get waiters(): number {
+    return this.#waiting.size;
+  }
+
+  add(input: Call<"add">, nowMs: number): void {
+    const { call, request, options, ticket, contractTag = 0 } = input;
+    if (options.origin !== undefined && this.#replyToRepeat(call, options.origin)) return;
+    const { queue } = this.#state.options;
+    const refusal = input.refusal ?? this.#closedRefusal() ?? validateItem(request, options, queue);
+    if (refusal !== undefined) {
+      this.#refuse(call, refusal);
+      return;
+    }
+    const add: WaitingAdd = {
+      calls: [call],
+      request,
+      options,
+      contractTag,
+      ticket,
+      receivedAtMs: nowMs,
+    };
+    if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) return;
+    if (this.#waiting.size === 0 && this.#canAdd(add)) {
+      this.#accept(add, nowMs);
+    } else if (queue.overflow === "refuse") {
+      this.#refuseFull(call, this.#queueFull(), nowMs);
+    } else if (!this.#waiting.enqueue(add, queue)) {
+      this.#refuseFull(call, this.#tooManyWaiters(), nowMs);
+    }
+  }
+
+  /** Called when the caller of a waiting add has gone. */
+  abandon(call: number): void {
+    this.#waiting.abandon(call);
+  }
+
+  /** Accepts waiting adds, in order, while there is capacity. */
+  admitWaiting(nowMs: number): void {
+    for (;;) {
+      const add = this.#waiting.first();
+      if (add === undefined) return;
+      if (this.#replyToDuplicate(add, nowMs) || this.#refuseIfKeyFull(add)) {
+        this.#waiting.remove(add);
+        continue;
+      }
+      if (!this.#canAdd(add)) return;
+      this.#waiting.remove(add);
+      this.#accept(add, nowMs);
+    }
+  }
+
+  /**
+   * Adds the items of the schedules that are due. They ignore the limits on capacity, so that a
+   * full queue does not cost a nightly job its turn. Each schedule has at most one open item.
+   */
+  addScheduled(nowMs: number): void {
+    const { schedules, store, isEnding } = this.#state;
+    if (isEnding || nowMs < schedules.nextDeadlineMs) return;
+    const add = { calls: [], options: {}, contractTag: 0, ticket: undefined, receivedAtMs: nowMs };
+    const queue: ScheduledQueue = {
+      isOpen: (ticket) => {
+        const item = store.byTicket(ticket);
+        return item !== undefined && item.outcome === undefined;
+      },
+      add: ({ request }) => this.#accept({ ...add, request }, nowMs).ticket,
+    };
+    schedules.run(queue, nowMs);
+  }
+
+  /** Refuses all waiting adds, because the queue is draining, removed or closed. */
+  refuseWaiting(): void {
+    for (let add = this.#waiting.first(); add !== undefined; add = this.#waiting.first()) {
+      this.#waiting.remove(add);
+      for (const call of add.calls) this.#refuse(call, this.#closedRefusal() ?? this.#queueFull());
+    }
+  }
+
+  cancel(input: Call<"cancel">, nowMs: number): void {
+    const { sequence } = input;
+    const item = this.#state.store.get(sequence);
+    if (item === undefined) {
+      this.#refuse(input.call, droppedOutcome());
+      return;
+    }
+    if (item instanceof Item && item.outcome === undefined) {
+      const lease = item.state === "leased" ? item.lease : undefined;
+      const system = { code: "CANCELLED", message: "the producer cancelled the item" } as const;
+      this.#state.settler.withdraw(item, "cancelled", system, nowMs);
+      if (lease !== undefined) {
+        this.#state.notifyCancelled(item, system.message);
+        this.#state.channels.release(lease.provider);
+      }
+    }
+    if (item.state === "cancelled") {
+      this.#reply(input.call, { kind: "cancelled", sequence, state: item.state });
+    } else {
+      const detail = `The item has already ended as ${item.state}. Nothing was changed.`;
+      this.#refuse(input.call, { code: "ALREADY_ENDED", detail, value: item.state });
+    }
+  }
+
+  redrive(input: Call<"redrive">, nowMs: number): void {
+    const { call, sequence } = input;
+    const item = this.#state.store.get(sequence);
+    const ofKeys = item instanceof Item ? this.#redriveRefusal(item) : undefined;
+    const refusal = this.#closedRefusal() ?? ofKeys;
+    if (item === undefined) {
+      this.#refuse(call, droppedOutcome());
+    } else if (item instanceof EndedItem || item.state !== "dead") {
+      const detail = `The item is ${item.state}. Only a dead item can be tried again.`;
+      this.#refuse(call, { code: "INVALID_ARGUMENT", detail, value: item.state });
+    } else if (refusal !== undefined) {
+      this.#refuse(call, refusal);
+    } else if (!this.#hasCapacity(item.request.length)) {
+      this.#refuseFull(call, this.#queueFull(), nowMs);
+    } else {
+      this.#state.store.redrive(item, nowMs);
+      this.#reply(call, { kind: "redriven", sequence, state: item.state });
+    }
+  }
+
+  /** Redrives nothing while adds wait for capacity, because they came first. */
+  deadItems({ call, action, selection }: Call<"deadItems">, nowMs: number): void {
+    const { store } = this.#state;
+    const closed = this.#closedRefusal();
+    if (action === "redrive" && closed !== undefined) {
+      this.#refuse(call, closed);
+      return;
+    }
+    const found = store.deadBefore(nowMs - (selection.olderThanMs ?? 0)).filter(matches(selection));
+    const sequences: number[] = [];
+    for (const item of found) {
+      if (sequences.length >= selection.limit) break;
+      if (action === "discard") store.discard(item);
+      else if (this.#redriveRefusal(item) !== undefined) continue;
+      else if (this.#waiting.size === 0 && this.#hasCapacity(item.request.length)) {
+        store.redrive(item, nowMs);
+      } else break;
+      sequences.push(item.sequence);
+    }
+    const left = found.length - sequences.length;
+    this.#reply(call, { kind: "deadItems", action, sequences, left });
+  }
+
+  /** Stores the receipt of an add that has created no item. */
+  #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
+    const { store, tickets } = this.#state;
+    store.receipts.add(id, ticket, { sequence: tickets.next(), isDetached: true }, nowMs);
+  }
+
+  /** The reply to an add that already has this ticket. */
+  #knownReply(ticket: string, item = this.#state.store.byTicket(ticket)): DemandReply {
+    const { sequence = 0, state = "ready" } = item ?? {};
+    return { kind: "added", ticket, sequence, state, created: false };
+  }
+
+  /** Why the keys of a dead item forbid its redrive, if they do. */
+  #redriveRefusal({ uniqueKey, fairnessKey }: Item): WorkRefusal | undefined {
+    const open = this.#state.store.ready.uniqueKeys.first(uniqueKey);
+    if (open === undefined) return keyFullRefusal(this.#state, fairnessKey);
+    const detail =
+      `The item ${open.ticket} has the same unique key and has not ended. Wait for it, or ` +
+      "cancel it first.";
+    return { code: "INVALID_ARGUMENT", detail, value: uniqueKey ?? "" };
+  }
+
+  #replaceable({ options }: WaitingAdd): Item | undefined {
+    return this.#state.store.ready.uniqueKeys.replaceable(options.uniqueKey);
+  }
+
+  #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
+    const { request, contractTag, receivedAtMs, options } = add;
+    const { traceparent = "", delayMs = 0, origin, idempotencyKey: key } = options;
+    const deadlineAtMs = receivedAtMs + lifetimeMs;
+    const replacement = { request, contractTag, traceparent, deadlineAtMs, lifetimeMs };
+    const readyAtMs = debouncedUntilMs(item, delayMs, receivedAtMs);
+    this.#state.store.replace(item, replacement, readyAtMs, nowMs);
+    // Without its key or a receipt, a repeat of this add could overwrite a later request.
+    if (key !== undefined) {
+      const keyed = { key, digest: this.#digestOf(add), ticket: item.ticket, addedAtMs: nowMs };
+      this.#state.store.retainedKeys.add(keyed);
+    }
+    if (origin !== undefined) this.#storeReceipt(origin, item.ticket, nowMs);
+    this.#replyAdded(add, item, false);
+  }
+
+  #accept(add: WaitingAdd, nowMs: number): Item {
+    const { options } = add;
+    const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
+    const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
+    const replaced = this.#replaceable(add);
+    if (replaced !== undefined) {
+      this.#replace(replaced, add, deadlineMs, nowMs);
+      return replaced;
+    }
+    const sequence = this.#state.tickets.next();
+    const init: ItemInit = {
+      sequence,
+      ticket: add.ticket ?? this.#state.tickets.write(sequence),
+      isAdopted: add.ticket !== undefined,
+      priority: options.priority ?? defaultPriority,
+      createdAtMs: Math.round(add.receivedAtMs),
+      deadlineAtMs: add.receivedAtMs + deadlineMs,
+      lifetimeMs: deadlineMs,
+      orderingKey: options.orderingKey,
+      fairnessKey: options.fairnessKey,
+      uniqueKey: options.uniqueKey,
+      idempotencyKey: options.idempotencyKey,
+      digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
+      traceparent: options.traceparent ?? "",
+      contractTag: add.contractTag,
+      submitter: options.submitter,
+    };
+    const item = new Item(init, add.request);
+    this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);
+    if (options.origin !== undefined) {
+      const slot = { sequence, isDetached: false };
+      this.#state.store.receipts.add(options.origin, item.ticket, slot, nowMs);
+    }
+    this.#state.counters.added += 1;
+    const key = options.idempotencyKey ?? options.orderingKey ?? options.uniqueKey;
+    if (key !== undefined) this.#state.lastKeyedMs = nowMs;
+    this.#replyAdded(add, item, true);
+    return item;
+  }
+
+  /** @returns true if the original add was already accepted, or is waiting for capacity. */
+  #replyToRepeat(call: number, origin: AddOrigin): boolean {
+    const { receipts } = this.#state.store;
+    const ticket = receipts.find(origin)?.ticket;
+    receipts.confirm(origin.producerId, origin.confirmedThrough);
+    if (ticket === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
+    this.#reply(call, this.#knownReply(ticket));
+    return true;
+  }
+
+  /**
+   * Handles an add whose idempotency key is known. It gets the existing ticket, or a conflict if
+   * its request differs.
+   * @returns true if a reply was sent.
+   */
+  #replyToDuplicate(add: WaitingAdd, nowMs: number): boolean {
+    const { idempotencyKey: key, origin } = add.options;
+    if (key === undefined) return false;
+    const { store, tickets } = this.#state;
+    const item = store.byKey(key);
+    const first =
+      item === undefined
+        ? store.retainedKeys.get(key)
+        : { digest: item.digest, ticket: ticketOf(item, tickets) };
+    if (first === undefined) return false;
+    if (first.digest === this.#digestOf(add)) {
+      // The key may expire with the outcome, so a repeat needs a receipt.
+      if (origin !== undefined) this.#storeReceipt(origin, first.ticket, nowMs);
+      for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, item));
+      return true;
+    }
+    const detail =
+      "The idempotency key was already used for another request. Use a new key for new work.";
+    for (const call of add.calls) {
+      this.#refuse(call, { code: "IDEMPOTENCY_CONFLICT", detail, value: key });
+    }
+    return true;
+  }
+
+  /**
+   * An add whose fairness key is full never waits, even with `overflow: Wait`. Adds wait in one
+   * line, so it would hold up those of all other keys.
+   * @returns true if the add was refused.
+   */
+  #refuseIfKeyFull(add: WaitingAdd): boolean {
+    const refusal = keyFullRefusal(this.#state, add.options.fairnessKey);
+    if (refusal === undefined || this.#replaceable(add) !== undefined) return false;
+    for (const call of add.calls) this.#refuse(call, refusal);
+    return true;
+  }
+
+  #digestOf({ request }: WaitingAdd): string {
+    return this.#state.components.digestOf(request);
+  }
+
+  /** A new item also needs memory. A redriven item does not, because it is already stored. */
+  #canAdd(add: WaitingAdd): boolean {
+    const sizeBytes = add.request.length;
+    const replaced = this.#replaceable(add);
+    if (replaced !== undefined) {
+      const { store, options } = this.#state;
+      const { maxBytes } = options.queue;
+      const room = store.isShortOfMemory ? Math.min(maxBytes, lowMemoryLimits.maxBytes) : maxBytes;
+      return sizeBytes - replaced.request.length <= Math.max(0, room - store.pendingBytes);
+    }
+    const hasMemory =
+      !this.#state.store.isShortOfMemory || this.#hasCapacity(sizeBytes, lowMemoryLimits);
+    return hasMemory && this.#hasCapacity(sizeBytes);
+  }
+
+  #hasCapacity(
+    sizeBytes: number,
+    limits: { readonly maxItems: number; readonly maxBytes: number } = this.#state.options.queue,
+  ): boolean {
+    const { pendingItems, pendingBytes } = this.#state.store;
+    return pendingItems < limits.maxItems && pendingBytes + sizeBytes <= limits.maxBytes;
+  }
+
+  #closedRefusal(): WorkRefusal | undefined {
+    const { draining, closed, removed, name } = this.#state;
+    if (removed) {
+      const detail =
+        `The Demand ${name} was removed, or no longer selects this program. Restore its manifest ` +
+        "to add items.";
+      return { code: "UNKNOWN_DEMAND", detail };
+    }
+    if (!draining && !closed) return undefined;
+    return { code: "DRAINING", detail: `The Demand ${name} is ending and takes no more items.` };
+  }
+
+  #queueFull(): WorkRefusal {
+    const { store, options } = this.#state;
+    const { isShortOfMemory } = store;
+    const { maxItems, maxBytes } = isShortOfMemory ? lowMemoryLimits : options.queue;
+    const next = isShortOfMemory ? memoryAdvice : "Try again later, or add providers";
+    const byCount = store.pendingItems >= maxItems;
+    return {
+      code: "QUEUE_FULL",
+      detail: `The queue ${formatUsage(this.#state)}. ${next}.`,
+      bound: byCount ? maxItems : maxBytes,
+      value: byCount ? store.pendingItems : store.pendingBytes,
+      retryAfterMs: fullRetryMs,
+    };
+  }
+
+  #tooManyWaiters(): WorkRefusal {
+    const { maxWaiters, maxWaitingBytes } = this.#state.options.queue;
+    return {
+      code: "TOO_MANY_WAITERS",
+      detail:
+        `${String(this.#waiting.size)} calls already wait for room in the queue. Allowed are ` +
+        `${String(maxWaiters)} calls and ${String(maxWaitingBytes)} bytes. Try again later.`,
+      bound: maxWaiters,
+      value: this.#waiting.size,
+      retryAfterMs: fullRetryMs,
+    };
+  }
+
+  #replyAdded({ calls }: WaitingAdd, item: KnownItem, created: boolean): void {
+    const { sequence, state } = item;
+    const ticket = ticketOf(item, this.#state.tickets);
+    for (const call of calls)
+      this.#reply(call, { kind: "added", ticket, sequence, state, created });
+  }
+
+  #refuse(call: number, refusal: WorkRefusal): void {
+    this.#state.counters.refused += 1;
+    this.#reply(call, { kind: "refused", refusal });
+  }
+
+  #refuseFull(call: number, refusal: WorkRefusal, nowMs: number): void {
+    this.#state.counters.refusedFull += 1;
+    this.#state.refusedFullAtMs = nowMs;
+    this.#state.wasRefusedForMemory = this.#state.store.isShortOfMemory;
+    this.#refuse(call, refusal);
+  }
+
+  #reply(call: number, reply: DemandReply): void {
+    this.#state.emit({ type: "reply", call, reply });
+  }
+}
+
+function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {
+  return (item) =>
+    (sequences === undefined || sequences.has(item.sequence)) &&
+    (code === undefined || code === failureOf(item)?.code);
+}

@@ -1,0 +1,257 @@
+/**
+ * The channels of a queue and their providers: who is admitted, how much credit each channel has,
+ * and which one gets the next item.
+ *
+ * A channel is `opened` until its Hello arrives. Then it is `admitted`, which counts towards
+ * maxProviders and can get items, or a `guest`. A guest gets no items, but can renew and settle the
+ * leases that it already holds. So a lease survives a lost connection even if another provider has
+ * been admitted in the meantime.
+ */
+import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { WorkPeer } from "./demand-events.ts";
+import type { DemandProvider } from "../core/item.ts";
+
+/** The maximum number of channels of one queue, admitted or not. */
+export const maxChannels = 4_096;
+
+/** The cap on a channel's credit, whatever its provider sends. No capability has more slots. */
+export const maxChannelCredit = 1_000;
+
+/**
+ * A provider gets no more items while it has not sent Started for this many bytes of requests.
+ * Otherwise leases would expire while their items wait for the network. The last item may exceed
+ * the limit, so that an item of any size can be delivered.
+ */
+const maxUnstartedBytes = 4 * 1_048_576;
+
+/** The queue's end of a channel. */
+export interface DemandChannel {
+  readonly id: number;
+  readonly peer: WorkPeer;
+  phase: "opened" | "admitted" | "guest";
+  /** Set by Hello. */
+  provider: DemandProvider | undefined;
+  /** The `contractTagOf` the contract in Hello. 0 before Hello. */
+  contractTag: number;
+  /**
+   * The deliveries allowed and made since Admit. Invariant: `delivered` only grows below `limit`.
+   */
+  limit: number;
+  delivered: number;
+  revision: number;
+  /** Whether the last Backlog message said that items are waiting. */
+  backlogNotified: boolean;
+  /** The deliveries of this tick that have not been sent yet. */
+  outbox: Delivery[];
+  /** The index in the round-robin ring, or -1. */
+  ringIndex: number;
+}
+
+export class DemandChannels {
+  readonly #channels = new Map<number, DemandChannel>();
+  readonly #providers = new Map<string, DemandProvider>();
+  /** The channels that can get an item now, served round-robin by `#cursor`. */
+  readonly #ring: DemandChannel[] = [];
+  #cursor = 0;
+  /** Channels that have credit, but whose providers have reached `maxUnstartedBytes`. */
+  readonly #throttled = new Set<DemandChannel>();
+  /** Admitted channels without credit that have not been notified of a backlog. */
+  readonly #unnotified = new Set<DemandChannel>();
+  #admitted = 0;
+
+  /** The number of providers that count towards maxProviders. */
+  get admittedCount(): number {
+    return this.#admitted;
+  }
+
+  get size(): number {
+    return this.#channels.size;
+  }
+
+  get(channelId: number): DemandChannel | undefined {
+    return this.#channels.get(channelId);
+  }
+
+  all(): IterableIterator<DemandChannel> {
+    return this.#channels.values();
+  }
+
+  providers(): IterableIterator<DemandProvider> {
+    return this.#providers.values();
+  }
+
+  /** The providers of a node, in any incarnation. Scans all providers. */
+  providersOfNode(nodeId: NodeId): DemandProvider[] {
+    return [...this.#providers.values()].filter((provider) => provider.nodeId === nodeId);
+  }
+
+  open(channelId: number, peer: WorkPeer): DemandChannel {
+    const opened: DemandChannel = {
+      id: channelId,
+      peer,
+      phase: "opened",
+      provider: undefined,
+      contractTag: 0,
+      limit: 0,
+      delivered: 0,
+      revision: 0,
+      backlogNotified: false,
+      outbox: [],
+      ringIndex: -1,
+    };
+    this.#channels.set(channelId, opened);
+    return opened;
+  }
+
+  /** Finds or creates the provider that sent a Hello. */
+  provider(peer: WorkPeer, capability: string): DemandProvider {
+    const key = providerKey(peer.nodeId, capability);
+    const known = this.#providers.get(key);
+    if (known !== undefined) return known;
+    const provider: DemandProvider = {
+      nodeId: peer.nodeId,
+      capability,
+      incarnation: peer.incarnation,
+      channelId: undefined,
+      admitted: false,
+      leased: new SequenceMap(),
+      unstartedBytes: 0,
+      rttMs: undefined,
+      slots: 0,
+      notReady: undefined,
+    };
+    this.#providers.set(key, provider);
+    return provider;
+  }
+
+  /** Binds a channel to its provider, as a guest. Detach the provider's previous channel first. */
+  attach(channel: DemandChannel, provider: DemandProvider): void {
+    channel.provider = provider;
+    channel.phase = "guest";
+    provider.channelId = channel.id;
+  }
+
+  /** Admits a guest. It starts without credit. */
+  admit(channel: DemandChannel): void {
+    if (channel.provider === undefined || channel.phase === "admitted") return;
+    channel.phase = "admitted";
+    channel.provider.admitted = true;
+    this.#admitted += 1;
+    this.#unnotified.add(channel);
+  }
+
+  /** Revokes the admission. The provider can still settle its leases. */
+  demote(channel: DemandChannel): void {
+    if (channel.phase !== "admitted" || channel.provider === undefined) return;
+    channel.phase = "guest";
+    channel.provider.admitted = false;
+    this.#admitted -= 1;
+    this.#leaveRing(channel);
+    this.#throttled.delete(channel);
+    this.#unnotified.delete(channel);
+  }
+
+  /** Removes a channel. Its provider is retained while it holds leases. */
+  detach(channel: DemandChannel): DemandProvider | undefined {
+    this.demote(channel);
+    this.#channels.delete(channel.id);
+    const provider = channel.provider;
+    if (provider?.channelId === channel.id) provider.channelId = undefined;
+    return provider;
+  }
+
+  /** Removes the provider if it has neither a channel nor a lease. */
+  release(provider: DemandProvider): void {
+    if (provider.channelId !== undefined || provider.leased.size > 0) return;
+    const key = providerKey(provider.nodeId, provider.capability);
+    if (this.#providers.get(key) === provider) this.#providers.delete(key);
+  }
+
+  /** Sets the cumulative delivery limit, capped at `maxChannelCredit` above the deliveries made. */
+  setLimit(channel: DemandChannel, limit: number): void {
+    channel.limit = Math.min(limit, channel.delivered + maxChannelCredit);
+    this.#updateRing(channel);
+  }
+
+  /** Resumes the throttled channels whose providers have started enough items, and returns them. */
+  resumeThrottled(): DemandChannel[] {
+    if (this.#throttled.size === 0) return [];
+    const resumed = [...this.#throttled].filter((channel) => !isThrottled(channel));
+    for (const channel of resumed) this.#updateRing(channel);
+    return resumed;
+  }
+
+  /** The next channel in round-robin order. Undefined if none has credit. */
+  nextWithCredit(): DemandChannel | undefined {
+    if (this.#cursor >= this.#ring.length) this.#cursor = 0;
+    return this.#ring[this.#cursor];
+  }
+
+  /** Adds a delivery to the channel from `nextWithCredit`, and advances the cursor. */
+  countDelivery(channel: DemandChannel, delivery: Delivery): void {
+    channel.delivered += 1;
+    channel.outbox.push(delivery);
+    this.#cursor += 1;
+    this.#updateRing(channel);
+  }
+
+  /** The channels to notify of a backlog. Each is returned only once until `clearBacklog`. */
+  takeUnnotified(): DemandChannel[] {
+    if (this.#unnotified.size === 0) return [];
+    const channels = [...this.#unnotified];
+    this.#unnotified.clear();
+    for (const channel of channels) channel.backlogNotified = true;
+    return channels;
+  }
+
+  /** Records that the provider is being notified that no items are waiting. */
+  clearBacklog(channel: DemandChannel): void {
+    channel.backlogNotified = false;
+    this.#updateRing(channel);
+  }
+
+  #updateRing(channel: DemandChannel): void {
+    this.#throttled.delete(channel);
+    if (channel.phase === "admitted" && creditOf(channel) > 0) {
+      this.#unnotified.delete(channel);
+      if (isThrottled(channel)) {
+        this.#leaveRing(channel);
+        this.#throttled.add(channel);
+        return;
+      }
+      if (channel.ringIndex < 0) {
+        channel.ringIndex = this.#ring.length;
+        this.#ring.push(channel);
+      }
+      return;
+    }
+    this.#leaveRing(channel);
+    if (channel.phase === "admitted" && !channel.backlogNotified) this.#unnotified.add(channel);
+  }
+
+  #leaveRing(channel: DemandChannel): void {
+    if (channel.ringIndex < 0) return;
+    const last = this.#ring.pop();
+    if (last !== undefined && last !== channel) {
+      this.#ring[channel.ringIndex] = last;
+      last.ringIndex = channel.ringIndex;
+    }
+    channel.ringIndex = -1;
+  }
+}
+
+/** The number of deliveries that the channel would accept now. */
+export function creditOf(channel: DemandChannel): number {
+  return Math.max(0, channel.limit - channel.delivered);
+}
+
+/** Whether the provider must start some of its items before it gets more. */
+export function isThrottled({ provider }: DemandChannel): boolean {
+  return provider !== undefined && provider.unstartedBytes >= maxUnstartedBytes;
+}
+
+function providerKey(nodeId: NodeId, capability: string): string {
+  return `${nodeId}/${capability}`;
+}

@@ -1,0 +1,205 @@
+/**
+ * The inputs and effects of a DemandQueue. The messages are in proto/spillway/work/v1/work.proto.
+ */
+import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import type { ItemInfo, ItemState, SystemCode } from "../core/item.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { WorkContract } from "../../contract/work-contract.ts";
+
+/** The node at the other end of a channel, as authenticated by the connection. */
+export interface WorkPeer {
+  readonly nodeId: NodeId;
+  readonly incarnation: Incarnation;
+}
+
+/** Identifies one add of one producer, across reconnects. */
+export interface AddOrigin {
+  /** Random, 1 … 64 characters. */
+  readonly producerId: string;
+  /** Starts at 1. */
+  readonly number: number;
+  /** The producer will repeat no add up to this number. */
+  readonly confirmedThrough: number;
+  /** The add may have been accepted before. */
+  readonly isRepeat: boolean;
+}
+
+/** The options of an add. Durations count from now. */
+export interface AddOptions {
+  /**
+   * Adds with the same key get the same ticket while the item or its outcome is retained, and
+   * within `retention.keys`. 1 … 256 characters.
+   */
+  readonly idempotencyKey?: string;
+  /** 0 … 9, where 9 is the most urgent. The default is 4. */
+  readonly priority?: number;
+  /** The item is not granted before this delay has passed. 0 … 7 days. */
+  readonly delayMs?: number;
+  /** The item ends as `expired` after this time. 1 ms … 7 days. */
+  readonly deadlineMs?: number;
+  /** Items with the same key run one at a time, in the order of adding. 1 … 256 characters. */
+  readonly orderingKey?: string;
+  /** Within a priority, keys take turns. Items without one share a key. 1 … 256 characters. */
+  readonly fairnessKey?: string;
+  /**
+   * If an item with this key has never been granted, the add gets its ticket, and replaces its
+   * request, delay, deadline and trace context. Its priority and other keys stay. 1 … 256
+   * characters.
+   */
+  readonly uniqueKey?: string;
+  /** W3C trace context, at most 256 characters. */
+  readonly traceparent?: string;
+  /** The name of the producer, which outcomes carry. At most 256 characters. */
+  readonly submitter?: string;
+  /** Makes the add safe to repeat. If absent, each call creates an item. */
+  readonly origin?: AddOrigin;
+}
+
+/** Selects the dead items of a queue that match all given conditions. */
+export interface DeadSelection {
+  readonly sequences?: ReadonlySet<number>;
+  /** The code of the outcome: the application's own, or `ATTEMPTS_EXHAUSTED`. */
+  readonly code?: string;
+  /** The minimum time since the item died. */
+  readonly olderThanMs?: number;
+  /** The maximum number of items. Those that died first are selected. */
+  readonly limit: number;
+}
+
+/** An input of a DemandQueue. The caller chooses `call`, which is unique among its open calls. */
+export type DemandInput =
+  /**
+   * Adds an item. The reply is `added` or `refused`. It comes at once, or with overflow `wait` when
+   * there is capacity. The queue retains `request`, so the caller must not modify it.
+   */
+  | {
+      readonly type: "add";
+      readonly call: number;
+      readonly request: Uint8Array;
+      readonly options: AddOptions;
+      /** The `contractTagOf` the contract that `request` was checked against, if any. */
+      readonly contractTag?: number;
+      /** The ticket of a forwarded add, made by the pod that adds. The default is a new one. */
+      readonly ticket?: string;
+      /** Refuses the add for this reason, unless it is a repeat that has a receipt. */
+      readonly refusal?: WorkRefusal;
+    }
+  /** The caller of a waiting `add` has gone. No reply follows. Unknown calls are ignored. */
+  | { readonly type: "addCancelled"; readonly call: number }
+  /** The submitter has handled the outcome, so the item loses its submitter. No reply follows. */
+  | { readonly type: "acknowledge"; readonly sequence: number }
+  /** Changes nothing. Like any reply, `committed` leaves the pod only after all earlier changes. */
+  | { readonly type: "commit"; readonly call: number }
+  /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */
+  | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
+  /** Starts run n + 1 of a dead item. The reply is `redriven` or `refused`. */
+  | { readonly type: "redrive"; readonly call: number; readonly sequence: number }
+  /**
+   * Redrives as many dead items as fit in the queue, or discards them. The reply is `deadItems` or
+   * `refused`.
+   */
+  | {
+      readonly type: "deadItems";
+      readonly call: number;
+      readonly action: "redrive" | "discard";
+      readonly selection: DeadSelection;
+    }
+  /**
+   * A peer has opened a channel with a Hello for this demand. That Hello follows as a `message`.
+   * The caller chooses the channel's id and never reuses it.
+   */
+  | {
+      readonly type: "channelOpened";
+      readonly channelId: number;
+      readonly peer: WorkPeer;
+      readonly rttMs?: number;
+    }
+  /**
+   * A message on an open channel. The queue retains its bytes, so the caller must not modify them.
+   */
+  | { readonly type: "message"; readonly channelId: number; readonly message: ToDemand }
+  /**
+   * The channel or its connection has closed. `clean` means that the peer announced its shutdown
+   * (close code SHUTDOWN or DRAINING), so its leases end at once. It is false for all other codes,
+   * including DUPLICATE_SESSION and SUPERSEDED, where the leases continue on the next connection.
+   */
+  | { readonly type: "channelLost"; readonly channelId: number; readonly clean: boolean }
+  /** A new moving average of the round-trip time to a node. Only used in snapshots. */
+  | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
+  /**
+   * Whether the process is short of memory. If so, a queue counts as full unless it is nearly
+   * empty. About `dropBytes` of the oldest outcomes or dead items are evicted.
+   */
+  | { readonly type: "memory"; readonly isShort: boolean; readonly dropBytes: number }
+  /**
+   * The demand was removed from the configuration, perhaps by mistake. Nothing is added or granted
+   * until `configure`, but leased items may finish. `close` will follow at `untilMs`.
+   */
+  | { readonly type: "remove"; readonly untilMs: number }
+  /** The options (including `paused`) or the contract have changed, or a removed demand is back. */
+  | {
+      readonly type: "configure";
+      readonly contract: WorkContract;
+      readonly options: DemandOptions;
+    }
+  /** Stops accepting items. `drained` follows as soon as nothing is pending. */
+  | { readonly type: "drain" }
+  /**
+   * Ends the demand now. All pending items end with this system code, and providers are dismissed.
+   */
+  | { readonly type: "close"; readonly code: SystemCode; readonly reason: string };
+
+/** The reply to a call. */
+export type DemandReply =
+  | {
+      readonly kind: "added";
+      readonly ticket: string;
+      /** 0 for a repeat whose item was evicted. The state is then `ready`. */
+      readonly sequence: number;
+      readonly state: ItemState;
+      /** False for a repeat, and if the idempotency key or unique key matched an item. */
+      readonly created: boolean;
+    }
+  | { readonly kind: "committed" }
+  | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
+  | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
+  | {
+      readonly kind: "deadItems";
+      readonly action: "redrive" | "discard";
+      /** The items that were redriven or discarded. */
+      readonly sequences: readonly number[];
+      /** How many other matching items are still dead. */
+      readonly left: number;
+    }
+  | { readonly kind: "refused"; readonly refusal: WorkRefusal };
+
+/** An effect of a DemandQueue. The host must execute effects in the order given. */
+export type DemandEffect =
+  | { readonly type: "send"; readonly channelId: number; readonly message: ToProvider }
+  /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
+  | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
+  | { readonly type: "reply"; readonly call: number; readonly reply: DemandReply }
+  /**
+   * A run of an item has ended, and `queue.item(sequence)` shows its outcome. This effect precedes
+   * the `send` that confirms the settlement to the provider.
+   */
+  | {
+      readonly type: "outcome";
+      /** The number of the outcome in this queue. Numbers are consecutive from 1. */
+      readonly number: number;
+      readonly sequence: number;
+      readonly item: ItemInfo;
+    }
+  /** The provider counts have changed and must be announced again. The queue rate-limits this. */
+  | { readonly type: "providersChanged" }
+  /** A provider was refused because of its contract. Emitted once for each distinct `reason`. */
+  | {
+      readonly type: "incompatible";
+      readonly nodeId: NodeId;
+      readonly capability: string;
+      readonly reason: string;
+    }
+  /** Follows `drain` when nothing is pending any more. */
+  | { readonly type: "drained" };

@@ -1,0 +1,358 @@
+/**
+ * Handles the messages that providers send to a queue. No message from a peer causes a throw.
+ * demand-queue.ts explains the protocol.
+ */
+import type {
+  ApplicationError,
+  Complete,
+  Credit,
+  Fail,
+  Lease,
+  Renew,
+  Started,
+  ToDemand,
+} from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { assertNever } from "../../../runtime/pure/ports.ts";
+import { readNotReadyReason } from "../core/not-ready-reason.ts";
+import { closeMalformed, removeChannel, handleHello } from "./provider-admission.ts";
+import type { DemandChannel } from "./demand-channels.ts";
+import type { DemandState } from "./demand-state.ts";
+import {
+  EndedItem,
+  type ApplicationErrorInfo,
+  type DemandProvider,
+  Item,
+  type ItemLease,
+  laneOf,
+  type LeaseEnd,
+} from "../core/item.ts";
+import { contractTagOf } from "../core/contract-cache.ts";
+import { maxLeasesPerMessage, toProvider } from "../core/messages.ts";
+import { maxDurationMs } from "../core/limits.ts";
+import { progressOf } from "../core/progress.ts";
+
+/** The channel that a message arrived on, and when. */
+interface Arrival {
+  readonly channel: DemandChannel;
+  readonly nowMs: number;
+}
+
+export function handleMessage(
+  state: DemandState,
+  channel: DemandChannel,
+  message: ToDemand,
+  nowMs: number,
+): void {
+  const { kind } = message;
+  const from: Arrival = { channel, nowMs };
+  // Ignore messages from a newer version.
+  if (kind.case === undefined) return;
+  if (kind.case === "hello") {
+    handleHello(state, channel, kind.value, nowMs);
+    return;
+  }
+  if (channel.phase === "opened") {
+    closeMalformed(state, channel, `${kind.case} before Hello`, nowMs);
+    return;
+  }
+  switch (kind.case) {
+    case "credit":
+      handleCredit(state, from, kind.value);
+      return;
+    case "started":
+      handleStarted(state, from, kind.value);
+      return;
+    case "complete":
+      handleSettlement(state, from, completeSettlement(state, from, kind.value));
+      return;
+    case "fail":
+      handleSettlement(state, from, failSettlement(state, from, kind.value));
+      return;
+    case "reject":
+      handleSettlement(state, from, {
+        lease: kind.value.lease,
+        end: "reject",
+        apply: (item, lease) => {
+          state.settler.reject(item, lease, errorInfoOf(kind.value.error, false), nowMs);
+          return SettledStatus.ACCEPTED;
+        },
+      });
+      return;
+    case "release":
+      handleSettlement(state, from, {
+        lease: kind.value.lease,
+        end: "release",
+        apply: (item, lease) => {
+          const delayMs = Math.min(kind.value.delayMs ?? 0, maxDurationMs);
+          state.settler.release(item, lease, { nowMs, delayMs });
+          return SettledStatus.ACCEPTED;
+        },
+      });
+      return;
+    case "renew":
+      handleRenew(state, from, kind.value);
+      return;
+    case "notReady":
+      // Only used in explanations. Grants depend on credit alone.
+      if (channel.provider !== undefined)
+        channel.provider.notReady = readNotReadyReason(kind.value);
+      return;
+    case "leave":
+      state.closeChannel(channel.id, "the provider left");
+      removeChannel(state, channel, true, nowMs);
+      return;
+    default:
+      assertNever(kind);
+  }
+}
+
+function handleCredit(state: DemandState, from: Arrival, credit: Credit): void {
+  const { channel } = from;
+  if (credit.revision <= channel.revision) {
+    closeMalformed(state, channel, "a Credit revision that does not grow", from.nowMs);
+    return;
+  }
+  channel.revision = credit.revision;
+  // This Credit crossed the message that revoked the admission. A guest gets no items.
+  if (channel.phase !== "admitted") return;
+  const limit = Number(credit.limit);
+  const lowered = limit < channel.limit;
+  state.channels.setLimit(channel, limit);
+  state.credited.push(channel);
+  if (!lowered) return;
+  state.send(
+    channel.id,
+    toProvider({
+      case: "creditTaken",
+      value: {
+        $typeName: "spillway.work.v1.CreditTaken",
+        revision: credit.revision,
+        delivered: BigInt(channel.delivered),
+      },
+    }),
+  );
+}
+
+function handleStarted(state: DemandState, { channel, nowMs }: Arrival, { leases }: Started): void {
+  if (leases.length > maxLeasesPerMessage) {
+    closeMalformed(state, channel, "a Started of more than 1,000 leases", nowMs);
+    return;
+  }
+  const { maxRuntimeMs, progressTimeoutMs } = state.options.lease;
+  for (const wire of leases) {
+    const item = heldItem(state, channel, wire);
+    const lease = item?.lease;
+    if (item === undefined || lease === undefined || lease.startedAtMs !== undefined) continue;
+    state.store.start(item, lease, nowMs);
+    lease.runtimeUntilMs = nowMs + maxRuntimeMs;
+    lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
+    state.store.reschedule(item);
+  }
+}
+
+function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
+  const { channel, nowMs } = from;
+  if (renew.leases.length > maxLeasesPerMessage) {
+    closeMalformed(state, channel, "a Renew of more than 1,000 leases", nowMs);
+    return;
+  }
+  const { durationMs, progressTimeoutMs } = state.options.lease;
+  const progress = progressOf(renew, nowMs);
+  const renewed: Lease[] = [];
+  for (const lease of renew.leases) {
+    const item = heldItem(state, channel, lease);
+    if (item?.lease === undefined) {
+      const known = state.store.get(Number(lease.sequence));
+      state.notifySettled(channel.id, lease, SettledStatus.LEASE_LOST, known?.state ?? "");
+      continue;
+    }
+    item.lease.untilMs = nowMs + durationMs;
+    if (renew.progress && item.lease.progressUntilMs !== Infinity) {
+      item.lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
+    }
+    if (progress !== undefined) item.lease.progress = progress;
+    renewed.push(lease);
+  }
+  const { sentAtMs } = renew;
+  if (sentAtMs === undefined) return;
+  const value = { $typeName: "spillway.work.v1.Renewed", leases: renewed, sentAtMs } as const;
+  state.send(channel.id, toProvider({ case: "renewed", value }));
+}
+
+/** A provider's settlement of one lease. */
+interface Settlement {
+  readonly lease: Lease | undefined;
+  readonly end: LeaseEnd;
+  /** Ends the lease. */
+  apply(item: Item, lease: ItemLease): SettledStatus;
+}
+
+/**
+ * Applies a settlement if its lease is live. A duplicate of an applied settlement is confirmed
+ * again, and any other settlement is stale and changes nothing. The exception is a late Complete,
+ * which is accepted while the item waits for its next grant.
+ */
+function handleSettlement(state: DemandState, from: Arrival, settlement: Settlement): void {
+  const { channel } = from;
+  if (settlement.lease === undefined) {
+    closeMalformed(state, channel, `a ${settlement.end} without a lease`, from.nowMs);
+    return;
+  }
+  const item = state.store.get(Number(settlement.lease.sequence));
+  const lease = item instanceof Item ? leaseOfChannel(item, channel, settlement.lease) : undefined;
+  if (!(item instanceof Item) || lease === undefined) {
+    const duplicate = item instanceof EndedItem && isDuplicate(item, channel, settlement);
+    const status = duplicate ? SettledStatus.ACCEPTED : SettledStatus.STALE_LEASE;
+    state.notifySettled(channel.id, settlement.lease, status, item?.state ?? "");
+    return;
+  }
+  let status: SettledStatus = SettledStatus.STALE_LEASE;
+  if (lease.end === undefined) {
+    status = settlement.apply(item, lease);
+  } else if (lease.end === settlement.end) {
+    status = SettledStatus.ACCEPTED;
+  } else if (isLateComplete(item, lease, settlement.end)) {
+    status = settlement.apply(item, lease);
+    if (status === SettledStatus.ACCEPTED) state.counters.lateCompletes += 1;
+  }
+  state.notifySettled(channel.id, settlement.lease, status, item.state);
+}
+
+function isLateComplete(item: Item, lease: ItemLease, end: LeaseEnd): boolean {
+  return (
+    end === "complete" &&
+    lease.end === "lapsed" &&
+    lease === item.lease &&
+    (item.state === "ready" || item.state === "delayed")
+  );
+}
+
+function completeSettlement(state: DemandState, from: Arrival, complete: Complete): Settlement {
+  return {
+    lease: complete.lease,
+    end: "complete",
+    apply: (item, lease) => {
+      // The worker's sidecar has already checked the result. A new contract there means a new
+      // channel, so a lease from an earlier channel may have been checked against the old one.
+      const { id, contractTag } = from.channel;
+      const isChecked = lease.channelId === id && contractTag === contractTagOf(state.contract);
+      const problem = validateResult(state, complete.result, isChecked);
+      if (problem === undefined) {
+        state.settler.complete(item, lease, complete.result, from.nowMs);
+        return SettledStatus.ACCEPTED;
+      }
+      // An invalid late result changes nothing, because the attempt was counted when it lapsed.
+      if (lease.end !== undefined) {
+        // Do not validate further results for this lease: validation can be expensive.
+        lease.end = "fail";
+        return SettledStatus.STALE_LEASE;
+      }
+      const error = { code: "INVALID_RESULT", message: problem, retryable: true, details: "" };
+      const attempt = { error, reason: problem, delayMs: undefined };
+      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
+      return SettledStatus.INVALID_RESULT;
+    },
+  };
+}
+
+function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settlement {
+  return {
+    lease: fail.lease,
+    end: "fail",
+    apply: (item, lease) => {
+      const { nowMs } = from;
+      const error = errorInfoOf(fail.error, true);
+      const delayMs =
+        fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
+      const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
+      if (holdMs > 0) state.store.limiter.hold(laneOf(item).key, nowMs + holdMs);
+      if (holdMs > 0 && error.retryable) {
+        state.settler.release(item, lease, { nowMs, delayMs: delayMs ?? 0 });
+        // A duplicate of this message is recognized by the way in which the lease ended.
+        lease.end = "fail";
+        return SettledStatus.ACCEPTED;
+      }
+      const attempt = { error, reason: error.message, delayMs };
+      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs });
+      return SettledStatus.ACCEPTED;
+    },
+  };
+}
+
+function validateResult(
+  state: DemandState,
+  result: Uint8Array,
+  isChecked: boolean,
+): string | undefined {
+  const maxBytes = state.options.queue.maxPayloadBytes;
+  if (result.length > maxBytes) {
+    return `the result has ${String(result.length)} bytes; the bound is ${String(maxBytes)}`;
+  }
+  return isChecked ? undefined : state.components.results?.check(result);
+}
+
+/** The item, if this is its live lease and the channel's provider holds it. */
+function heldItem(
+  state: DemandState,
+  channel: DemandChannel,
+  wire: Lease | undefined,
+): Item | undefined {
+  if (wire === undefined) return undefined;
+  const item = state.store.get(Number(wire.sequence));
+  if (!(item instanceof Item)) return undefined;
+  const lease = leaseOfChannel(item, channel, wire);
+  return lease !== undefined && lease.end === undefined ? item : undefined;
+}
+
+/** The item's lease with this delivery number, if it was granted to the channel's provider. */
+function leaseOfChannel(
+  { lease }: Item,
+  channel: DemandChannel,
+  wire: Lease,
+): ItemLease | undefined {
+  const candidate = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
+  if (candidate?.wire.delivery !== wire.delivery || channel.provider === undefined)
+    return undefined;
+  return sameProvider(candidate.provider, channel.provider) ? candidate : undefined;
+}
+
+/** Whether the settlement is a duplicate of the one that ended this delivery of an ended item. */
+function isDuplicate(
+  item: EndedItem,
+  { provider }: DemandChannel,
+  settlement: Settlement,
+): boolean {
+  const past =
+    settlement.lease === undefined ? undefined : item.findDelivery(settlement.lease.delivery);
+  if (past === undefined || provider === undefined || past.end !== settlement.end) return false;
+  return sameProvider(past.provider, provider);
+}
+
+/**
+ * Also compares by value: a provider without a channel or leases is forgotten, and gets a new
+ * object when it returns.
+ */
+function sameProvider(left: DemandProvider, right: DemandProvider): boolean {
+  return (
+    left === right ||
+    (left.incarnation === right.incarnation &&
+      left.nodeId === right.nodeId &&
+      left.capability === right.capability)
+  );
+}
+
+function errorInfoOf(
+  error: ApplicationError | undefined,
+  retryable: boolean,
+): ApplicationErrorInfo {
+  if (error === undefined) {
+    return { code: "UNKNOWN", message: "the provider named no error", retryable, details: "" };
+  }
+  return {
+    code: error.code.slice(0, 64),
+    message: error.message.slice(0, 4_096),
+    retryable: retryable && error.retryable,
+    details: error.details.length <= 16_384 ? error.details : "",
+  };
+}

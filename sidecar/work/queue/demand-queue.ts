@@ -1,0 +1,585 @@
+/**
+ * The queue of one Demand, and the protocol of leases and credit between it and its providers. The
+ * provider's side is `CapabilityPool`. The messages are in proto/spillway/work/v1/work.proto.
+ *
+ * **Problem.** An item must go to a worker that is free now, and must come back if that worker
+ * disappears. The queue cannot tell a dead provider from a slow one, and a provider serves several
+ * queues that do not know of each other.
+ *
+ * **Credit.** A provider opens a channel and is admitted (placement.ts). It starts without credit.
+ * - Credit{limit, revision} sets the cumulative number of deliveries allowed since Admit. A
+ *   provider gives credit only for free slots that its application is pulling for. There is no
+ *   prefetch.
+ * - The queue grants ready items round-robin to the channels that have credit, in Deliver messages.
+ * - Backlog tells a provider without credit that items are waiting, so that it can move credit
+ *   here.
+ * - A provider withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
+ *   that credit only after the queue has responded with CreditTaken (credit-split.ts).
+ *
+ * **Leases.** Each delivery is a lease, identified by the item's sequence and a delivery number
+ * that grows with each grant. That number is the fencing token. Only durations cross the wire, and
+ * the queue's monotonic clock decides when a lease expires. The states of a lease:
+ * - Granted: the item is in flight, or parked in the provider's sidecar. Left by Started, which the
+ *   sidecar sends before the application gets the item, or by Release or a lapse. These make the
+ *   item ready again without counting an attempt.
+ * - Started: Renew extends the lease by `lease.duration`, up to `lease.maxRuntime` in total. Left
+ *   by a settlement (Complete, Fail, Reject or Release), or by a lapse, which now counts as a
+ *   failed attempt.
+ * - Ended: by a settlement or a lapse, or withdrawn because the item was cancelled or passed its
+ *   deadline. The queue sends Settled or Cancel.
+ *
+ * A provider retains each settlement until Settled confirms it, and sends it again after a
+ * reconnect. The queue confirms a duplicate again, and responds with STALE_LEASE to any other
+ * settlement of an ended lease. The exception is a late Complete, which is accepted if the lease
+ * lapsed and the item has not been granted again. item.ts has the states of an item, and
+ * held-lease.ts those of a lease at the provider.
+ *
+ * **Invariants.**
+ * - An item has at most one live lease, and each run of an item has exactly one outcome.
+ * - An outcome is recorded before the settlement is confirmed.
+ * - The queue never delivers beyond a channel's limit, and a provider's outstanding credit over all
+ *   channels never exceeds its free slots.
+ *
+ * **Failures.**
+ * - The worker process dies: its sidecar fails its leases when the presence stream closes. Without
+ *   a presence, heartbeats stop and the leases lapse.
+ * - The connection is lost: the leases stay valid until they expire. The provider reconnects and
+ *   lists them in Hello, which renews them. Leases that it does not list lapse at once.
+ * - The provider's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
+ *   does.
+ * - The queue's sidecar ends: the backup of a replicated queue continues the leases. Otherwise
+ *   providers see a new incarnation, and end them with QUEUE_LOST (../replication/queue-pod.ts).
+ * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
+ *
+ * So delivery is at least once: a worker may still be running an item whose lease has lapsed.
+ *
+ * Sources: C. Gray, D. Cheriton, "Leases", SOSP 1989. H. T. Kung, R. Morris, "Credit-Based Flow
+ * Control for ATM Networks", IEEE Network, 1995.
+ */
+import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
+import {
+  removeChannel,
+  openChannel,
+  revokeForContract,
+  reviewAdmissions,
+  sendLeaseDuration,
+} from "./provider-admission.ts";
+import { addContinuation, restoreRecords } from "./restore.ts";
+import type { RestoredRecord } from "../items/state-records.ts";
+import type { Age } from "../items/age-index.ts";
+import { DemandCalls } from "./demand-calls.ts";
+import type { DemandEffect, DemandInput } from "./demand-events.ts";
+import type { WorkContract } from "../../contract/work-contract.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import { handleMessage } from "./demand-protocol.ts";
+import { DemandState } from "./demand-state.ts";
+import { demandReport, demandSnapshot } from "./demand-views.ts";
+import { explainItem, type Explanation } from "./explanation.ts";
+import type { DeadGroup, WorkerCount } from "../items/failure-counts.ts";
+import { grantReady } from "./granting.ts";
+import {
+  type KnownItem,
+  Item,
+  type ItemDetails,
+  type ItemInfo,
+  type ItemState,
+} from "../core/item.ts";
+import { sameContract } from "../core/contract-cache.ts";
+import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { toRecord } from "./item-record.ts";
+import { itemInfoOf, ticketOf, ticketPartsOf } from "../items/item-snapshot.ts";
+import { providersOf, toProvider } from "../core/messages.ts";
+import type { DemandComponents } from "../core/ports.ts";
+import type { ScheduleStatus } from "../items/schedules.ts";
+import type {
+  DemandSnapshot,
+  ItemPage,
+  OutcomeEntry,
+  ItemTimes,
+  QueueTally,
+} from "../core/snapshot.ts";
+import type { TicketParts } from "../core/ticket.ts";
+
+/** The counters that the next primary continues. */
+export interface QueueNumbers {
+  readonly lastSequence: number;
+  readonly lastOutcome: number;
+}
+
+/** The minimum interval between announcements of changed provider counts. */
+const announcePeriodMs = 200;
+
+/**
+ * The queue of one Demand. Pass it inputs in time order, and execute its effects in the order
+ * given. A tick is `begin`, any number of `take` calls, and `finish`. An input costs O(log n) in
+ * the number of pending items, plus its deliveries.
+ */
+export class DemandQueue {
+  readonly name: string;
+  readonly #state: DemandState;
+  readonly #calls: DemandCalls;
+  #announcedAtMs = -Infinity;
+  #drainedEmitted = false;
+
+  constructor(
+    spec: {
+      readonly name: string;
+      readonly contract: WorkContract;
+      readonly options: DemandOptions;
+    },
+    components: DemandComponents,
+  ) {
+    this.name = spec.name;
+    this.#state = new DemandState(spec, components);
+    this.#calls = new DemandCalls(this.#state);
+  }
+
+  /**
+   * Runs a tick with one input.
+   * @param nowMs monotonic time.
+   */
+  handle(input: DemandInput, nowMs: number): DemandEffect[] {
+    this.begin(nowMs);
+    this.take(input, nowMs);
+    return this.finish(nowMs);
+  }
+
+  /**
+   * Begins a tick and runs all due timers: retention, delays, deadlines and lease expiry.
+   * @param nowMs monotonic time. It must stay the same until `finish`.
+   */
+  begin(nowMs: number): void {
+    const { store, options } = this.#state;
+    store.limiter.advance(nowMs);
+    // Trim first, so that an outcome can be read until the next tick even under the tightest
+    // limits.
+    store.trim(options, nowMs);
+    for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
+      this.#onItemTimer(item, nowMs);
+    }
+  }
+
+  /** Applies one input of the current tick. */
+  take(input: DemandInput, nowMs: number): void {
+    const state = this.#state;
+    switch (input.type) {
+      case "add":
+        this.#calls.add(input, nowMs);
+        return;
+      case "addCancelled":
+        this.#calls.abandon(input.call);
+        return;
+      case "acknowledge":
+        state.store.acknowledge(input.sequence);
+        return;
+      case "commit":
+        state.emit({ type: "reply", call: input.call, reply: { kind: "committed" } });
+        return;
+      case "cancel":
+        this.#calls.cancel(input, nowMs);
+        return;
+      case "redrive":
+        this.#calls.redrive(input, nowMs);
+        return;
+      case "deadItems":
+        this.#calls.deadItems(input, nowMs);
+        return;
+      case "channelOpened":
+        openChannel(state, input, nowMs);
+        return;
+      case "message": {
+        const channel = state.channels.get(input.channelId);
+        if (channel !== undefined) handleMessage(state, channel, input.message, nowMs);
+        return;
+      }
+      case "channelLost": {
+        const channel = state.channels.get(input.channelId);
+        if (channel !== undefined) removeChannel(state, channel, input.clean, nowMs);
+        return;
+      }
+      case "rtt":
+        for (const provider of state.channels.providersOfNode(input.nodeId)) {
+          provider.rttMs = input.rttMs;
+        }
+        return;
+      case "memory":
+        state.store.isShortOfMemory = input.isShort;
+        state.store.evictEnded(input.dropBytes, nowMs);
+        return;
+      case "remove":
+        state.removedUntilMs = input.untilMs;
+        this.#calls.refuseWaiting();
+        return;
+      case "configure":
+        this.#configure(input.contract, input.options);
+        return;
+      case "drain":
+        state.draining = true;
+        this.#calls.refuseWaiting();
+        return;
+      case "close":
+        this.#close(input, nowMs);
+        return;
+      default:
+        assertNever(input);
+    }
+  }
+
+  /** Ends a tick. Admits waiting adds, grants items and announces changes, once for all inputs. */
+  finish(nowMs: number): DemandEffect[] {
+    const state = this.#state;
+    if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
+    this.#calls.addScheduled(nowMs);
+    state.flushSettled();
+    if (state.removed) reviewAdmissions(state);
+    grantReady(state, nowMs);
+    if (state.providersChanged && nowMs >= this.#announcedAtMs + announcePeriodMs) {
+      this.#announce(nowMs);
+    }
+    if (state.draining && !this.#drainedEmitted && this.openItems === 0) {
+      this.#drainedEmitted = true;
+      state.emit({ type: "drained" });
+    }
+    return state.takeEffects();
+  }
+
+  /** @returns when `advance` must be called next, or Infinity when idle. */
+  nextDeadlineMs(): number {
+    const announceMs = this.#state.providersChanged
+      ? this.#announcedAtMs + announcePeriodMs
+      : Infinity;
+    const { store, options, schedules, isEnding } = this.#state;
+    const scheduleMs = isEnding ? Infinity : schedules.nextDeadlineMs;
+    return Math.min(store.nextDeadlineMs(options), announceMs, scheduleMs);
+  }
+
+  /** Runs a tick without inputs. Extra calls are harmless. */
+  advance(nowMs: number): DemandEffect[] {
+    this.begin(nowMs);
+    return this.finish(nowMs);
+  }
+
+  /** The item with this sequence, while it or its outcome is retained. */
+  item(sequence: number): ItemInfo | undefined {
+    const item = this.#state.store.get(sequence);
+    return item === undefined ? undefined : itemInfoOf(item, this.#state.tickets);
+  }
+
+  /** As reported by the last `memory` input. */
+  get isShortOfMemory(): boolean {
+    return this.#state.store.isShortOfMemory;
+  }
+
+  /** Whether a caller waits for memory, or was refused for it in the last 10 s. */
+  lacksMemory(nowMs: number): boolean {
+    const { store, wasRefusedForMemory, refusedFullAtMs } = this.#state;
+    const isRefused = wasRefusedForMemory && nowMs < refusedFullAtMs + 10_000;
+    return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
+  }
+
+  /** The memory of open requests and their keys, and of ended items and retained keys. */
+  get bytes(): { readonly open: number; readonly ended: number } {
+    const { pendingBytes, endedBytes, limiter, ready } = this.#state.store;
+    const keyBytes = limiter.sizeBytes + ready.uniqueKeys.sizeBytes;
+    return { open: pendingBytes + keyBytes, ended: endedBytes };
+  }
+
+  /** The sequence of the item that was adopted with this ticket, while it is retained. */
+  adoptedSequence(ticket: string): number | undefined {
+    return this.#state.store.adoptedSequence(ticket);
+  }
+
+  /** The sequence of the item with this ticket, whoever issued it, while it is retained. */
+  sequenceOf(ticket: string): number | undefined {
+    return this.#state.store.byTicket(ticket)?.sequence;
+  }
+
+  /** The tickets of the items that still have a submitter. Scans all items. */
+  unacknowledgedTickets(): string[] {
+    const { store, tickets } = this.#state;
+    const named = [...store.all()].filter(({ submitter }) => submitter !== undefined);
+    return named.map((it) => ticketOf(it, tickets));
+  }
+
+  /** Turns change tracking on or off. */
+  trackChanges(enabled: boolean): void {
+    this.#state.store.trackChanges(enabled);
+  }
+
+  /** The sequences of the records that changed since the last call. */
+  takeChanges(): ReadonlySet<number> {
+    return this.#state.store.takeChanges();
+  }
+
+  /** Sequences of all records: items, detached receipts and state records. */
+  sequences(): number[] {
+    const { store } = this.#state;
+    const items = [...store.all()].map(({ sequence }) => sequence);
+    return [...items, ...store.receipts.detached, ...store.records.sequences()];
+  }
+
+  /** The record with this sequence, of any kind. Undefined if it does not exist any more. */
+  record(sequence: number, nowMs: number): ItemRecord | undefined {
+    const { store } = this.#state;
+    const item = store.get(sequence);
+    if (item === undefined) {
+      return store.receipts.record(sequence) ?? store.records.record(sequence, nowMs);
+    }
+    const record = toRecord(item, this.#state, nowMs);
+    addContinuation(record, item, nowMs);
+    return record;
+  }
+
+  /** The last numbers that were used. The records that had them may be gone. */
+  get numbers(): QueueNumbers {
+    return { lastSequence: this.#state.tickets.last, lastOutcome: this.#state.store.lastOutcome };
+  }
+
+  /** Continues a queue from its replica. Call this once, before the first tick. */
+  restore(records: readonly RestoredRecord[], numbers: QueueNumbers, nowMs: number): void {
+    const { tickets, store } = this.#state;
+    tickets.skip(numbers.lastSequence);
+    for (const { sequence } of records) tickets.skip(sequence);
+    restoreRecords(this.#state, records, nowMs);
+    store.skipOutcomes(numbers.lastOutcome);
+    this.markStalled(nowMs);
+    // The previous primary may just have used the tokens of the rate limits.
+    store.limiter.dropTokens(nowMs);
+  }
+
+  /**
+   * Notes that renewals could not be acknowledged until now. A lease that lapses without a later
+   * renewal counts as no attempt.
+   */
+  markStalled(nowMs: number): void {
+    this.#state.settler.stalledAtMs = nowMs;
+  }
+
+  /** From now on, each grant counts against `burst` until `grantsSent` reports it. */
+  holdGrants(): void {
+    this.#state.store.limiter.holdsGrants = true;
+  }
+
+  /** The number of grants so far. */
+  get grantCount(): number {
+    return this.#state.counters.granted;
+  }
+
+  /**
+   * Reports that grants have left the pod, or never will. This can move `nextDeadlineMs`.
+   * @param through the `grantCount` after the last tick whose effects were released.
+   */
+  grantsSent(through: number, nowMs: number): void {
+    this.#state.store.limiter.grantsSent(through, nowMs);
+  }
+
+  /** The number of items, including ended ones. */
+  get itemCount(): number {
+    return this.#state.store.size;
+  }
+
+  /**
+   * The number of items that will get an outcome. A removed demand only finishes its leased items.
+   */
+  get openItems(): number {
+    const { removed, store } = this.#state;
+    return removed ? store.counts().leased : store.pendingItems;
+  }
+
+  /** Undefined if the item is unknown. */
+  details(sequence: number, nowMs: number): ItemDetails | undefined {
+    const item = this.#state.store.get(sequence);
+    if (item === undefined) return undefined;
+    const whole = item instanceof Item ? item : undefined;
+    return {
+      idempotencyKey: item.idempotencyKey,
+      orderingKey: item.orderingKey,
+      fairnessKey: whole?.fairnessKey,
+      uniqueKey: whole?.uniqueKey,
+      request: whole?.request,
+      attempts: lastAttempts(item, nowMs),
+      failure: failureOf(item),
+    };
+  }
+
+  /** See `searchItems`. */
+  olderThan(state: ItemState, age: Age): Iterator<KnownItem, undefined> {
+    return this.#state.store.olderThan(state, age);
+  }
+
+  /** The codes with the most dead items, the most frequent first. */
+  deadGroups(): DeadGroup[] {
+    return this.#state.store.deadGroups();
+  }
+
+  /** The attempts by worker, the most failures first. */
+  workerCounts(): WorkerCount[] {
+    return this.#state.store.workers.rows();
+  }
+
+  /** The schedules as of the last tick. */
+  schedules(): ScheduleStatus[] {
+    return this.#state.schedules.statuses();
+  }
+
+  tally(): QueueTally {
+    const { added, done, failed } = this.#state.counters;
+    const { ready: waiting, leased: running } = this.#state.store.counts();
+    return { added, done, failed, waiting, running };
+  }
+
+  /**
+   * Lists items in the order of `compareTickets`. Scans and sorts all items of the queue.
+   * @param page.limit from 1 to 1,000.
+   * @param page.after the ticket of the last item on the previous page.
+   */
+  list(page: {
+    readonly limit: number;
+    readonly state?: ItemState;
+    readonly after?: TicketParts;
+  }): ItemPage {
+    const { store, tickets } = this.#state;
+    const found = [];
+    for (const item of store.all()) {
+      if (page.state !== undefined && item.state !== page.state) continue;
+      const ticket = ticketPartsOf(item, tickets);
+      if (page.after !== undefined && compareTickets(ticket, page.after) <= 0) continue;
+      found.push({ item, ticket });
+    }
+    found.sort((one, other) => compareTickets(one.ticket, other.ticket));
+    const first = found.slice(0, Math.min(page.limit, 1_000));
+    const items = first.map(({ item }) => itemInfoOf(item, tickets));
+    return { items, more: found.length > items.length };
+  }
+
+  /** Up to `limit` retained outcomes with a number above `after`, oldest first. */
+  outcomes(after: number, limit: number): readonly OutcomeEntry[] {
+    const entry = (item: KnownItem): OutcomeEntry => ({
+      number: item.outcomeNumber,
+      item: itemInfoOf(item, this.#state.tickets),
+    });
+    return this.#state.store.outcomesAfter(after, limit).map(entry);
+  }
+
+  /** The number of the last outcome, or 0. */
+  lastOutcome(): number {
+    return this.#state.store.lastOutcome;
+  }
+
+  report(nowMs: number): DemandReport {
+    return demandReport(this.#state, nowMs);
+  }
+
+  snapshot(nowMs: number): DemandSnapshot {
+    return demandSnapshot(this.#state, this.#calls.waiters, nowMs);
+  }
+
+  /** @returns waiting and running times since the last call. The first call starts recording. */
+  takeTimes(): ItemTimes {
+    return this.#state.store.takeTimes();
+  }
+
+  /** When a demand that was removed from the configuration will be closed. Otherwise Infinity. */
+  get removedUntilMs(): number {
+    return this.#state.removedUntilMs;
+  }
+
+  /** The provider counts for announcements. */
+  providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
+    return this.#state.providers();
+  }
+
+  /** Explains why an item is in its current state. Undefined if the item is unknown. */
+  explain(sequence: number, nowMs: number): Explanation | undefined {
+    const item = this.#state.store.get(sequence);
+    return item === undefined ? undefined : explainItem(this.#state, item, nowMs);
+  }
+
+  /** The nodes that have a lease or a channel. */
+  peers(): readonly NodeId[] {
+    const nodes = new Set<NodeId>();
+    for (const provider of this.#state.channels.providers()) nodes.add(provider.nodeId);
+    return [...nodes];
+  }
+
+  #configure(contract: WorkContract, options: DemandOptions): void {
+    const state = this.#state;
+    const before = state.options;
+    state.removedUntilMs = Infinity;
+    const contractChanged = !sameContract(state.contract, contract);
+    state.options = options;
+    state.store.limiter.configure(options);
+    state.schedules.configure(options.schedules);
+    state.contract = contract;
+    if (contractChanged) state.mismatches.clear();
+    if (contractChanged) state.contractCache.clear();
+    if (contractChanged)
+      revokeForContract(state, `the contract of the Demand ${state.name} was changed`);
+    reviewAdmissions(state);
+    if (before.lease.durationMs !== options.lease.durationMs) sendLeaseDuration(state);
+    if (
+      before.desiredProviders !== options.desiredProviders ||
+      before.maxProviders !== options.maxProviders
+    ) {
+      state.providersChanged = true;
+    }
+  }
+
+  #close(input: Extract<DemandInput, { readonly type: "close" }>, nowMs: number): void {
+    const state = this.#state;
+    state.draining = true;
+    state.closed = true;
+    this.#calls.refuseWaiting();
+    for (const item of [...state.store.all()]) {
+      if (!(item instanceof Item) || item.outcome !== undefined) continue;
+      const wasLeased = item.state === "leased";
+      const system = { code: input.code, message: input.reason };
+      state.settler.withdraw(item, "cancelled", system, nowMs);
+      if (wasLeased) state.notifyCancelled(item, input.reason);
+    }
+    reviewAdmissions(state);
+  }
+
+  #onItemTimer(item: Item, nowMs: number): void {
+    const { store, settler, channels, options } = this.#state;
+    const lease = item.state === "leased" ? item.lease : undefined;
+    if (item.deadlineAtMs <= nowMs) {
+      const message = "the item's deadline passed before it was done";
+      settler.withdraw(item, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);
+      if (lease !== undefined) this.#state.notifyCancelled(item, message);
+    } else if (lease === undefined) {
+      store.wake(item, nowMs);
+    } else {
+      const reason =
+        lease.runtimeUntilMs <= nowMs
+          ? "it ran longer than lease.maxRuntime"
+          : lease.progressUntilMs <= nowMs
+            ? "it reported no progress for lease.progressTimeout"
+            : "its lease ran out";
+      settler.lapse(item, reason, { options, nowMs });
+      this.#state.notifyLapsed(item);
+    }
+    if (lease !== undefined) channels.release(lease.provider);
+  }
+
+  #announce(nowMs: number): void {
+    const state = this.#state;
+    state.providersChanged = false;
+    this.#announcedAtMs = nowMs;
+    state.emit({ type: "providersChanged" });
+    const value = providersOf(state.providers());
+    for (const channel of state.channels.all()) {
+      if (channel.phase === "admitted")
+        state.send(channel.id, toProvider({ case: "providers", value }));
+    }
+  }
+}
+
+/** The order of item listings: by issuer, the earliest incarnation first, and then by sequence. */
+function compareTickets(one: TicketParts, other: TicketParts): number {
+  if (one.incarnation !== other.incarnation) return one.incarnation - other.incarnation;
+  if (one.nodeId !== other.nodeId) return one.nodeId < other.nodeId ? -1 : 1;
+  return one.sequence - other.sequence;
+}

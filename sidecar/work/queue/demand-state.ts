@@ -1,0 +1,218 @@
+import type { Lease, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { DemandEffect } from "./demand-events.ts";
+import type { WorkContract } from "../../contract/work-contract.ts";
+import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import type { Item } from "../core/item.ts";
+import { itemInfoOf } from "../items/item-snapshot.ts";
+import { ItemStore } from "../items/item-store.ts";
+import { ContractCache } from "../core/contract-cache.ts";
+import { maxLeasesPerMessage, settled, toProvider } from "../core/messages.ts";
+import { Mismatches } from "./mismatches.ts";
+import type { DemandComponents } from "../core/ports.ts";
+import { Schedules } from "../items/schedules.ts";
+import { Settler } from "./settlement.ts";
+import type { Tickets } from "../core/ticket.ts";
+
+/** The counters of a queue. `DemandTotals` describes them. */
+export interface DemandCounters {
+  added: number;
+  refused: number;
+  refusedFull: number;
+  granted: number;
+  done: number;
+  failed: number;
+  lapsed: number;
+  dead: number;
+  staleSettlements: number;
+  lateCompletes: number;
+  malformed: number;
+}
+
+/** Leases of one channel that have the same status, collected for one Settled message. */
+interface SettledBatch {
+  readonly status: SettledStatus;
+  readonly state: string;
+  readonly leases: Lease[];
+}
+
+/** The state that the parts of a DemandQueue share, and the effects of the current tick. */
+export class DemandState {
+  readonly name: string;
+  readonly components: DemandComponents;
+  readonly store: ItemStore;
+  readonly channels = new DemandChannels();
+  /** The providers that were refused because of their contract. Only used in explanations. */
+  readonly mismatches = new Mismatches();
+  readonly contractCache: ContractCache;
+  readonly settler: Settler;
+  readonly schedules: Schedules;
+  readonly tickets: Tickets;
+  readonly counters: DemandCounters = {
+    added: 0,
+    refused: 0,
+    refusedFull: 0,
+    granted: 0,
+    done: 0,
+    failed: 0,
+    lapsed: 0,
+    dead: 0,
+    staleSettlements: 0,
+    lateCompletes: 0,
+    malformed: 0,
+  };
+  /** When the program last added an item with an idempotency key or ordering key of its own. */
+  lastKeyedMs = -Infinity;
+  contract: WorkContract;
+  options: DemandOptions;
+  draining = false;
+  closed = false;
+  /**
+   * When a demand that was removed from the configuration will be closed, unless `configure`
+   * restores it first. Infinity while it is configured.
+   */
+  removedUntilMs = Infinity;
+  /** When a caller was last refused for lack of capacity. */
+  refusedFullAtMs = -Infinity;
+  /** Whether that refusal happened while memory was short. */
+  wasRefusedForMemory = false;
+  /** Whether the provider counts have changed since the last announcement. */
+  providersChanged = false;
+  /** The channels whose credit was set in this tick. */
+  credited: DemandChannel[] = [];
+  /** The Settled messages being collected in this tick, by channel. */
+  readonly #settled = new Map<number, SettledBatch>();
+  #effects: DemandEffect[] = [];
+
+  constructor(
+    spec: {
+      readonly name: string;
+      readonly contract: WorkContract;
+      readonly options: DemandOptions;
+    },
+    components: DemandComponents,
+  ) {
+    this.name = spec.name;
+    this.contract = spec.contract;
+    this.options = spec.options;
+    this.components = components;
+    this.contractCache = new ContractCache(components.compareContracts);
+    this.tickets = components.tickets;
+    this.store = new ItemStore(this.tickets);
+    this.store.limiter.configure(spec.options);
+    this.schedules = new Schedules(this.store.records, components.calendar);
+    this.schedules.configure(spec.options.schedules);
+    this.settler = new Settler(this.store, components.random, {
+      ended: (item) => {
+        if (item.state === "done") this.counters.done += 1;
+        if (item.state === "dead") this.counters.dead += 1;
+        this.emit({
+          type: "outcome",
+          number: item.outcomeNumber,
+          sequence: item.sequence,
+          item: itemInfoOf(item, this.tickets),
+        });
+      },
+      attemptFailed: (lapsed) => {
+        this.counters.failed += 1;
+        if (lapsed) this.counters.lapsed += 1;
+      },
+    });
+  }
+
+  /** Leases are valid as long as this stays the same. */
+  get incarnation(): number {
+    return this.components.queueId ?? this.components.self.incarnation;
+  }
+
+  get removed(): boolean {
+    return this.removedUntilMs !== Infinity;
+  }
+
+  /** Whether the queue accepts no more items. */
+  get isEnding(): boolean {
+    return this.draining || this.closed || this.removed;
+  }
+
+  emit(effect: DemandEffect): void {
+    this.#effects.push(effect);
+  }
+
+  send(channelId: number, message: ToProvider): void {
+    this.#effects.push({ type: "send", channelId, message });
+  }
+
+  /** Closes a channel after sending its pending Settled message. */
+  closeChannel(channelId: number, reason: string): void {
+    this.#flushSettled(channelId);
+    this.emit({ type: "closeChannel", channelId, reason });
+  }
+
+  /** Sends the pending Settled messages. Call this before an item can be delivered again. */
+  flushSettled(): void {
+    for (const channelId of this.#settled.keys()) this.#flushSettled(channelId);
+  }
+
+  /** Returns and clears the effects of this tick. */
+  takeEffects(): DemandEffect[] {
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
+  }
+
+  /** Reports the status of a lease to its provider, at the end of the tick. */
+  notifySettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
+    if (status === SettledStatus.STALE_LEASE) this.counters.staleSettlements += 1;
+    this.#batchSettled(channelId, lease, status, state);
+  }
+
+  /** Notifies the provider that the item's latest lease has lapsed, if it is connected. */
+  notifyLapsed(item: Item): void {
+    const lease = item.lease;
+    if (lease?.provider.channelId === undefined) return;
+    this.#batchSettled(lease.provider.channelId, lease.wire, SettledStatus.LEASE_LOST, item.state);
+  }
+
+  /** Tells the provider of the item's latest lease to stop working, if it is connected. */
+  notifyCancelled(item: Item, reason: string): void {
+    const lease = item.lease;
+    if (lease?.provider.channelId === undefined) return;
+    this.send(
+      lease.provider.channelId,
+      toProvider({
+        case: "cancel",
+        value: { $typeName: "spillway.work.v1.Cancel", lease: lease.wire, reason },
+      }),
+    );
+  }
+
+  providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
+    return {
+      desired: this.options.desiredProviders,
+      max: this.options.maxProviders,
+      connected: this.channels.admittedCount,
+    };
+  }
+
+  #batchSettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
+    const list = this.#settled.get(channelId);
+    if (
+      list?.status === status &&
+      list.state === state &&
+      list.leases.length < maxLeasesPerMessage
+    ) {
+      list.leases.push(lease);
+      return;
+    }
+    if (list !== undefined) this.#flushSettled(channelId);
+    this.#settled.set(channelId, { status, state, leases: [lease] });
+  }
+
+  #flushSettled(channelId: number): void {
+    const list = this.#settled.get(channelId);
+    if (list === undefined) return;
+    this.#settled.delete(channelId);
+    this.send(channelId, settled(list.leases, list.status, list.state));
+  }
+}

@@ -1,0 +1,100 @@
+/** Builds the report and the snapshot of a DemandQueue. */
+import type { DemandReport } from "../../reports/demand-report.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
+import { creditOf } from "./demand-channels.ts";
+import type { DemandState } from "./demand-state.ts";
+import type { DemandProvider } from "../core/item.ts";
+import { failureOf } from "../items/item-attempts.ts";
+import type { ItemStore } from "../items/item-store.ts";
+import { oneLine } from "../core/one-line.ts";
+import { formatFullRefusals } from "./queue-full.ts";
+import { isRecent } from "../core/recent-errors.ts";
+import type { ScheduleStatus } from "../items/schedules.ts";
+import type { DemandSnapshot } from "../core/snapshot.ts";
+
+/** Status shows at most this many characters of an application's error code. */
+const maxCodeLength = 64;
+
+/** Scans all providers and their leased items. The host adds what the queue does not know. */
+export function demandReport(state: DemandState, nowMs: number): DemandReport {
+  const { store, options } = state;
+  const schedules = state.schedules.statuses().map(scheduleReport);
+  return {
+    name: state.name,
+    request: state.contract.request,
+    response: state.contract.response,
+    counts: store.counts(),
+    oldestReadySeconds: Math.max(0, nowMs - (store.ready.oldestSinceMs() ?? nowMs)) / 1_000,
+    desiredProviders: options.desiredProviders,
+    maxProviders: options.maxProviders,
+    deficit: Math.max(0, options.desiredProviders - state.channels.admittedCount),
+    providers: [...state.channels.providers()]
+      .filter((provider) => provider.admitted)
+      .map((provider) => providerReport(state, provider)),
+    progress: longestProgress(state, nowMs),
+    fullRefusals: formatFullRefusals(state, nowMs),
+    lastDead: lastDeadOf(store, nowMs),
+    deadDropped: formatDeadDropped(store, nowMs),
+    ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
+    limited: store.limiter.limited(nowMs),
+    ...(schedules.length > 0 && { schedules }),
+    ...(isRecent(state.lastKeyedMs, nowMs) && { usesKeys: true }),
+    paused: options.paused,
+  };
+}
+
+export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
+  const { store, options } = state;
+  const { pendingItems, pendingBytes, deadLettersDropped, outcomesDropped } = store;
+  return {
+    ...demandReport(state, nowMs),
+    pendingItems,
+    pendingBytes,
+    blockedItems: store.counts().ready - (options.paused ? 0 : store.limiter.runnableItems(nowMs)),
+    waiters,
+    totals: { ...state.counters, deadLettersDropped, outcomesDropped },
+  };
+}
+
+function providerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandProvider) {
+  const channel = channelId === undefined ? undefined : state.channels.get(channelId);
+  return { id: nodeId, leased: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
+}
+
+function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus) {
+  const [last, next] = [lastEpochMs, nextEpochMs].map((ms) => new Date(ms).toJSON() ?? undefined);
+  return { ...status, last: status.added + status.skipped > 0 ? last : undefined, next };
+}
+
+function longestProgress(state: DemandState, nowMs: number): DemandReport["progress"] {
+  let longest: DemandReport["progress"];
+  for (const { leased } of state.channels.providers()) {
+    for (const { ticket, lease } of leased.values()) {
+      if (lease?.startedAtMs === undefined || lease.progress === undefined) continue;
+      const runningSeconds = (nowMs - lease.startedAtMs) / 1_000;
+      if (longest !== undefined && longest.runningSeconds >= runningSeconds) continue;
+      const { text, reportedAtMs } = lease.progress;
+      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, ticket, runningSeconds };
+    }
+  }
+  return longest;
+}
+
+/** The most recent dead item. Undefined if no item that is still dead has died recently. */
+function lastDeadOf(store: ItemStore, nowMs: number): DemandReport["lastDead"] {
+  const last = store.lastDead();
+  if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
+  const code = oneLine(failureOf(last.item)?.code ?? "", maxCodeLength);
+  return { ticket: last.item.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
+}
+
+/** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */
+function formatDeadDropped(store: ItemStore, nowMs: number): string | undefined {
+  const { deadOverflowAtMs } = store;
+  if (!isRecent(deadOverflowAtMs, nowMs)) return undefined;
+  return (
+    `the last one ${formatSeconds(nowMs - deadOverflowAtMs)} ago. Their work is lost. ` +
+    "Redrive dead items sooner, or raise deadLetter.maxItems of the Demand. If the items are " +
+    "large, raise the annotation spillway.dev/memory-limit"
+  );
+}

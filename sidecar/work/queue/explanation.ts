@@ -1,0 +1,219 @@
+/**
+ * Explains why an item is in its current state. The result is data with durations. The host, which
+ * also has the wall clock, turns it into sentences and dates.
+ */
+import { creditOf, type DemandChannel } from "./demand-channels.ts";
+import type { DemandState } from "./demand-state.ts";
+import { type KnownItem, type DemandProvider, Item, type ItemState } from "../core/item.ts";
+import { type LimitReason, limitReasons } from "./limit-reasons.ts";
+import { type ProgressAge, progressAge } from "../core/progress.ts";
+
+/** The maximum number of reasons of one kind. Each is about one provider. */
+const maxReasonsPerKind = 10;
+
+/** One thing that blocks an item, or that is happening to it. */
+export type Reason =
+  | LimitReason
+  /** The item waits for its delay, or for the backoff after a failed attempt. */
+  | {
+      readonly code: "DELAYED";
+      readonly remainingMs: number;
+      /** The number of failed attempts in this run. */
+      readonly failed: number;
+    }
+  /** An earlier item with the same ordering key has not ended. */
+  | {
+      readonly code: "ORDERING_KEY_BLOCKED";
+      readonly ticket: string;
+      /** The state of that earlier item. */
+      readonly state: ItemState;
+    }
+  /**
+   * The demand was removed from the configuration. Nothing is granted, and its items will be
+   * dropped.
+   */
+  | { readonly code: "DEMAND_REMOVED"; readonly remainingMs: number }
+  | { readonly code: "PAUSED" }
+  /** No new provider is admitted. Connected providers continue. */
+  | { readonly code: "DRAINING" }
+  | { readonly code: "NO_PROVIDER" }
+  /** Providers are connected and report no problem, but none gives credit. */
+  | {
+      readonly code: "NO_CREDIT";
+      readonly connected: number;
+      /** Their total number of worker slots. */
+      readonly slots: number;
+      /** The number of this demand's items that they hold. */
+      readonly leased: number;
+    }
+  /** The application of a connected provider cannot accept items. */
+  | {
+      readonly code: "APPLICATION_NOT_LISTENING" | "APPLICATION_NOT_READY";
+      readonly provider: string;
+      readonly capability: string;
+      readonly port: number;
+      readonly detail: string;
+    }
+  /** A provider was refused because its contract is incompatible. */
+  | {
+      readonly code: "TYPE_MISMATCH";
+      readonly peer: string;
+      readonly capability: string;
+      readonly detail: string;
+    }
+  /** A provider holds the item. */
+  | {
+      readonly code: "LEASED";
+      readonly provider: string;
+      /** The time since the application started on the item. Undefined if it has not started. */
+      readonly runningMs: number | undefined;
+      /** Undefined if the application has not reported any progress. */
+      readonly progress: ProgressAge | undefined;
+    }
+  /** The provider that holds the item is disconnected. Its lease stays valid until it expires. */
+  | { readonly code: "PROVIDER_LOST"; readonly provider: string; readonly remainingMs: number }
+  /** The item has ended. */
+  | {
+      readonly code: "ENDED";
+      readonly state: ItemState;
+      /** The outcome code: "result", or the code of the error. The HTTP API uses this name. */
+      readonly word: string;
+      /** The finished attempts of this run: the failed ones, and the one that gave the result. */
+      readonly attempts: number;
+      /** The error message from the application or the queue, unsanitized. Empty for a result. */
+      readonly detail: string;
+    };
+
+export interface Explanation {
+  readonly state: ItemState;
+  readonly reasons: readonly Reason[];
+}
+
+/** The item's state and the reasons for it. For a ready item, this scans all providers. */
+export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
+  const reasons = reasonsOf(state, item, nowMs);
+  const isOpen = item instanceof Item && item.outcome === undefined;
+  const limits = isOpen ? limitReasons(state, item, nowMs) : [];
+  // These two describe the item and do not stop it, so they come last.
+  const isNote = ({ code }: Reason): boolean => code === "TAKING_TURNS" || code === "SCHEDULED";
+  const stopping = limits.filter((reason) => !isNote(reason));
+  return { state: item.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
+}
+
+function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[] {
+  switch (item.state) {
+    case "delayed": {
+      const remainingMs = Math.max(0, item.delayedUntilMs - nowMs);
+      return [
+        { code: "DELAYED", remainingMs, failed: item.failed },
+        ...queueWideReasons(state, nowMs),
+      ];
+    }
+    case "ready":
+      return readyReasons(state, item, nowMs);
+    case "leased":
+      return leasedReasons(item, nowMs);
+    default:
+      return [endedReason(item)];
+  }
+}
+
+function readyReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
+  const queueWide = queueWideReasons(state, nowMs);
+  const head = state.store.ready.blockedBy(item);
+  if (head !== undefined) {
+    const { ticket } = head;
+    return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
+  }
+  // A removed demand dismisses its providers itself, so their absence is not a reason.
+  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, nowMs)];
+}
+
+/** The reasons that apply to every item of the queue. */
+function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
+  const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
+  return [
+    ...(state.removed ? [{ code: "DEMAND_REMOVED", remainingMs } as const] : []),
+    ...(state.options.paused ? [{ code: "PAUSED" } as const] : []),
+    ...(state.draining ? [{ code: "DRAINING" } as const] : []),
+  ];
+}
+
+/** Empty if a provider has credit, because then providers are not what blocks the item. */
+function providerReasons(state: DemandState, nowMs: number): Reason[] {
+  const admitted = [...state.channels.all()].filter(({ phase }) => phase === "admitted");
+  if (admitted.some((channel) => creditOf(channel) > 0)) return [];
+  const mismatches = state.mismatches
+    .recent(nowMs)
+    .slice(-maxReasonsPerKind)
+    .map(
+      ({ nodeId, capability, reason }): Reason => ({
+        code: "TYPE_MISMATCH",
+        peer: nodeId,
+        capability,
+        detail: reason,
+      }),
+    );
+  if (admitted.length === 0) return [{ code: "NO_PROVIDER" }, ...mismatches];
+  const notReadyReasons = admitted.flatMap(({ provider }) => notReadyReason(provider));
+  const ready = admitted.filter(({ provider }) => provider?.notReady === undefined);
+  return [
+    ...(ready.length === 0 ? [] : [noCredit(ready)]),
+    ...notReadyReasons.slice(0, maxReasonsPerKind),
+    ...mismatches,
+  ];
+}
+
+function noCredit(channels: readonly DemandChannel[]): Reason {
+  const sum = (of: (provider: DemandProvider) => number): number =>
+    channels.reduce(
+      (total, { provider }) => total + (provider === undefined ? 0 : of(provider)),
+      0,
+    );
+  return {
+    code: "NO_CREDIT",
+    connected: channels.length,
+    slots: sum(({ slots }) => slots),
+    leased: sum(({ leased }) => leased.size),
+  };
+}
+
+function notReadyReason(provider: DemandProvider | undefined): Reason[] {
+  if (provider?.notReady === undefined) return [];
+  const { kind, port, detail } = provider.notReady;
+  const code = kind === "notListening" ? "APPLICATION_NOT_LISTENING" : "APPLICATION_NOT_READY";
+  return [{ code, provider: provider.nodeId, capability: provider.capability, port, detail }];
+}
+
+function leasedReasons(item: Item, nowMs: number): Reason[] {
+  const { lease } = item;
+  if (lease === undefined) return [];
+  const provider = lease.provider.nodeId;
+  if (lease.provider.channelId !== undefined) {
+    const { startedAtMs, progress } = lease;
+    const runningMs = startedAtMs === undefined ? undefined : nowMs - startedAtMs;
+    return [
+      { code: "LEASED", provider, runningMs, progress: progress && progressAge(progress, nowMs) },
+    ];
+  }
+  const remainingMs = Math.max(0, lease.untilMs - nowMs);
+  return [{ code: "PROVIDER_LOST", provider, remainingMs }];
+}
+
+function endedReason({ state, failed, acquired, outcome }: KnownItem): Reason {
+  switch (outcome?.kind) {
+    case "error": {
+      const { code: word, message: detail } = outcome.error;
+      return { code: "ENDED", state, word, attempts: failed, detail };
+    }
+    case "system": {
+      const { code: word, message: detail } = outcome.system;
+      return { code: "ENDED", state, word, attempts: failed, detail };
+    }
+    default: {
+      // A late result comes from an attempt that was counted as failed.
+      const attempts = Math.min(failed + 1, acquired);
+      return { code: "ENDED", state, word: "result", attempts, detail: "" };
+    }
+  }
+}

@@ -1,0 +1,120 @@
+/** Grants ready items to channels with credit, and notifies providers of the backlog. */
+import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
+import type { DemandState } from "./demand-state.ts";
+import { type Item, laneOf } from "../core/item.ts";
+import { deliver, leaseOf, toProvider } from "../core/messages.ts";
+
+/** The limits of one Deliver message. A single larger request gets a message of its own. */
+const maxBatchItems = 256;
+const maxBatchBytes = 1_048_576;
+
+/**
+ * Grants items round-robin while there are ready items and credit. Then notifies the channels
+ * without credit that items are waiting. Each item costs O(log n), and a channel without credit is
+ * visited once for each backlog.
+ */
+export function grantReady(state: DemandState, nowMs: number): void {
+  const { store, channels } = state;
+  state.credited.push(...channels.resumeThrottled());
+  const open = !state.options.paused && !state.closed && !state.removed;
+  if (open && store.ready.grantable > 0) {
+    const touched: DemandChannel[] = [];
+    while (store.limiter.allowsGrant) {
+      const channel = channels.nextWithCredit();
+      if (channel === undefined) break;
+      const item = store.ready.next(nowMs);
+      if (item === undefined) break;
+      if (channel.outbox.length === 0) touched.push(channel);
+      channels.countDelivery(channel, grant(state, { item, channel, nowMs }));
+    }
+    for (const channel of touched) flush(state, channel);
+  }
+  notifyEmptyBacklog(state);
+  if (open && store.ready.grantable > 0 && store.limiter.allowsGrant) {
+    for (const channel of channels.takeUnnotified())
+      sendBacklog(state, channel, store.ready.grantable);
+  }
+}
+
+function grant(
+  state: DemandState,
+  to: { readonly item: Item; readonly channel: DemandChannel; readonly nowMs: number },
+): Delivery {
+  const { item, channel, nowMs } = to;
+  const provider = channel.provider;
+  if (provider === undefined) throw new Error("a channel with credit must have a provider");
+  state.store.recordWait(item, nowMs);
+  item.delivery += 1;
+  const wire = leaseOf(item.sequence, item.delivery);
+  state.store.lease(item, {
+    wire,
+    provider,
+    channelId: channel.id,
+    startedAtMs: undefined,
+    untilMs: nowMs + state.options.lease.durationMs,
+    runtimeUntilMs: Infinity,
+    progressUntilMs: Infinity,
+    progress: undefined,
+    end: undefined,
+    previous: undefined,
+  });
+  // The delivery then waits for the backup or the log, so the next primary knows what runs.
+  state.store.markChanged(item);
+  state.counters.granted += 1;
+  state.store.limiter.granted(laneOf(item).key, state.counters.granted);
+  const delivery: Delivery = {
+    $typeName: "spillway.work.v1.Delivery",
+    lease: wire,
+    ticket: item.ticket,
+    request: item.request,
+    attempt: item.failed + item.interrupted + 1,
+    traceparent: item.traceparent,
+    contractTag: item.contractTag,
+  };
+  if (item.deadlineAtMs !== Infinity) {
+    delivery.deadlineMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
+  }
+  return delivery;
+}
+
+function flush(state: DemandState, channel: DemandChannel): void {
+  const outbox = channel.outbox;
+  channel.outbox = [];
+  let batch: Delivery[] = [];
+  let bytes = 0;
+  for (const delivery of outbox) {
+    const full = batch.length >= maxBatchItems || bytes + delivery.request.length > maxBatchBytes;
+    if (full && batch.length > 0) {
+      state.send(channel.id, deliver(batch));
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(delivery);
+    bytes += delivery.request.length;
+  }
+  if (batch.length > 0) state.send(channel.id, deliver(batch));
+}
+
+/**
+ * Reports an empty backlog to providers that gave credit for items that are no longer waiting, so
+ * that they can use the credit elsewhere.
+ */
+function notifyEmptyBacklog(state: DemandState): void {
+  if (state.credited.length === 0) return;
+  for (const channel of state.credited) {
+    if (!channel.backlogNotified || channel.phase !== "admitted" || creditOf(channel) === 0)
+      continue;
+    if (isThrottled(channel)) continue;
+    state.channels.clearBacklog(channel);
+    sendBacklog(state, channel, 0);
+  }
+  state.credited = [];
+}
+
+function sendBacklog(state: DemandState, channel: DemandChannel, ready: number): void {
+  state.send(
+    channel.id,
+    toProvider({ case: "backlog", value: { $typeName: "spillway.work.v1.Backlog", ready } }),
+  );
+}

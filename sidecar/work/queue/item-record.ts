@@ -1,0 +1,256 @@
+/**
+ * Converts items to and from the records that go to a backup or to the write-ahead log, and the
+ * messages that show them to other pods. Both contain durations instead of times.
+ */
+import { create } from "@bufbuild/protobuf";
+import {
+  ApplicationErrorSchema,
+  type Item as ItemRecord,
+  type ItemInfo as ItemMessage,
+  type Outcome as OutcomeRecord,
+  SystemErrorSchema,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { DemandState } from "./demand-state.ts";
+import {
+  type Attempt,
+  type AttemptError,
+  Item,
+  type ItemInfo,
+  itemStates,
+  type KnownItem,
+  type Outcome,
+} from "../core/item.ts";
+import { endedAttempts, truncateAttempts } from "../items/item-attempts.ts";
+import { ticketOf } from "../items/item-snapshot.ts";
+
+const noBytes = new Uint8Array(0);
+
+/** The current record of an item. Avoids `create`, which would double the cost of an item. */
+export function toRecord(
+  item: KnownItem,
+  { tickets, store }: DemandState,
+  nowMs: number,
+): ItemRecord {
+  const pending = item instanceof Item ? item : undefined;
+  const receipt = store.receipts.at(item.sequence);
+  const attempts = attemptsToRecord(endedAttempts(item), nowMs);
+  return {
+    $typeName: "spillway.queues.v1.Item",
+    ticket: ticketOf(item, tickets),
+    state: item.state,
+    priority: item.priority,
+    run: item.run,
+    position: item.position,
+    acquired: item.acquired,
+    failed: item.failed,
+    digest: item.digest,
+    createdMsAgo: nowMs - item.createdAtMs,
+    submitter: item.submitter,
+    idempotencyKey: item.idempotencyKey,
+    outcome: item.outcome && outcomeToRecord(item.outcome),
+    request: pending?.request ?? noBytes,
+    traceparent: pending?.traceparent ?? "",
+    delivery: pending?.delivery ?? 0,
+    interrupted: pending?.interrupted ?? 0,
+    errors: attempts.errors,
+    worker: attempts.worker,
+    startedMsAgo: attempts.startedMsAgo,
+    durationMs: attempts.durationMs,
+    readyInMs: pending?.state === "delayed" ? pending.delayedUntilMs - nowMs : 0,
+    readyMsAgo: pending === undefined || pending.order === 0 ? 0 : nowMs - pending.readySinceMs,
+    orderingKey: item.orderingKey,
+    fairnessKey: pending?.fairnessKey,
+    uniqueKey: pending?.uniqueKey,
+    deadlineInMs: pending && finite(pending.deadlineAtMs - nowMs),
+    lifetimeMs: pending && finite(pending.lifetimeMs),
+    producerId: receipt?.producerId ?? "",
+    addNumber: receipt?.number ?? 0,
+    receiptFor: "",
+    contractTag: pending?.contractTag ?? 0,
+  };
+}
+
+function finite(ms: number): number | undefined {
+  return ms === Infinity ? undefined : ms;
+}
+
+/**
+ * Restored values are clamped far below the limits at which pods reject a record. Otherwise a value
+ * just under a limit could grow past it here, and every pod that this one replicates to would close
+ * its connection.
+ */
+const maxRestored = { count: 2 ** 30, ms: 1e12, position: 1e12 } as const;
+const clampCount = (value: number): number => Math.min(value, maxRestored.count);
+const clampMs = (value: number): number =>
+  Math.max(-maxRestored.ms, Math.min(value, maxRestored.ms));
+
+/**
+ * When the item became ready.
+ * @param recordedAtMs the time that the record's durations are relative to.
+ */
+export function readySinceOf({ readyMsAgo }: ItemRecord, recordedAtMs: number): number {
+  return recordedAtMs - clampMs(readyMsAgo);
+}
+
+/** Rebuilds an item without a lease. The caller sets state and outcome. */
+export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: number): Item {
+  const item = new Item(
+    {
+      sequence,
+      ticket: record.ticket,
+      isAdopted: true,
+      digest: record.digest,
+      priority: Math.min(9, record.priority),
+      createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),
+      deadlineAtMs:
+        record.deadlineInMs === undefined ? Infinity : nowMs + clampMs(record.deadlineInMs),
+      lifetimeMs: record.lifetimeMs ?? Infinity,
+      orderingKey: record.orderingKey,
+      fairnessKey: record.fairnessKey || undefined,
+      uniqueKey: record.uniqueKey,
+      idempotencyKey: record.idempotencyKey,
+      traceparent: record.traceparent,
+      contractTag: record.contractTag,
+      submitter: record.submitter,
+    },
+    record.request,
+  );
+  item.run = clampCount(record.run);
+  item.position = Math.min(record.position, maxRestored.position);
+  item.acquired = clampCount(record.acquired);
+  item.failed = clampCount(record.failed);
+  item.interrupted = clampCount(record.interrupted);
+  item.delivery = clampCount(record.delivery);
+  const ended = attemptsFromRecord(record, nowMs).filter(({ end }) => end !== "running");
+  if (ended.length > 0) item.attempts = truncateAttempts(ended);
+  return item;
+}
+
+type AttemptFields = Pick<ItemRecord, "errors" | "worker" | "startedMsAgo" | "durationMs">;
+
+/** @param nowMs is on the same clock as the attempts. */
+function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
+  const fields: AttemptFields = { errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
+  for (const { worker, startedAtMs, durationMs, end, code, message } of attempts) {
+    const attempt = { worker, startedMsAgo: nowMs - startedAtMs, durationMs };
+    if (end !== "failed") return { errors: fields.errors, ...attempt };
+    fields.errors.push({ $typeName: "spillway.queues.v1.AttemptError", code, message, ...attempt });
+  }
+  return fields;
+}
+
+function attemptsFromRecord(
+  record: AttemptFields & { readonly state: string },
+  nowMs: number,
+): Attempt[] {
+  const attemptOf = (
+    from: Omit<AttemptFields, "errors"> & Partial<AttemptError>,
+    end: Attempt["end"],
+  ): Attempt => ({
+    worker: from.worker,
+    startedAtMs: nowMs - clampMs(from.startedMsAgo),
+    durationMs: Math.max(0, clampMs(from.durationMs)),
+    end,
+    code: from.code,
+    message: from.message ?? "",
+  });
+  const failed = record.errors.map((error) => attemptOf(error, "failed"));
+  if (record.worker === "") return failed;
+  return [...failed, attemptOf(record, record.state === "done" ? "done" : "running")];
+}
+
+function outcomeToRecord(outcome: Outcome): OutcomeRecord {
+  return { $typeName: "spillway.queues.v1.Outcome", run: outcome.run, kind: kindOf(outcome) };
+}
+
+function kindOf(outcome: Outcome): OutcomeRecord["kind"] {
+  switch (outcome.kind) {
+    case "result":
+      return { case: "result", value: outcome.result };
+    case "error":
+      return { case: "error", value: create(ApplicationErrorSchema, outcome.error) };
+    case "system":
+      return { case: "system", value: create(SystemErrorSchema, outcome.system) };
+  }
+}
+
+/** @returns undefined if there is no outcome, or if its kind comes from a newer version. */
+export function outcomeFromRecord(record: OutcomeRecord | undefined): Outcome | undefined {
+  if (record === undefined) return undefined;
+  const { run, kind } = record;
+  switch (kind.case) {
+    case "result":
+      return { run, kind: "result", result: kind.value };
+    case "error": {
+      const { code, message, retryable, details } = kind.value;
+      return { run, kind: "error", error: { code, message, retryable, details } };
+    }
+    case "system": {
+      const { code, message } = kind.value;
+      return { run, kind: "system", system: { code, message } };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Every outcome of a replicated queue takes this path, so it avoids `create`.
+ * @param item is undefined if the queue no longer has it.
+ */
+export function itemMessageOf(
+  ticket: string,
+  item: ItemInfo | undefined,
+  nowMs: number,
+): ItemMessage {
+  return {
+    $typeName: "spillway.queues.v1.ItemInfo",
+    ticket,
+    state: item?.state ?? "",
+    outcome: item?.outcome && outcomeToRecord(item.outcome),
+    provider: item?.provider,
+    submitter: item?.submitter,
+    priority: item?.priority ?? 0,
+    acquired: item?.acquired ?? 0,
+    failed: item?.failed ?? 0,
+    createdMsAgo: nowMs - (item?.createdAtMs ?? nowMs),
+    progress: item?.progress && {
+      $typeName: "spillway.queues.v1.Progress",
+      text: item.progress.text,
+      reportedMsAgo: nowMs - item.progress.reportedAtMs,
+    },
+    details: item?.lastAttempts && {
+      $typeName: "spillway.queues.v1.ItemDetails",
+      request: item.request ?? noBytes,
+      ...attemptsToRecord(item.lastAttempts, nowMs),
+    },
+  };
+}
+
+/** @returns undefined if the queue no longer has the item, or its state is of a newer version. */
+export function itemOfMessage(
+  message: ItemMessage,
+  demand: string,
+  nowMs: number,
+): ItemInfo | undefined {
+  const { progress, details } = message;
+  const state = itemStates.find((known) => known === message.state);
+  if (state === undefined) return undefined;
+  const item: ItemInfo = {
+    sequence: 0,
+    ticket: message.ticket,
+    demand,
+    state,
+    acquired: message.acquired,
+    failed: message.failed,
+    priority: message.priority,
+    createdAtMs: nowMs - message.createdMsAgo,
+    provider: message.provider,
+    progress: progress && { text: progress.text, reportedAtMs: nowMs - progress.reportedMsAgo },
+    submitter: message.submitter,
+    outcome: outcomeFromRecord(message.outcome),
+  };
+  if (details === undefined) return item;
+  const request = state === "dead" ? details.request : undefined;
+  return { ...item, request, lastAttempts: attemptsFromRecord({ ...details, state }, nowMs) };
+}

@@ -1,0 +1,92 @@
+/**
+ * Lists the items of a node's queues, the newest first. Each queue has an index for each state, and
+ * a search merges those that it needs. So a rare state is found at once, however busy the queue is.
+ * Payloads are never read.
+ */
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { type Age, isOlder } from "../items/age-index.ts";
+import type { DemandQueue } from "./demand-queue.ts";
+import { failureOf, lastAttempts } from "../items/item-attempts.ts";
+import { type ItemState, itemStates, type KnownItem } from "../core/item.ts";
+
+/** The most items that one search looks at, because the queues stand still meanwhile. */
+const maxScannedItems = 10_000;
+
+/** An item is found if it matches all given fields. */
+export interface ItemSearch {
+  readonly state?: ItemState | undefined;
+  /** Any key. An item in a final state has only its idempotency key and ordering key. */
+  readonly key?: string | undefined;
+  /** The code of its failure. */
+  readonly code?: string | undefined;
+  /** The node id of a worker that has run one of its last attempts. */
+  readonly worker?: string | undefined;
+  /** A key or a code. */
+  readonly search?: string | undefined;
+  /** Only items that are older than this. */
+  readonly after?: Age | undefined;
+  readonly limit: number;
+}
+
+export interface FoundItems<Q> {
+  readonly items: readonly { readonly owner: Q; readonly age: Age }[];
+  /** The last item that was looked at. Undefined if no other follows. */
+  readonly next: Age | undefined;
+}
+
+/** One index, and the newest of its items that has not been looked at. */
+interface Source<Q> {
+  readonly owner: Q;
+  readonly rest: Iterator<KnownItem, undefined>;
+  item: KnownItem;
+  heapIndex: number;
+}
+
+/** @param queues by their owners, which the result names. */
+export function searchItems<Q>(
+  queues: ReadonlyMap<Q, DemandQueue>,
+  search: ItemSearch,
+): FoundItems<Q> {
+  const sources = new IndexedHeap<Source<Q>>({
+    before: (left, right) => isOlder(right.item, left.item),
+    indexOf: (source) => source.heapIndex,
+    setIndex: (source, index) => {
+      source.heapIndex = index;
+    },
+  });
+  const { after = { createdAtMs: Infinity, sequence: 0 } } = search;
+  for (const [owner, queue] of queues) {
+    for (const state of search.state === undefined ? itemStates : [search.state]) {
+      const rest = queue.olderThan(state, after);
+      const item = rest.next().value;
+      if (item !== undefined) sources.put({ owner, rest, item, heapIndex: -1 });
+    }
+  }
+  const items: FoundItems<Q>["items"][number][] = [];
+  let next: Age | undefined;
+  for (let scanned = 0; scanned < maxScannedItems && items.length < search.limit; scanned++) {
+    const source = sources.peek();
+    if (source === undefined) break;
+    next = source.item;
+    if (matches(source.item, search)) items.push({ owner: source.owner, age: source.item });
+    const older = source.rest.next().value;
+    source.item = older ?? source.item;
+    if (older === undefined) sources.remove(source);
+    else sources.put(source);
+  }
+  return { items, next: sources.size === 0 ? undefined : next };
+}
+
+function matches(item: KnownItem, { key, code, worker, search }: ItemSearch): boolean {
+  return (
+    (key === undefined || hasKey(item, key)) &&
+    (code === undefined || failureOf(item)?.code === code) &&
+    (search === undefined || hasKey(item, search) || failureOf(item)?.code === search) &&
+    (worker === undefined || lastAttempts(item, 0).some((it) => it.worker === worker))
+  );
+}
+
+function hasKey(item: KnownItem, key: string): boolean {
+  if (item.idempotencyKey === key || item.orderingKey === key) return true;
+  return "fairnessKey" in item && (item.fairnessKey === key || item.uniqueKey === key);
+}

@@ -1,0 +1,143 @@
+/** Rebuilds a queue from the records of a replica. */
+import type {
+  Item as ItemRecord,
+  RunningLease,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { DemandState } from "./demand-state.ts";
+import {
+  type DemandProvider,
+  Item,
+  type ItemLease,
+  type KnownItem,
+  leaseEnds,
+} from "../core/item.ts";
+import { itemFromRecord, outcomeFromRecord, readySinceOf } from "./item-record.ts";
+import type { EndState } from "../items/item-store.ts";
+import { maxDurationMs } from "../core/limits.ts";
+import { leaseOf } from "../core/messages.ts";
+import { isReceipt } from "../items/receipts.ts";
+import type { RestoredRecord } from "../items/state-records.ts";
+
+const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
+
+/** Restores open items by position, and then the outcomes by number. */
+export function restoreRecords(
+  state: DemandState,
+  records: readonly RestoredRecord[],
+  nowMs: number,
+): void {
+  const { store, schedules } = state;
+  const ordered = records.toSorted(
+    ({ record: one }, { record: other }) =>
+      (one.outcomeNumber ?? 0) - (other.outcomeNumber ?? 0) || one.position - other.position,
+  );
+  for (const restored of ordered) {
+    const { record } = restored;
+    if (record.state === "hold") store.limiter.restoreHold(restored);
+    else if (record.state === "key") store.retainedKeys.restore(restored);
+    else if (record.state === "schedule") schedules.restore(restored);
+    else restoreItem(state, restored, nowMs);
+  }
+}
+
+function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number): void {
+  const { record, recordedAtMs, sequence } = restored;
+  const { store } = state;
+  const isDetached = isReceipt(record);
+  if (record.producerId !== "") {
+    const id = { producerId: record.producerId, number: record.addNumber };
+    store.receipts.add(id, record.ticket, { sequence, isDetached }, nowMs);
+  }
+  if (isDetached || store.adoptedSequence(record.ticket) !== undefined) return;
+  const item = itemFromRecord(record, sequence, recordedAtMs);
+  store.add(item, recordedAtMs + Math.min(record.readyInMs, maxDurationMs), nowMs);
+  // Priority aging continues from the previous primary.
+  if (item.state === "ready") item.readySinceMs = readySinceOf(record, recordedAtMs);
+  continueItem(state, item, restored, nowMs);
+}
+
+/** Adds what the next primary needs to continue the item unchanged. */
+export function addContinuation(record: ItemRecord, item: KnownItem, nowMs: number): void {
+  if (item.outcome !== undefined) record.outcomeNumber = item.outcomeNumber;
+  const isOpen = item instanceof Item;
+  if (!isOpen) record.endedMsAgo = nowMs - item.atMs;
+  const lease = isOpen ? item.lease : item;
+  if (lease?.provider === undefined) return;
+  const { provider, end, startedAtMs } = lease;
+  record.delivery = item.delivery;
+  record.lease = {
+    $typeName: "spillway.queues.v1.RunningLease",
+    nodeId: provider.nodeId,
+    incarnation: BigInt(provider.incarnation),
+    capability: provider.capability,
+    runningMs: end === undefined && startedAtMs !== undefined ? nowMs - startedAtMs : undefined,
+    end: end ?? "",
+  };
+}
+
+/**
+ * Gives an item its lease and its outcome back. A live lease lasts a whole
+ * duration from now, because renewals are not records. An ended one lets the queue recognize a
+ * settlement that is sent again.
+ */
+function continueItem(state: DemandState, item: Item, from: RestoredRecord, nowMs: number): void {
+  const { store, channels } = state;
+  const { record, recordedAtMs } = from;
+  const last = record.lease;
+  if (last !== undefined && record.state === "leased" && item.state === "ready") {
+    item.acquired = Math.max(0, item.acquired - 1);
+    const runningMs = last.runningMs && last.runningMs + nowMs - recordedAtMs;
+    resumeLease(state, item, { ...last, runningMs }, nowMs);
+  } else if (last !== undefined) {
+    const peer = { nodeId: last.nodeId, incarnation: Number(last.incarnation) };
+    const provider = channels.provider(peer, last.capability);
+    item.lease = newLease(state, item, { ...provider, ...peer }, nowMs);
+    item.lease.end = leaseEnds.find((it) => it === last.end) ?? "withdrawn";
+    channels.release(provider);
+    if (record.worker !== "") item.attempts = item.attempts.filter(({ end }) => end !== "done");
+    if (record.worker !== "") item.lease.startedAtMs = recordedAtMs - record.startedMsAgo;
+  } else if (record.state === "leased") {
+    item.interrupted += 1;
+  }
+  const end = endStates.find((it) => it === record.state);
+  const outcome = outcomeFromRecord(record.outcome);
+  if (end === undefined || outcome === undefined) return;
+  store.skipOutcomes((record.outcomeNumber ?? 1) - 1);
+  store.end(item, end, outcome, recordedAtMs - (record.endedMsAgo ?? 0));
+}
+
+/** The provider has one lease duration to renew the lease, as after a disconnect. */
+function resumeLease(state: DemandState, item: Item, running: RunningLease, nowMs: number): void {
+  const { nodeId, capability, runningMs } = running;
+  const incarnation = Number(running.incarnation);
+  const provider = state.channels.provider({ nodeId, incarnation }, capability);
+  if (provider.incarnation !== incarnation) return;
+  const { maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
+  const lease = newLease(state, item, provider, nowMs);
+  state.store.lease(item, lease);
+  if (runningMs === undefined) return;
+  state.store.start(item, lease, nowMs - runningMs);
+  lease.runtimeUntilMs = nowMs - runningMs + maxRuntimeMs;
+  lease.progressUntilMs = nowMs + progressTimeoutMs;
+  state.store.reschedule(item);
+}
+
+function newLease(
+  state: DemandState,
+  item: Item,
+  provider: DemandProvider,
+  nowMs: number,
+): ItemLease {
+  return {
+    wire: leaseOf(item.sequence, item.delivery),
+    provider,
+    startedAtMs: undefined,
+    channelId: undefined,
+    untilMs: nowMs + state.options.lease.durationMs,
+    runtimeUntilMs: Infinity,
+    progressUntilMs: Infinity,
+    progress: undefined,
+    end: undefined,
+    previous: undefined,
+  };
+}

@@ -1,0 +1,162 @@
+import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
+import type { Random } from "../../../runtime/pure/ports.ts";
+import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import type { DemandOptions } from "../items/demand-options.ts";
+import type { ApplicationErrorInfo, Item, ItemLease, LeaseEnd, SystemCode } from "../core/item.ts";
+import type { EndState, ItemStore } from "../items/item-store.ts";
+
+export interface SettlerListener {
+  /** An outcome was recorded. */
+  ended(item: Item): void;
+  /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
+  attemptFailed(lapsed: boolean): void;
+}
+
+export interface FailedAttempt {
+  /** The application's error. Undefined if the lease lapsed. */
+  readonly error: ApplicationErrorInfo | undefined;
+  /** One sentence for the system outcome, in case this was the last attempt. */
+  readonly reason: string;
+  /** Overrides the backoff. */
+  readonly delayMs: number | undefined;
+}
+
+/**
+ * Applies the end of a lease to its item: an outcome, a retry or a requeue. It only changes the
+ * store, and sends no messages.
+ */
+export class Settler {
+  /** When a replicated queue was last unable to acknowledge renewals. */
+  stalledAtMs = -Infinity;
+  readonly #store: ItemStore;
+  readonly #random: Random;
+  readonly #listener: SettlerListener;
+  readonly #results = new SlabAllocator();
+
+  constructor(store: ItemStore, random: Random, listener: SettlerListener) {
+    this.#store = store;
+    this.#random = random;
+    this.#listener = listener;
+  }
+
+  /** Records the result. The lease may have lapsed, as long as no other provider holds the item. */
+  complete(item: Item, lease: ItemLease, result: Uint8Array, nowMs: number): void {
+    const hasFailed = lease.startedAtMs !== undefined && lease.isInterrupted !== true;
+    if (lease.end === "lapsed" && hasFailed) this.#store.retractFailure(item);
+    lease.end = "complete";
+    // Copy the result. It is retained for an hour, and must not pin the buffer that it arrived in.
+    const copy = this.#results.copy(result, 0, result.length);
+    this.#end(item, "done", { run: item.run, kind: "result", result: copy }, nowMs);
+  }
+
+  /** Makes the item dead without further attempts. */
+  reject(item: Item, lease: ItemLease, error: ApplicationErrorInfo, nowMs: number): void {
+    lease.end = "reject";
+    item.failed += 1;
+    this.#store.recordFailure(item, error, nowMs);
+    this.#listener.attemptFailed(false);
+    this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
+  }
+
+  /** Requeues the item without counting an attempt. */
+  release(
+    item: Item,
+    lease: ItemLease,
+    { nowMs, delayMs }: { readonly nowMs: number; readonly delayMs: number },
+  ): void {
+    lease.end = "release";
+    this.#store.requeue(item, nowMs + delayMs, nowMs);
+  }
+
+  /** Counts a failed attempt: a Fail, or a lapse after the start. The item is retried or dies. */
+  fail(
+    item: Item,
+    end: LeaseEnd,
+    attempt: FailedAttempt,
+    at: { readonly options: DemandOptions; readonly nowMs: number },
+  ): void {
+    if (item.lease !== undefined) item.lease.end = end;
+    item.failed += 1;
+    const error = attempt.error ?? { code: undefined, message: attempt.reason };
+    this.#store.recordFailure(item, error, at.nowMs);
+    this.#listener.attemptFailed(end === "lapsed");
+    const { retry } = at.options;
+    const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
+    if (!final) {
+      const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, item.failed, this.#random);
+      this.#store.requeue(item, at.nowMs + waitMs, at.nowMs);
+      return;
+    }
+    // The application's last error is more useful than ATTEMPTS_EXHAUSTED.
+    if (attempt.error !== undefined) {
+      this.#end(item, "dead", { run: item.run, kind: "error", error: attempt.error }, at.nowMs);
+    } else {
+      const message = `${String(item.failed)} of ${String(retry.maxAttempts)} attempts failed; the last: ${attempt.reason}`;
+      this.#endWithSystemError(item, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
+    }
+  }
+
+  /**
+   * The lease expired or its provider was lost. This counts as an attempt only after the start, and
+   * not if the queue itself may have been the cause.
+   */
+  lapse(
+    item: Item,
+    reason: string,
+    at: { readonly options: DemandOptions; readonly nowMs: number },
+  ): void {
+    const lease = item.lease;
+    if (lease === undefined) return;
+    if (lease.startedAtMs !== undefined) {
+      const isRenewedSinceStall = lease.untilMs > this.stalledAtMs + at.options.lease.durationMs;
+      if (isRenewedSinceStall) {
+        this.fail(item, "lapsed", { error: undefined, reason, delayMs: undefined }, at);
+        return;
+      }
+      item.interrupted += 1;
+      // A late result must not take back the failure of an earlier attempt.
+      lease.isInterrupted = true;
+    }
+    lease.end = "lapsed";
+    this.#store.requeue(item, at.nowMs, at.nowMs);
+  }
+
+  /** Ends an item that was cancelled or passed its deadline, and withdraws its lease. */
+  withdraw(
+    item: Item,
+    state: "cancelled" | "expired",
+    system: { readonly code: SystemCode; readonly message: string },
+    nowMs: number,
+  ): void {
+    const lease = item.state === "leased" ? item.lease : undefined;
+    if (lease !== undefined) lease.end = "withdrawn";
+    if (lease?.startedAtMs !== undefined) this.#store.recordFailure(item, system, nowMs);
+    this.#endWithSystemError(item, state, system, nowMs);
+  }
+
+  #endWithSystemError(
+    item: Item,
+    state: EndState,
+    system: { readonly code: SystemCode; readonly message: string },
+    nowMs: number,
+  ): void {
+    this.#end(item, state, { run: item.run, kind: "system", system }, nowMs);
+  }
+
+  #end(item: Item, state: EndState, outcome: Parameters<ItemStore["end"]>[2], nowMs: number): void {
+    this.#store.end(item, state, outcome, nowMs);
+    this.#listener.ended(item);
+  }
+}
+
+/**
+ * The delay after a failed attempt: exponential backoff with full jitter, rounded to an integer.
+ * @param failed the number of failed attempts so far, at least 1.
+ */
+export function backoffMs(
+  backoff: DemandOptions["retry"]["backoff"],
+  failed: number,
+  random: Random,
+): number {
+  return Math.round(random.next() * backoffCeilingMs(backoff, failed));
+}

@@ -1,0 +1,143 @@
+/** Turns the engine's reasons why an item is not moving into the messages of the API. */
+import type { ExplanationView } from "./work-service.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
+import { assertNever } from "../../../runtime/pure/ports.ts";
+import type { Explanation, Reason } from "../queue/explanation.ts";
+import { oneLine } from "../core/one-line.ts";
+
+/** An application's text is truncated to this length in the message. The facts have all of it. */
+const maxDetailLength = 300;
+
+const scopeNames = { demand: "the Demand", perKey: "its fairness key" } as const;
+
+type ReasonView = ExplanationView["reasons"][number];
+
+/** @param nowEpochMs the wall-clock time at which the explanation was made. */
+export function explanationViewOf(
+  { state, reasons }: Explanation,
+  nowEpochMs: number,
+): Omit<ExplanationView, "nodeId"> {
+  return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
+}
+
+/** Remaining durations are converted into dates. */
+function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
+  switch (reason.code) {
+    case "DELAYED": {
+      const until = dateAfter(reason.remainingMs, nowEpochMs);
+      const { code, failed } = reason;
+      const after = failed === 0 ? "" : ` after ${formatCount(failed, "failed attempt")}`;
+      return { code, message: `it waits until ${until}${after}`, facts: { until, failed } };
+    }
+    case "DEMAND_REMOVED": {
+      const until = dateAfter(reason.remainingMs, nowEpochMs);
+      const message = `the Demand was removed: the item will be deleted at ${until}, unless the manifest is back before`;
+      return { code: reason.code, message, facts: { until } };
+    }
+    case "PROVIDER_LOST": {
+      const { code, provider, remainingMs } = reason;
+      const until = dateAfter(remainingMs, nowEpochMs);
+      const message = `provider ${provider} has it, but is not connected. Its lease ends at ${until}`;
+      return { code, message, facts: { provider, until } };
+    }
+    case "KEY_HELD": {
+      const until = dateAfter(reason.remainingMs, nowEpochMs);
+      const message = `a worker has put its fairness key on hold until ${until}`;
+      return { code: reason.code, message, facts: { until } };
+    }
+    case "RATE_LIMITED": {
+      const { code, scope, remainingMs } = reason;
+      const allows = `rateLimit.${scope} allows the next item of ${scopeNames[scope]}`;
+      if (remainingMs === Infinity) {
+        const message = `${allows} after the backup has confirmed the last ones`;
+        return { code, message, facts: { scope } };
+      }
+      const until = dateAfter(remainingMs, nowEpochMs);
+      return { code, message: `${allows} at ${until}`, facts: { scope, until } };
+    }
+    case "LEASED":
+      return leasedView(reason);
+    default: {
+      const { code, ...facts } = reason;
+      return { code, message: messageOf(reason), facts };
+    }
+  }
+}
+
+function leasedView(reason: Extract<Reason, { readonly code: "LEASED" }>): ReasonView {
+  const { code, provider, runningMs, progress } = reason;
+  if (runningMs === undefined) {
+    const message = `provider ${provider} is about to start it`;
+    return { code, message, facts: { provider, started: false } };
+  }
+  const working = `provider ${provider} has been working on it for ${formatSeconds(runningMs)}`;
+  const facts = { provider, started: true, runningSeconds: runningMs / 1_000 };
+  if (progress === undefined) return { code, message: working, facts };
+  const { text, ageMs } = progress;
+  return {
+    code,
+    message: `${working}; progress ${formatSeconds(ageMs)} ago: ${text}`,
+    facts: { ...facts, progress: text, progressAgeSeconds: ageMs / 1_000 },
+  };
+}
+
+function messageOf(
+  reason: Exclude<
+    Reason,
+    {
+      readonly code:
+        | "DELAYED"
+        | "DEMAND_REMOVED"
+        | "PROVIDER_LOST"
+        | "LEASED"
+        | "KEY_HELD"
+        | "RATE_LIMITED";
+    }
+  >,
+): string {
+  switch (reason.code) {
+    case "ORDERING_KEY_BLOCKED":
+      return `it waits for ${reason.ticket}, which has the same ordering key and is ${reason.state}`;
+    case "UNIQUE_KEY_BLOCKED":
+      return `it waits for ${reason.ticket}, which has the same unique key`;
+    case "MAX_RUNNING":
+      return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "item")} at once`;
+    case "TAKING_TURNS":
+      return `its fairness key takes turns with ${formatCount(reason.otherKeys, "other key")}`;
+    case "SCHEDULED":
+      return `the schedule ${reason.schedule} has added it, and adds no other until it has ended`;
+    case "PAUSED":
+      return "the Demand is paused. Set spec.paused to false to continue";
+    case "DRAINING":
+      return "the sidecar is shutting down and accepts no new providers";
+    case "NO_PROVIDER":
+      return "no provider is connected";
+    case "NO_CREDIT": {
+      const { connected, slots, leased } = reason;
+      const providers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
+      return `all providers are busy, or do not ask for items: ${providers}, working on ${formatCount(leased, "item")} of this Demand`;
+    }
+    case "APPLICATION_NOT_LISTENING":
+      return `application not listening on port ${String(reason.port)} at provider ${reason.provider}`;
+    case "APPLICATION_NOT_READY":
+      return `application not ready at provider ${reason.provider}: ${reason.detail}`;
+    case "TYPE_MISMATCH":
+      return `the contract of ${reason.peer} is different: ${reason.detail}`;
+    case "ENDED": {
+      const { state, word, attempts } = reason;
+      const after = attempts === 0 ? "" : ` after ${formatCount(attempts, "attempt")}`;
+      const detail = oneLine(reason.detail, maxDetailLength);
+      return `ended as ${state}: ${word}${after}${detail === "" ? "" : `: ${detail}`}`;
+    }
+    default:
+      return assertNever(reason);
+  }
+}
+
+function dateAfter(remainingMs: number, nowEpochMs: number): string {
+  return new Date(Math.round(nowEpochMs + remainingMs)).toISOString();
+}
+
+function formatCount(count: number, noun: string): string {
+  return `${String(count)} ${noun}${count === 1 ? "" : "s"}`;
+}

@@ -1,0 +1,70 @@
+/**
+ * What the operations listener shows of this node's own queues. It never asks another pod: the
+ * command line asks each pod and merges the responses. All times are Unix time.
+ */
+import type { Refusal, Result } from "../../refusals/refusal.ts";
+import type { DeadGroup, WorkerCount } from "../items/failure-counts.ts";
+import type { ItemSearch } from "../queue/item-search.ts";
+import type { Attempt } from "../core/item.ts";
+import type { HistoryStep } from "../items/queue-history.ts";
+import type { ItemState, ItemInfo } from "./work-service.ts";
+
+export interface QueueActivity {
+  readonly demand: string;
+  readonly steps: readonly HistoryStep[];
+  readonly failures: readonly DeadGroup[];
+  readonly workers: readonly WorkerCount[];
+}
+
+/** An item without its payloads. cli/inspect/queue-reports.ts describes the fields. */
+export interface ItemRow {
+  readonly ticket: string;
+  readonly demand: string;
+  readonly state: ItemState;
+  readonly createdAtMs: number;
+  readonly priority: number;
+  readonly attemptCount: number;
+  readonly idempotencyKey: string | undefined;
+  readonly orderingKey: string | undefined;
+  readonly fairnessKey: string | undefined;
+  readonly uniqueKey: string | undefined;
+  readonly worker: string | undefined;
+  readonly code: string | undefined;
+  readonly message: string | undefined;
+}
+
+export type AttemptRow = Omit<Attempt, "startedAtMs" | "message"> & {
+  readonly startAtMs: number;
+  readonly message?: string;
+};
+
+export interface RowQuery extends Omit<ItemSearch, "after"> {
+  readonly demand?: string | undefined;
+  readonly cursor?: string | undefined;
+}
+
+export interface RowPage {
+  readonly items: readonly (ItemRow & { readonly cursor: string })[];
+  readonly next: { readonly cursor: string; readonly createdAtMs: number } | undefined;
+}
+
+export type ItemAction = "cancel" | "redrive" | "discard";
+
+export interface ItemChanges {
+  readonly changed: readonly string[];
+  readonly refused: readonly (Pick<Refusal, "code" | "detail"> & { readonly ticket: string })[];
+}
+
+/** A pod that is not the primary has no items. */
+export interface OwnQueueService {
+  /** @param demand if absent, all Demands. */
+  activity(demand: string | undefined, withSteps: boolean): QueueActivity[];
+  /** The newest first. Refusals: INVALID_ARGUMENT for a cursor of another process. */
+  list(query: RowQuery): Result<RowPage>;
+  /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
+  item(ticket: string): Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>;
+  /** The item, with its request even if it is open. The refusals are those of `item`. */
+  withPayloads(ticket: string): Result<ItemInfo>;
+  /** Ignores the tickets whose items may be at another pod. */
+  change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;
+}

@@ -1,0 +1,25 @@
+import type { CapabilitySettings, DemandSettings } from "../../../resources/settings/index.ts";
+import type { ContractNames } from "../../../runtime/pure/contract-names.ts";
+
+/** A contract, by the names of its messages and the descriptors that define them. */
+export interface ContractSource extends ContractNames {
+  /** The SHA-256 hash of the descriptor set, in hex. Empty for a JSON contract. */
+  readonly descriptorSet: string;
+}
+
+/** A Demand or a Capability of this node. */
+export interface WorkResource<Settings> {
+  readonly name: string;
+  /** `metadata.uid`. Only set in a cluster. */
+  readonly uid?: string;
+  readonly contract: ContractSource;
+  readonly settings: Settings;
+}
+
+/** The work configuration of a node. */
+export interface WorkResources {
+  readonly demands: readonly WorkResource<DemandSettings>[];
+  readonly capabilities: readonly WorkResource<CapabilitySettings>[];
+  /** Encoded FileDescriptorSets, with the hashes by which contracts refer to them. */
+  readonly descriptorSets: readonly { readonly hash: string; readonly content: Uint8Array }[];
+}

@@ -1,0 +1,271 @@
+/**
+ * The work API that HTTP routes, gRPC streams and push delivery call. Payloads are bytes: the HTTP
+ * routes convert them from and to JSON.
+ */
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { ResolvedContract } from "../../contract/contract.ts";
+import type { PulledItem, Settlement } from "../provider/capability-events.ts";
+import type { AddOptions } from "../queue/demand-events.ts";
+import type { ItemInfo, ItemState } from "../core/item.ts";
+import type { NotReadyReason } from "../core/not-ready-reason.ts";
+import type { ItemPage } from "../core/snapshot.ts";
+import type { ReasonCode } from "./reason-code.ts";
+import type { Result } from "../../refusals/refusal.ts";
+
+export type { PulledItem, Settlement } from "../provider/capability-events.ts";
+export type { AddOptions } from "../queue/demand-events.ts";
+export type { ApplicationErrorInfo, ItemInfo, ItemState, Outcome } from "../core/item.ts";
+export type { NotReadyReason } from "../core/not-ready-reason.ts";
+
+/** Both clocks, read at the same moment. Items have monotonic times, and responses have dates. */
+export interface ClockReadings {
+  readonly nowMs: number;
+  readonly nowEpochMs: number;
+}
+
+/** Selects the dead items of a Demand that match all given fields. */
+export interface DeadItemsQuery {
+  readonly tickets?: readonly string[];
+  /** The code of the outcome. */
+  readonly code?: string;
+  /** The minimum time since the item died. */
+  readonly olderThanMs?: number;
+  /** 0 to 1,000. The items that have been dead longest are selected first. */
+  readonly limit: number;
+}
+
+/** The result of a bulk redrive or discard. */
+export interface DeadItemsResult {
+  /** The number of items that were redriven or discarded. */
+  readonly done: number;
+  /** The number of matching items that are still dead. */
+  readonly left: number;
+  /** See `ItemsPage.pod`. */
+  readonly pod?: string;
+}
+
+/** Whether a call goes to the primary of a replicated queue, or stays at this pod. */
+export type QueueScope = "demand" | "pod";
+
+/** Selects one page of a Demand's items. */
+export interface ItemsQuery {
+  /** 1 to 1,000. */
+  readonly limit: number;
+  /** If absent, items in all states are listed. */
+  readonly state?: ItemState;
+  /** The last ticket of the previous page. Its item need not exist any more. */
+  readonly after?: string;
+}
+
+export interface ItemsPage extends ItemPage {
+  /** Only with `Memory` and `Disk`: the node id of the one pod whose queue is covered. */
+  readonly pod?: string;
+}
+
+/** Why an item is in its current state. */
+export interface ExplanationView {
+  readonly state: ItemState;
+  /** The node whose queue has the item. */
+  readonly nodeId: string;
+  /**
+   * The most immediate reason comes first. The list can be empty between two ticks of the queue.
+   */
+  readonly reasons: readonly {
+    readonly code: ReasonCode;
+    /** A human-readable clause. */
+    readonly message: string;
+    /** The values in the message, for programs. */
+    readonly facts: { readonly [name: string]: string | number | boolean };
+  }[];
+}
+
+/** The channel between a Capability and one Demand. */
+export interface CapabilityChannelView {
+  readonly demand: string;
+  readonly node: string;
+  /** `joined`, `asking`, `full`, `incompatible`, `draining`. */
+  readonly state: string;
+  readonly score?: number;
+  readonly rttMs?: number;
+  /** One sentence that says why the Capability has not joined the Demand. */
+  readonly reason?: string;
+}
+
+/** A Capability of this node. */
+export interface CapabilityView {
+  readonly name: string;
+  readonly request: string;
+  readonly response: string;
+  readonly running: number;
+  readonly slots: number;
+  readonly demands: readonly CapabilityChannelView[];
+  /** One sentence that says why the application gets no items. Absent if it can get them. */
+  readonly notDelivering?: string;
+  /** A sentence about leases that recently expired before their result arrived, if any. */
+  readonly lostLeases?: string;
+  /** A sentence about results that were recently refused, if any. */
+  readonly refusedResults?: string;
+}
+
+/** The response to a settlement that took effect. */
+export interface SettlementResult {
+  readonly state: ItemState;
+  /** The producer has cancelled the item, so the worker should stop. */
+  readonly cancelled: boolean;
+}
+
+/** One outcome on an outcome stream. */
+export interface OutcomeEvent {
+  /** Resumes a stream after this event. Opaque, at most 64 characters. */
+  readonly id: string;
+  readonly item: ItemInfo;
+  /** The name of the sender that added the item. */
+  readonly submitter?: string | undefined;
+  /** The queue is at another pod, so `countReader` does not slow its workers. */
+  readonly isFromOtherPod?: boolean;
+}
+
+/** Ends a subscription. Idempotent. */
+export type Unsubscribe = () => void;
+
+/** The producer's side of the API. */
+export interface ProducerService {
+  clocks(): ClockReadings;
+  demands(): readonly DemandReport[];
+  demand(name: string): Result<DemandReport>;
+  /** Completes a report of `demands` or `demand` with the numbers of its primary, if it has one. */
+  describe(own: DemandReport): Promise<DemandReport>;
+  /**
+   * Adds an item. With overflow `wait`, it resolves when the queue has capacity or `signal` aborts.
+   * The caller must have checked `request` against the Demand's current contract.
+   *
+   * A repeat (`options.origin`) gets the ticket of its first add. Its `state` is then
+   * meaningless: read the item. If the primary does not respond for 20 s, or the queue closes
+   * first, the refusal is QUEUE_AWAY, which means that the item may exist. Other refusals
+   * include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT and DRAINING.
+   */
+  add(
+    demand: string,
+    request: Uint8Array,
+    options: AddOptions,
+    signal?: AbortSignal,
+  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
+  /**
+   * Looks up an item, in this pod or in another pod of the Demand. Refusals: UNKNOWN_DEMAND,
+   * UNKNOWN_TICKET, OUTCOME_DROPPED, QUEUE_LOST, QUEUE_AWAY.
+   */
+  item(ticket: string): Promise<Result<ItemInfo>>;
+  /** Whether `subscribeOutcomes` at this pod will report the outcome of this unfinished item. */
+  hasItem(ticket: string): boolean;
+  /** Whether the Demand has `overflow: Wait`. */
+  addsMayWait(demand: string): boolean;
+  /**
+   * Lists the items of a queue, which is scanned for that. Refusals:
+   * UNKNOWN_DEMAND, and INVALID_ARGUMENT if `after` is not a ticket of this Demand.
+   */
+  items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>>;
+  /** Explains why the item is not moving. The refusals are those of `item`. */
+  explain(ticket: string): Promise<Result<ExplanationView>>;
+  /** Resolves when the item has an outcome, `waitMs` has passed, or `signal` aborts. */
+  waitForItem(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<ItemInfo>>;
+  /** Idempotent. The refusals are those of `item`, and ALREADY_ENDED. */
+  cancel(ticket: string): Promise<Result<ItemInfo>>;
+  /**
+   * Starts the next run of a dead item. The refusals are those of `item`, QUEUE_FULL, DRAINING, and
+   * INVALID_ARGUMENT if the item is not dead.
+   */
+  redrive(ticket: string): Promise<Result<ItemInfo>>;
+  /**
+   * Discards dead items, or redrives as many as the queue has capacity for. Refusals:
+   * UNKNOWN_DEMAND, DRAINING, UNKNOWN_TICKET.
+   */
+  deadItems(
+    demand: string,
+    action: "redrive" | "discard",
+    query: DeadItemsQuery,
+    scope: QueueScope,
+  ): Promise<Result<DeadItemsResult>>;
+  /**
+   * Subscribes to the outcomes of a Demand. With `afterId`, the retained outcomes after that event
+   * are replayed first.
+   * @param options.submitter selects the items that were added with this submitter.
+   * @param options.onEnd called when the Demand is dropped. No events follow, even if it is
+   *   configured again.
+   * @param options.onMissing called when the queue lacks items that this pod added. Look them up.
+   * @param listener is called in order, and must not block.
+   */
+  subscribeOutcomes(
+    demand: string,
+    options: {
+      readonly submitter?: string;
+      readonly afterId?: string;
+      readonly onEnd?: () => void;
+      readonly onMissing?: () => void;
+    },
+    listener: (event: OutcomeEvent) => void,
+  ): Result<Unsubscribe>;
+  /**
+   * The submitter has handled the item's outcome: from now on `subscribeOutcomes` with `submitter`
+   * leaves the item out, also after a redrive. Unknown tickets, unfinished items and items of other
+   * pods are ignored. A crash can lose an acknowledgement, so an outcome may still come twice.
+   */
+  acknowledge(demand: string, ticket: string): void;
+  /**
+   * Counts a reader that starts (1) or stops (-1) waiting to read the item's result. Unread results
+   * apply backpressure to the workers.
+   */
+  countReader(item: ItemInfo, change: 1 | -1): void;
+}
+
+/** The provider's side of the API. */
+export interface ProviderService {
+  capabilities(): readonly CapabilityView[];
+  capability(name: string): Result<CapabilityView>;
+  /**
+   * Takes up to `max` items, and waits up to `waitMs` for the first. If `signal` aborts before the
+   * response, the items are released, which does not count as an attempt. Every request matches the
+   * Capability's contract: an item that does not is rejected with INVALID_PAYLOAD instead.
+   */
+  pull(
+    capability: string,
+    options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
+    signal?: AbortSignal,
+  ): Promise<Result<readonly PulledItem[]>>;
+  /** The Capability that holds this lease, or undefined if the lease is unknown. */
+  capabilityOfLease(lease: string): string | undefined;
+  /**
+   * Resolves once the Demand has recorded the settlement. The caller must have checked a result
+   * against the Capability's current contract. Refusals: STALE_LEASE, UNKNOWN_LEASE,
+   * INVALID_PAYLOAD.
+   */
+  settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>>;
+  /**
+   * Registers an application process. The sidecar renews the leases of all pulls that name this
+   * presence. `close` ends these leases: started items count a failed attempt, and the others are
+   * released.
+   * @param onEnd called when the Capability is removed. If it is added again, open a new presence.
+   */
+  openPresence(
+    capability: string,
+    onEnd?: () => void,
+  ): Result<{ readonly id: string; readonly close: () => void }>;
+  /**
+   * Sets why the application cannot accept items, or clears the reason. It is sent to the Demands,
+   * which show it in `explain`. An unknown Capability is ignored.
+   */
+  reportNotReady(capability: string, reason: NotReadyReason | undefined): void;
+  /**
+   * Records a refused result, so that the Capability's view shows it. The lease stays valid. An
+   * unknown lease is ignored.
+   * @param reason must not contain any part of the payload.
+   */
+  reportRefusedResult(lease: string, reason: string): void;
+  /** Calls `listener` when the producer cancels the item or the lease is lost. */
+  onLeaseEnded(lease: string, listener: (reason: string) => void): Unsubscribe;
+}
+
+/** The Demands and Capabilities of this node, and their items. */
+export interface WorkService extends ProducerService, ProviderService {
+  /** The resolved contract of a configured Demand or Capability. */
+  contractOf(kind: "demand" | "capability", name: string): ResolvedContract | undefined;
+}

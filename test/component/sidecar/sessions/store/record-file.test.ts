@@ -1,0 +1,242 @@
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, onTestFinished, test, vi } from "vitest";
+import {
+  partitionCount,
+  partitionOf,
+  type SessionRecord,
+} from "../../../../../sidecar/sessions/store/records/index.ts";
+import { encodeRecord, decodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
+import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
+import { smallVolume } from "../../../../support/small-volume.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+
+const words = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });
+/** Of the years 1970 … 2200. */
+const stamps = fc.record({ low: words, high: fc.nat({ max: 110_000_000 }) });
+const times = fc.nat({ max: 1_000 });
+const tags = fc.constantFrom("tag-0001", "tag-0002", "\u0000\u00ff--0003");
+const records: fc.Arbitrary<SessionRecord> = fc.record({
+  term: fc.maxSafeNat(),
+  firstVersion: stamps,
+  version: stamps,
+  expiresAtMs: times,
+  hardExpiresAtMs: times,
+  ownTtlMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+  formerExpiryMs: times,
+  tags: fc.uniqueArray(tags),
+  formerTags: fc.subarray(["tag-0004"]),
+  value: fc.option(
+    fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+    { nil: undefined },
+  ),
+  isRevoked: fc.boolean(),
+});
+const keys = fc.constantFrom("a", "b", "\u0000\u00ff", "the fourth key of twenty-four");
+
+const allPartitions = new Set(Array.from({ length: partitionCount }, (_, index) => index));
+
+function openFile(folder: string): RecordFile<unknown> {
+  const file = new RecordFile(join(folder, "x.mdb"));
+  onTestFinished(() => file.close());
+  return file;
+}
+
+test("a record round-trips through encoding and decoding", () => {
+  fc.assert(
+    fc.property(records, (record) => {
+      expect(decodeRecord(encodeRecord(record))).toEqual(record);
+    }),
+  );
+});
+
+test("a record with the maximum version is rejected, since no write could supersede it", () => {
+  const version = { low: 0, high: 1 };
+  const record = { firstVersion: version, version, expiresAtMs: 1, hardExpiresAtMs: 1 };
+  const last = { low: -1, high: -1 };
+  for (const forged of [{ firstVersion: last }, { version: last }]) {
+    expect(decodeRecord(encodeRecord({ ...record, ...forged }))).toBeUndefined();
+  }
+});
+
+test("arbitrary bytes never decode to an invalid record", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
+      if (bytes.length > 2) bytes[0] = 2;
+      const record = decodeRecord(bytes);
+      if (record === undefined) return;
+      expect(record.tags?.length).toBeLessThanOrEqual(4);
+      expect(record.expiresAtMs).toBeGreaterThanOrEqual(0);
+    }),
+  );
+});
+
+test("a file stores records and finds them by partition and tag, like a Map", () => {
+  const step = fc.tuple(keys, fc.option(records, { nil: undefined }));
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
+      const file = openFile(temporaryFolder());
+      const model = new Map<string, SessionRecord>();
+      for (const [key, record] of steps) {
+        if (record === undefined) {
+          file.drop(partitionOf(key), 10);
+          model.delete(key);
+        } else {
+          file.put([key, record], file.get(key));
+          model.set(key, record);
+        }
+        expect(file.get(key)).toEqual(model.get(key));
+      }
+      for (const [key, record] of model) {
+        expect([...file.list({ partition: partitionOf(key) })]).toEqual([[key, record]]);
+        expect([...file.list({ partition: partitionOf(key), after: key })]).toEqual([]);
+      }
+      for (const tag of ["tag-0001", "tag-0002", "tag-0004"]) {
+        const found = [...file.tagged(tag, allPartitions)].map(([key]) => key).toSorted();
+        const wanted = [...model]
+          .filter(([, it]) => [it.tags, it.formerTags].flat().includes(tag))
+          .map(([key]) => key);
+        expect(found).toEqual(wanted.toSorted());
+      }
+    }),
+    { numRuns: 30 },
+  );
+});
+
+test("a search for a tag reads no records outside the given partitions", () => {
+  const file = openFile(temporaryFolder());
+  const version = { low: 1, high: 1 };
+  const record = {
+    firstVersion: version,
+    version,
+    expiresAtMs: 1_000,
+    hardExpiresAtMs: 1_000,
+    tags: ["tag-0001"],
+  };
+  const all = Array.from({ length: 3_000 }, (_, index) => `key ${index}`);
+  for (const key of all) file.put([key, record], undefined);
+  const read = vi.spyOn(file, "withoutValue");
+  const partitions = new Set([7, 70, 700]);
+  const found = [...file.tagged("tag-0001", partitions)].map(([key]) => key).toSorted();
+  expect(found).toEqual(all.filter((key) => partitions.has(partitionOf(key))).toSorted());
+  expect(read).toHaveBeenCalledTimes(found.length);
+});
+
+test("a search for a tag does not load the values", () => {
+  const file = openFile(temporaryFolder());
+  const version = { low: 1, high: 1 };
+  const record = {
+    firstVersion: version,
+    version,
+    expiresAtMs: 1_000,
+    hardExpiresAtMs: 1_000,
+    tags: ["tag-0001"],
+  };
+  file.put(["large", { ...record, value: Buffer.alloc(1_000_000) }], undefined);
+  file.put(["small", { ...record, value: Buffer.alloc(1) }], undefined);
+  const found = [...file.tagged("tag-0001", allPartitions)].map(([, it]) => it);
+  expect(found.map(({ value }) => value?.buffer.byteLength)).toEqual([0, 0]);
+  expect(found).toMatchObject([record, record]);
+});
+
+test.skipIf(process.getuid?.() !== 0)(
+  "a file reports full before its volume does, and still allows updates and deletes",
+  () => {
+    const file = openFile(smallVolume(8));
+    const record = (text: string, expiresAtMs: number): SessionRecord => {
+      const version = { low: 1, high: 1 };
+      const times = { expiresAtMs, hardExpiresAtMs: expiresAtMs };
+      return { firstVersion: version, version, ...times, value: Buffer.alloc(400, text) };
+    };
+    let count = 0;
+    while (file.growthBytes === Infinity) {
+      for (let more = 0; more < 100; more += 1) {
+        file.put([`key ${count}`, record("a", 1_000)], undefined);
+        count += 1;
+      }
+      file.purgeExpired(0, 0);
+    }
+    // 400 bytes each in 8 MiB, with what LMDB takes.
+    expect(count).toBeGreaterThan(5_000);
+    expect(file.growthBytes).toBe(4_096);
+    for (let more = 0; file.growthBytes > 0; more += 1) {
+      file.put([`more ${more}`, record("a", 1_000)], undefined);
+      if (more % 100 === 0) file.purgeExpired(0, 0);
+    }
+    for (let index = 0; index < count; index += 7) {
+      file.put([`key ${index}`, record("b", 1_000)], record("a", 1_000));
+    }
+    for (let turn = 0; turn < count / 1_000 + 1; turn += 1) file.purgeExpired(1_000, 400_000);
+    file.purgeExpired(1_000, 400_000);
+    expect(file.growthBytes).toBe(Infinity);
+  },
+);
+
+test.skipIf(process.getuid?.() !== 0)(
+  "expired records are purged even when the volume is completely full",
+  () => {
+    const file = openFile(smallVolume(8));
+    const version = { low: 1, high: 1 };
+    const put = (index: number, sizeBytes: number): void => {
+      const times = { expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
+      const record = {
+        firstVersion: version,
+        version,
+        ...times,
+        value: Buffer.alloc(sizeBytes),
+      };
+      file.put([`key ${index}`, record], undefined);
+      // Unlike `commit`, this still writes after a failure.
+      file.purgeExpired(0, 0);
+    };
+    let count = 0;
+    for (const sizeBytes of [10_000, 1_000, 500, 100]) {
+      expect(() => {
+        for (; count < 100_000; count += 1) put(count, sizeBytes);
+      }).toThrow();
+    }
+    for (let turn = 0; turn < 10; turn += 1) file.purgeExpired(1_000, 400_000);
+    expect(file.growthBytes).toBe(Infinity);
+  },
+);
+
+test("large records are purged in small batches to limit memory", () => {
+  const file = openFile(temporaryFolder());
+  const version = { low: 1, high: 1 };
+  const record = { firstVersion: version, version, expiresAtMs: 1_000, hardExpiresAtMs: 1_000 };
+  for (let index = 0; index < 40; index += 1) {
+    file.put([`key ${index}`, { ...record, value: Buffer.alloc(1_048_576) }], undefined);
+  }
+  const forgotten = Array.from({ length: 4 }, () => file.purgeExpired(1_000, 400_000));
+  expect(forgotten).toEqual([16, 16, 8, 0]);
+});
+
+test("records and terms survive a restart, and records are purged 5 minutes after expiry", async () => {
+  const folder = temporaryFolder();
+  const first = new RecordFile(join(folder, "x.mdb"));
+  const version = { low: 1, high: 1 };
+  for (let index = 0; index < 100; index += 1) {
+    const expiresAtMs = index < 50 ? 1_000 : 400_000;
+    const record = {
+      firstVersion: version,
+      version,
+      expiresAtMs,
+      hardExpiresAtMs: expiresAtMs,
+      tags: ["tag-0001"],
+      value: Buffer.alloc(1),
+    };
+    first.put([`key ${index}`, record], undefined);
+  }
+  first.terms.set(7, 2 ** 50);
+  first.commit();
+  await first.close();
+  const file = openFile(folder);
+  expect([...file.terms.all]).toEqual([[7, 2 ** 50]]);
+  const count = (): number => [...file.tagged("tag-0001", allPartitions)].length;
+  for (let turn = 0; turn < 5; turn += 1) file.purgeExpired(30, 301_000);
+  expect(count()).toBe(100);
+  for (let turn = 0; turn < 5; turn += 1) file.purgeExpired(30, 301_001);
+  expect(count()).toBe(50);
+  expect(file.get("key 0")).toBeUndefined();
+  expect(file.get("key 99")).toBeDefined();
+});

@@ -1,0 +1,197 @@
+import { describe, expect, test, vi } from "vitest";
+import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { eventually } from "../../../../../support/eventually.ts";
+import { openStream, socketCall } from "../../../../../support/socket-client.ts";
+import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
+
+async function listening(): Promise<ApiFixture & { socketPath: string }> {
+  const socketPath = `${temporaryFolder()}/app.sock`;
+  const fixture = await apiFixture();
+  await fixture.server.listen(socketPath);
+  return { ...fixture, socketPath };
+}
+
+/** Adds an item of a submitter and completes it. */
+async function finish(
+  { node }: ApiFixture,
+  submitter: string,
+  result = new Uint8Array([0x10, 5]),
+): Promise<void> {
+  await node.add("pictures", new Uint8Array(), { submitter });
+  const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
+  const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
+  await node.settle(lease, { kind: "complete", result });
+}
+
+const path = "/v1/demands/pictures/outcomes";
+
+describe("the outcome stream", () => {
+  test("sends each outcome to every reader, with an id to resume from", async () => {
+    const fixture = await listening();
+    const streams = [
+      await openStream(fixture.socketPath, path),
+      await openStream(fixture.socketPath, path),
+    ];
+    await finish(fixture, "a");
+    for (const { events } of streams) {
+      await eventually(() => events.length === 1);
+      expect(events[0]).toMatchObject({ event: "outcome", id: "1" });
+      expect(JSON.parse(events[0]?.data ?? "")).toMatchObject({
+        ticket: "t1",
+        state: "done",
+        outcome: { run: 1, result: { width: 5 } },
+      });
+    }
+  });
+
+  test("resumes after Last-Event-ID in order, without a gap before live outcomes", async () => {
+    const fixture = await listening();
+    for (let n = 0; n < 3; n++) await finish(fixture, "a");
+    const stream = await openStream(fixture.socketPath, path, { "last-event-id": "1" });
+    await finish(fixture, "a");
+    await eventually(() => stream.events.length === 3);
+    expect(stream.events.map(({ id }) => id)).toEqual(["2", "3", "4"]);
+  });
+
+  test("is filtered by submitter if one is given", async () => {
+    const fixture = await listening();
+    const stream = await openStream(fixture.socketPath, `${path}?submitter=b`);
+    await finish(fixture, "a");
+    await finish(fixture, "b");
+    await eventually(() => stream.events.length === 1);
+    expect(JSON.parse(stream.events[0]?.data ?? "")).toMatchObject({ ticket: "t2" });
+  });
+
+  test("closes when the demand is dropped, so that readers reconnect", async () => {
+    const fixture = await listening();
+    await openStream(fixture.socketPath, path);
+    fixture.node.endOutcomes();
+    await eventually(() => fixture.node.subscriptions === 0);
+  });
+
+  test("unsubscribes when the reader disconnects", async () => {
+    const fixture = await listening();
+    const stream = await openStream(fixture.socketPath, path);
+    expect(fixture.node.subscriptions).toBe(1);
+    stream.close();
+    await eventually(() => fixture.node.subscriptions === 0);
+  });
+
+  test.each([
+    ["/v1/demands/other/outcomes", {}, 404, "UNKNOWN_DEMAND"],
+    [`${path}?submitter=`, {}, 400, "INVALID_ARGUMENT"],
+    [`${path}?submitter=${"x".repeat(257)}`, {}, 400, "INVALID_ARGUMENT"],
+    [path, { "last-event-id": "x".repeat(65) }, 400, "INVALID_ARGUMENT"],
+  ])("refuses %.50s with a problem response", async (url, headers, status, code) => {
+    const { socketPath, node } = await listening();
+    const answer = await socketCall(socketPath, { path: url, headers });
+    expect(JSON.parse(answer.text)).toMatchObject({ status, code });
+    expect(node.subscriptions).toBe(0);
+  });
+
+  test("sends a result as base64 if its contract is gone", async () => {
+    const fixture = await apiFixture();
+    await finish(fixture, "a");
+    fixture.node.contractOf = () => undefined;
+    expect((await fixture.app.inject("/v1/items/t1")).json().outcome).toEqual({
+      run: 1,
+      resultProtobuf: "EAU=",
+    });
+  });
+});
+
+describe("demands", () => {
+  test("are listed in pages and shown one by one", async () => {
+    const { app } = await apiFixture();
+    expect((await app.inject("/v1/demands?limit=1")).json()).toMatchObject({
+      demands: [{ name: "pictures", request: "pictures.Job", counts: { ready: 0 } }],
+    });
+    expect((await app.inject("/v1/demands?cursor=pictures")).json()).toEqual({ demands: [] });
+    expect((await app.inject("/v1/demands/pictures")).json()).toMatchObject({ maxProviders: 10 });
+    expect((await app.inject("/v1/demands/other")).json()).toMatchObject({
+      code: "UNKNOWN_DEMAND",
+    });
+  });
+
+  test("have no counts while the primary of a replicated queue does not respond", async () => {
+    const { app, node } = await apiFixture();
+    const replication = { role: "forwarder", term: 1, primary: "web-0" } as const;
+    vi.spyOn(node, "describe").mockImplementation(async (own) => ({ ...own, replication }));
+    const [listed] = (await app.inject("/v1/demands")).json().demands;
+    expect(listed).toMatchObject({ name: "pictures", replication });
+    expect(listed).not.toHaveProperty("counts");
+    expect((await app.inject("/v1/demands/pictures")).json()).toEqual(listed);
+  });
+
+  test.each(["limit=0", "limit=1001", "limit=x", "cursor=", "page=2", `cursor=${"x".repeat(257)}`])(
+    "refuse the query ?%.20s, or ignore it if it is empty",
+    async (query) => {
+      const { app } = await apiFixture();
+      const answer = await app.inject(`/v1/demands?${query}`);
+      expect(answer.statusCode).toBe(query === "cursor=" ? 200 : 400);
+    },
+  );
+});
+
+interface ItemsAnswer {
+  readonly items: readonly { readonly ticket: string; readonly state: string }[];
+  readonly next?: string;
+}
+
+describe("items of a demand", () => {
+  const items = "/v1/demands/pictures/items";
+
+  async function listed({ app }: ApiFixture, query: string): Promise<ItemsAnswer> {
+    return (await app.inject(`${items}${query}`)).json<ItemsAnswer>();
+  }
+
+  test("are listed in pages, oldest first, without gaps or duplicates", async () => {
+    const fixture = await apiFixture();
+    for (let n = 0; n < 5; n++) await fixture.node.add("pictures", new Uint8Array(), {});
+    const tickets: string[] = [];
+    let query = "?limit=2";
+    for (let pages = 0; pages < 3; pages++) {
+      const page = await listed(fixture, query);
+      tickets.push(...page.items.map(({ ticket }) => ticket));
+      query = `?limit=2&cursor=${page.next ?? ""}`;
+    }
+    expect(tickets).toEqual(["t1", "t2", "t3", "t4", "t5"]);
+    expect(await listed(fixture, "?limit=5")).not.toHaveProperty("next");
+  });
+
+  test("of one state are listed with their outcomes", async () => {
+    const fixture = await apiFixture();
+    await finish(fixture, "a");
+    await fixture.node.add("pictures", new Uint8Array(), {});
+    expect(await listed(fixture, "?state=done")).toMatchObject({
+      items: [{ ticket: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
+    });
+    expect((await listed(fixture, "?state=ready")).items).toMatchObject([{ ticket: "t2" }]);
+    expect(await listed(fixture, "?state=dead")).toEqual({ items: [] });
+  });
+
+  test("get a shorter page if small results expand to long JSON", async () => {
+    const fixture = await apiFixture();
+    for (let n = 0; n < 3; n++) await finish(fixture, "a");
+    const contract = fixture.node.contractOf("demand", "pictures");
+    if (contract === undefined) throw new Error("the Demand has no contract");
+    const value = Buffer.from(`"${"x".repeat(9 * 1024 * 1024)}"`);
+    const decoded = vi
+      .spyOn(contract.response, "decodeToJson")
+      .mockReturnValue({ ok: true, value });
+    const { items: shown, next } = await listed(fixture, "");
+    decoded.mockRestore();
+    expect([shown.length, next]).toEqual([2, "t2"]);
+  });
+
+  test.each([
+    ["/v1/demands/other/items", 404, "UNKNOWN_DEMAND"],
+    [`${items}?state=gone`, 400, "INVALID_ARGUMENT"],
+    [`${items}?limit=1001`, 400, "INVALID_ARGUMENT"],
+    [`${items}?cursor=t9`, 400, "INVALID_ARGUMENT"],
+    [`${items}?colour=red`, 400, "INVALID_ARGUMENT"],
+  ])("at %s are refused as a problem", async (url, status, code) => {
+    const { app } = await apiFixture();
+    expect((await app.inject(url)).json()).toMatchObject({ status, code });
+  });
+});

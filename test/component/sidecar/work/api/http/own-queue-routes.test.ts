@@ -1,0 +1,253 @@
+/** The command line's readers against the operations listener of real nodes, in fake time. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import {
+  changeItems,
+  fetchActivity,
+  type Fetched,
+  fetchItem,
+  fetchItems,
+  fetchPayloads,
+  type OpsRequest,
+} from "../../../../../../cli/inspect/index.ts";
+import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
+import { createMetrics, realTimers, silentLogger } from "../../../../../../runtime/index.ts";
+import { apiMetrics } from "../../../../../../sidecar/http/metrics.ts";
+import { createProgramBudget } from "../../../../../../sidecar/http/server/program-budget.ts";
+import { OpsServer } from "../../../../../../sidecar/process/ops-server.ts";
+import { OpsTokens } from "../../../../../../sidecar/process/ops-tokens.ts";
+import { WriteAheadLog } from "../../../../../../sidecar/work/log/write-ahead-log.ts";
+import { encodeItemJson } from "../../../../../../sidecar/work/api/http/item-json.ts";
+import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import { memoryNode } from "../../../../../support/api-fixture.ts";
+import { eventually } from "../../../../../support/eventually.ts";
+import {
+  type ClusterNode,
+  type ClusterNodeSpec,
+  introducePeers,
+  NodeCluster,
+} from "../../../../../support/node-cluster.ts";
+import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
+
+const demands = [{ name: "echo" }];
+const request = Uint8Array.of(0x10, 7);
+const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
+
+function endpointOf(cluster: NodeCluster, { node }: ClusterNode, hasToken = true) {
+  const opsTokens = new OpsTokens(cluster.time);
+  const server = new OpsServer({
+    ...{ metrics: createMetrics().register(apiMetrics), logger: silentLogger, timers: realTimers },
+    node: Object.create(memoryNode(), {
+      work: { value: createWorkService(node) },
+      ownQueues: { value: node.ownQueues },
+    }),
+    ...{ opsTokens, budget: createProgramBudget(), version: "1" },
+  });
+  onTestFinished(() => server.close());
+  return {
+    async request({ method, path, body, needsToken, headers }: OpsRequest) {
+      const response = await server.app.inject({
+        ...{ method, url: path, ...(body !== undefined && { payload: body }) },
+        headers: {
+          ...{ host: "127.0.0.1", "content-type": "application/json", ...headers },
+          ...(needsToken && hasToken && { authorization: `Bearer ${opsTokens.issue()}` }),
+        },
+      });
+      return { ok: true, status: response.statusCode, body: response.json() } as const;
+    },
+  };
+}
+
+async function valueOf<T>(call: Promise<Fetched<T>>): Promise<T> {
+  const fetched = await call;
+  if (!fetched.ok) throw new Error(fetched.reason);
+  return fetched.value;
+}
+
+/** A pod with a done, a dead and a ready item, and a second pod of the Demand without items. */
+async function rig(spec: ClusterNodeSpec = { demands }) {
+  const cluster = new NodeCluster();
+  const web = await cluster.start("web-0", spec);
+  const other = await cluster.start("web-1", { demands });
+  const worker = await cluster.start("worker", { capabilities: demands, peers: ["web-0"] });
+  await cluster.time.elapse(10_000);
+  introducePeers(web, other);
+  await cluster.time.elapse(1_000);
+  const settle = async (how: Parameters<typeof worker.node.capabilities.settle>[1]) => {
+    const { lease } = await cluster.pull(worker, "echo");
+    await cluster.time.elapse(200);
+    await cluster.after(worker.node.capabilities.settle(lease, how), 5_000);
+  };
+  const done = await cluster.add(web, "echo", { request, orderingKey: "a&b=ü" });
+  await settle({ kind: "fail", error: { ...error, retryable: true }, delayMs: 0 });
+  await settle({ kind: "complete", result: Uint8Array.of(0x10, 5) });
+  const dead = await cluster.add(web, "echo", { request });
+  await settle({ kind: "reject", error });
+  const ready = await cluster.add(web, "echo", { request });
+  return { cluster, web, other, settle, done, dead, ready, ops: endpointOf(cluster, web) };
+}
+
+const doneAttempts = [
+  { worker: "worker", end: "failed", code: "BAD", message: "not a question" },
+  { worker: "worker", end: "done", durationMs: expect.closeTo(200, -1.5) },
+];
+
+describe("without a token", () => {
+  test("the listener serves history, dead items by code and attempts by worker", async () => {
+    const { cluster, web } = await rig();
+    const ops = endpointOf(cluster, web, false);
+    const { queues } = await valueOf(fetchActivity(ops, { demand: "echo", steps: true }));
+    expect(queues).toMatchObject([
+      {
+        steps: [{ added: 3, done: 1, failed: 2, waiting: 1, running: 0 }],
+        failures: [{ code: "BAD", count: 1, lastAtMs: expect.closeTo(cluster.nowEpochMs(), -2) }],
+        workers: [{ id: "worker", capability: "echo", attempts: 3, failed: 2 }],
+      },
+    ]);
+    expect(queues[0]?.steps[0]?.ran[7]).toBe(3);
+    expect(await fetchDemands(ops)).toMatchObject({ entries: [{ recent: { trend: [3] } }] });
+    expect((await valueOf(fetchActivity(ops, { demand: "other" }))).queues).toEqual([]);
+  });
+
+  test("the listener does not list, show or change items", async () => {
+    const { cluster, web, dead } = await rig();
+    const ops = endpointOf(cluster, web, false);
+    const calls = [fetchItems(ops, {}), fetchItem(ops, dead), fetchPayloads(ops, dead)];
+    for (const call of [...calls, changeItems(ops, "discard", [dead])]) {
+      expect(await call).toMatchObject({ ok: false, code: expect.stringMatching(/^UNAUTH/) });
+    }
+    expect(web.node.demands.item(dead).ok).toBe(true);
+  });
+
+  test("an add that waits for its outcome returns the item without its attempts", async () => {
+    const { cluster, web, ops, settle, ready } = await rig();
+    await web.node.demands.cancel(ready);
+    const call = { method: "POST", path: "/v1/demands/echo/items", timeoutMs: 0 } as const;
+    const sent = ops.request({ ...call, body: "{}", headers: { prefer: "wait=60" } });
+    await eventually(async () => {
+      await cluster.time.elapse(1);
+      return web.node.demands.hosts.get("echo")?.queue.tally().added === 4;
+    });
+    await settle({ kind: "reject", error });
+    const { body } = await sent;
+    expect(body).toMatchObject({ state: "dead" });
+    expect(body).not.toHaveProperty("lastAttempts");
+  });
+});
+
+describe("with a token", () => {
+  test("a list can resume after any of its items", async () => {
+    const { ops, done, dead, ready } = await rig();
+    const { items } = await valueOf(fetchItems(ops, {}));
+    expect(items).toMatchObject([
+      { ticket: ready, state: "ready", attemptCount: 0 },
+      { ticket: dead, state: "dead", worker: "worker", code: "BAD", message: "not a question" },
+      { ticket: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü" },
+    ]);
+    expect(await valueOf(fetchItems(ops, { cursor: items[0]?.cursor, limit: 1 }))).toEqual({
+      items: [items[1]],
+      next: { cursor: items[1]?.cursor, createdAtMs: items[1]?.createdAtMs },
+    });
+    expect(await valueOf(fetchItems(ops, { search: "a&b=ü" }))).toEqual({ items: [items[2]] });
+  });
+
+  test("a cursor of another process is refused", async () => {
+    const { cluster, ops, other } = await rig();
+    const { next } = await valueOf(fetchItems(ops, { limit: 1 }));
+    for (const cursor of [next?.cursor, "x", "2_NaN_NaN"]) {
+      const refused = await fetchItems(endpointOf(cluster, other), { cursor });
+      expect(refused).toMatchObject({ code: "INVALID_ARGUMENT" });
+    }
+  });
+
+  test("payloads are the request of an open or dead item, or the result", async () => {
+    const { cluster, web, ops, done, dead, ready } = await rig();
+    const json = (text: string) => ({ encoding: "json", text, isTruncated: false });
+    for (const ticket of [dead, ready]) {
+      expect(await valueOf(fetchPayloads(ops, ticket))).toEqual({ request: json('{"size":7}') });
+    }
+    expect(await valueOf(fetchPayloads(ops, done))).toEqual({ result: json('{"size":5}') });
+    const invalid = await cluster.add(web, "echo", { request: Buffer.alloc(2_000_000, 0xff) });
+    expect(await valueOf(fetchPayloads(ops, invalid))).toEqual({
+      request: { encoding: "base64", text: "/".repeat(1_048_576), isTruncated: true },
+    });
+  });
+
+  test("a change lists each changed or refused item, and no item of another pod", async () => {
+    const { cluster, other, ops, done, dead, ready, settle } = await rig();
+    const all = [done, dead, ready, ready, await cluster.add(other, "echo")];
+    const change = async (action: Parameters<typeof changeItems>[1]) => {
+      const { changed, refused } = await valueOf(changeItems(ops, action, all));
+      return { changed, refused: refused.map(({ ticket }) => ticket) };
+    };
+    expect(await change("cancel")).toEqual({ changed: [ready], refused: [done, dead] });
+    expect(await change("cancel")).toEqual({ changed: [], refused: [done, dead, ready] });
+    expect(await change("redrive")).toEqual({ changed: [dead], refused: [done, ready] });
+    await settle({ kind: "reject", error });
+    expect(await change("discard")).toEqual({ changed: [dead], refused: [done, ready] });
+    expect(await fetchItem(ops, dead)).toMatchObject({ code: "OUTCOME_DROPPED" });
+  });
+
+  test("one call covers 500 Demands, and merges their items by age", async () => {
+    const cluster = new NodeCluster();
+    const names = Array.from({ length: 500 }, (_, index) => `d${(index * 7) % 500}`);
+    const web = await cluster.start("web", { demands: names.map((name) => ({ name })) });
+    const tickets: string[] = [];
+    for (const name of [...names, ...names.toReversed()])
+      tickets.unshift(await cluster.add(web, name));
+    const ops = endpointOf(cluster, web);
+    const { items } = await valueOf(fetchItems(ops, { limit: 1_000 }));
+    expect(items.map(({ ticket }) => ticket)).toEqual(tickets);
+    expect((await valueOf(fetchItems(ops, { demand: "d7" }))).items).toHaveLength(2);
+    expect((await valueOf(fetchActivity(ops))).queues).toHaveLength(500);
+    const allSteps = {
+      method: "GET",
+      path: "/v1/queues/activity?steps=true",
+      timeoutMs: 0,
+    } as const;
+    expect(await ops.request(allSteps)).toMatchObject({ status: 400 });
+  });
+});
+
+test("any pod names the pod that has an item, and shows its attempts to the application", async () => {
+  const { cluster, other, done } = await rig();
+  const work = createWorkService(other.node);
+  expect(await cluster.after(work.explain(done), 5_000)).toMatchObject({
+    value: { nodeId: "web-0" },
+  });
+  const item = await cluster.after(work.item(done), 5_000);
+  const { lastAttempts } = JSON.parse(item.ok ? String(encodeItemJson(item.value, work)) : "{}");
+  expect(lastAttempts).toMatchObject(doneAttempts);
+  expect(Date.parse(lastAttempts[1].startedAt)).toBeCloseTo(cluster.nowEpochMs(), -3.3);
+  expect(await fetchItem(endpointOf(cluster, other), done)).toMatchObject({ code: "QUEUE_LOST" });
+});
+
+test("attempts and dead counts survive a restart from the disk", async () => {
+  const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * 1_048_576);
+  onTestFinished(() => log.close());
+  const cluster = new NodeCluster();
+  const spec = { demands: [{ name: "echo", durability: "disk" }], openStore: () => log } as const;
+  const web = await cluster.start("web", { ...spec, capabilities: demands });
+  // The log writes in real time.
+  const written = <T>(call: Promise<T>) => eventually(() => cluster.after(call, 20));
+  const tickets: string[] = [];
+  for (const how of [
+    { kind: "complete", result: request },
+    { kind: "reject", error },
+  ] as const) {
+    tickets.push(await written(cluster.add(web, "echo")));
+    const pulled = await written(web.node.capabilities.pull("echo", { max: 1, waitMs: 60_000 }));
+    await written(
+      web.node.capabilities.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", how),
+    );
+  }
+  await web.kill();
+  const ops = endpointOf(cluster, await cluster.start("web", spec));
+  const items = await Promise.all(tickets.map((ticket) => valueOf(fetchItem(ops, ticket))));
+  expect(items).toMatchObject([
+    { attempts: [{ worker: "web", end: "done" }] },
+    { attempts: [{ worker: "web", end: "failed", code: "BAD" }] },
+  ]);
+  expect((await valueOf(fetchActivity(ops))).queues).toMatchObject([
+    { failures: [{ code: "BAD", count: 1 }] },
+  ]);
+});

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { checkQueues, type QueueObjects } from "../../../../../cli/cluster/check/queue-checks.ts";
+import { withFacts } from "../../../../support/message-facts.ts";
+
+const labels = { app: "web" };
+const metadata = { namespace: "shop", name: "web" };
+
+function pod(kind: string, owner: string, annotations = {}) {
+  const ownerReferences = [{ apiVersion: "v1", kind, name: owner, uid: "1" }];
+  const own = { name: `${owner}-x`, labels: { ...labels, "pod-template-hash": "5d" }, annotations };
+  return { metadata: { ...metadata, ...own, ownerReferences }, status: { phase: "Running" } };
+}
+
+const workload = (spec: object) => [
+  { metadata, spec: { template: { metadata: { labels } }, ...spec } },
+];
+
+const scaled = (minReplicas: number) => [
+  { metadata, spec: { scale: { targetRef: { kind: "Deployment", name: "web" }, minReplicas } } },
+];
+
+function check(objects: Partial<QueueObjects>, queue = {}, app = "web") {
+  const spec = { selector: { matchLabels: { app } }, queue };
+  const demands = [{ metadata: { ...metadata, name: "mails" }, spec }];
+  const pods = [pod("ReplicaSet", "web-5d")];
+  const none = { capabilities: [], deployments: [], statefulSets: [] };
+  return checkQueues({ ...none, demands, pods, ...objects });
+}
+
+const ofSet = [pod("StatefulSet", "web")];
+
+test.each<[string, Partial<QueueObjects>]>([
+  ["Jobs", { pods: [pod("Job", "a"), pod("Job", "b")] }],
+  ["Recreate", { deployments: workload({ replicas: 3, strategy: { type: "Recreate" } }) }],
+  ["maxSurge", { deployments: workload({ strategy: { rollingUpdate: { maxSurge: 0 } } }) }],
+  ["one replica", { statefulSets: workload({ replicas: 1 }), pods: ofSet }],
+  ["zero", { deployments: workload({ replicas: 0 }), pods: [] }],
+  ["zero", { deployments: workload({ replicas: 2 }), capabilities: scaled(0) }],
+])("a replicated queue gets a warning if all its pods can end at once: %s", (cause, objects) => {
+  expect(check(objects)).toMatchObject([
+    { status: "warning", text: withFacts("shop/mails", cause) },
+  ]);
+  expect(check(objects, { dedicated: {} })).toEqual([]);
+  expect(check(objects, {}, "other")).toEqual([]);
+  const pods = [...(objects.pods ?? []), pod("ReplicaSet", "web-canary-5d")];
+  expect(check({ ...objects, pods })).toEqual([]);
+});
+
+test("workloads that always have a pod get no warning", () => {
+  expect(check({ deployments: workload({ replicas: 1 }), capabilities: scaled(1) })).toEqual([]);
+  expect(check({ statefulSets: workload({ replicas: 2 }), pods: ofSet })).toEqual([]);
+});
+
+test("a queue on disk gets a warning if any of its pods has no state volume", () => {
+  const withVolume = pod("StatefulSet", "db", { "spillway.dev/state-volume": "queue" });
+  expect(check({ pods: [withVolume] }, { durability: "Disk" })).toEqual([]);
+  expect(check({ pods: [withVolume, ...ofSet] }, { durability: "Disk" })).toMatchObject([
+    { status: "warning", text: withFacts("shop/mails", "web-x", "state-volume") },
+  ]);
+});

@@ -1,0 +1,170 @@
+import { expect, test, vi } from "vitest";
+import type { Operation } from "../../../../../../sidecar/sessions/protocol/operations.ts";
+import {
+  Keyspace,
+  plainDelete,
+  plainRead,
+  ReadFailure,
+} from "../../../../../../sidecar/sessions/api/redis/keyspace.ts";
+import { FrontHost } from "../../../../../../sidecar/sessions/front/front-host.ts";
+import { SharedSessionsRig } from "../../../../../support/shared-sessions-rig.ts";
+import { valueOf } from "../../../../../support/tier-rig.ts";
+
+const set = (text: string, ttlMs?: number): Operation => ({
+  type: "set",
+  value: Buffer.from(text),
+  ttlMs,
+});
+
+function frontOf(rig: SharedSessionsRig, pod: string) {
+  const { time } = rig.cluster;
+  const tier = rig.tiersOf(pod).fronts.get("web")?.shared;
+  if (tier === undefined) throw new Error(`${pod} is no front`);
+  const keyspace = new Keyspace(tier, { timers: time, clock: time, onRefused: () => undefined });
+  const keyOf = (name: string) => keyspace.keyOf(0, Buffer.from(name));
+  const start = async (name: string, operation: Operation) => {
+    const [outcome] = await keyspace.apply(keyOf(name), [operation]);
+    return typeof outcome === "object" ? Buffer.from(outcome.value).toString() : outcome;
+  };
+  const apply = (name: string, operation: Operation) =>
+    rig.cluster.after(start(name, operation), 11_000);
+  return { tier, keyspace, keyOf, start, apply };
+}
+
+async function startFronts(maxStalenessMs = 0) {
+  const rig = await SharedSessionsRig.start(1, undefined, {
+    maxStalenessMs,
+    redisTags: ["$.user"],
+  });
+  return { rig, one: frontOf(rig, "web-0"), other: frontOf(rig, "web-1") };
+}
+
+test("a cache entry that has expired is a miss, because another pod may have extended the key", async () => {
+  const { rig, one, other } = await startFronts();
+  await one.apply("k", set("a", 2_000));
+  await other.apply("k", { type: "expire", ttlMs: 5_000 });
+  expect(one.keyspace.readCached(one.keyOf("k"))).toBeDefined();
+  await rig.cluster.time.elapse(3_000);
+  expect(await one.apply("k", plainRead)).toBe("a");
+  await rig.cluster.time.elapse(2_000);
+  expect(await one.apply("k", plainRead)).toBeUndefined();
+});
+
+test("a shorter TTL takes effect in every pod's table", async () => {
+  const { rig, one, other } = await startFronts();
+  await one.apply("k", set("a", 60_000));
+  await other.apply("k", plainRead);
+  await other.apply("k", { type: "expire", ttlMs: 100 });
+  await rig.cluster.time.elapse(101);
+  expect([await one.apply("k", plainRead), await other.apply("k", plainRead)]).toEqual([
+    undefined,
+    undefined,
+  ]);
+});
+
+test("a handle can be deleted, but neither read nor written", async () => {
+  const { one } = await startFronts();
+  await one.apply("k", set("a"));
+  const handle = `handle:${valueOf(one.tier.handleOf("k"))}`;
+  expect(await one.apply(handle, plainRead)).toBeUndefined();
+  await expect(one.start(handle, set("b"))).rejects.toThrow("must not be a handle");
+  expect(await one.apply(handle, plainDelete)).toBe(1);
+  expect(await one.apply("k", plainRead)).toBeUndefined();
+});
+
+test.for([
+  { what: "is changed", meanwhile: [set("b")], exists: true, after: [undefined, "b"] },
+  { what: "is deleted", meanwhile: [plainDelete], exists: false, after: [undefined, undefined] },
+  {
+    what: "is created again",
+    meanwhile: [plainDelete, set("b")],
+    exists: false,
+    after: ["b", undefined],
+  },
+])(
+  "RENAME loses and revives nothing if its key $what meanwhile",
+  async ({ meanwhile, exists, after }) => {
+    const { rig, one, other } = await startFronts();
+    await one.apply("old", set("a"));
+    const change = one.tier.change.bind(one.tier);
+    vi.spyOn(one.tier, "change")
+      .mockImplementationOnce(change)
+      .mockImplementationOnce(async (...args) => {
+        for (const operation of meanwhile) await other.start("old", operation);
+        return change(...args);
+      });
+    expect(await rig.after(one.keyspace.rename(one.keyOf("old"), one.keyOf("new")))).toBe(exists);
+    expect([await other.apply("old", plainRead), await other.apply("new", plainRead)]).toEqual(
+      after,
+    );
+  },
+);
+
+const ann = '{"user":"ann"}';
+
+test("a RENAME that is sent twice at once keeps the new key", async () => {
+  const { rig, one } = await startFronts();
+  await one.apply("old", set("a"));
+  const rename = () => one.keyspace.rename(one.keyOf("old"), one.keyOf("new"));
+  expect(await rig.after(Promise.all([rename(), rename()]))).toEqual([true, false]);
+  expect(await one.apply("new", plainRead)).toBe("a");
+});
+
+test("a RENAME to a barred key is refused, and keeps the old key", async () => {
+  const { rig, one } = await startFronts();
+  await one.apply("new", set(ann));
+  await rig.after(one.tier.revoke({ tag: "ann" }));
+  await one.apply("old", set(ann));
+  const renamed = one.keyspace.rename(one.keyOf("old"), one.keyOf("new")).catch(String);
+  expect(await rig.after(renamed)).toContain("barred");
+  expect(await one.apply("old", plainRead)).toBe(ann);
+});
+
+test("a session does not escape a revocation by being renamed after it was listed", async () => {
+  const { rig, one, other } = await startFronts();
+  await one.apply("old", set(ann));
+  const search = vi.spyOn(FrontHost.prototype, "call");
+  search.mockImplementationOnce(async function (this: FrontHost, call) {
+    search.mockRestore();
+    const keys = await this.call(call);
+    await other.keyspace.rename(other.keyOf("old"), other.keyOf("new"));
+    return keys;
+  });
+  expect(valueOf(await rig.after(one.tier.revoke({ tag: "ann" }))).count).toBe(1);
+  expect(await other.apply("new", plainRead)).toBeUndefined();
+});
+
+test("a read outlasts an outage that is longer than one call", async () => {
+  const { rig, one, other } = await startFronts();
+  await other.apply("k", set("a"));
+  const resume = vi.spyOn(one.tier, "change").mockResolvedValue({ type: "unavailable" });
+  const read = one.start("k", plainRead);
+  await rig.cluster.time.elapse(9_500);
+  resume.mockRestore();
+  expect(await rig.after(read)).toBe("a");
+});
+
+test("without relief pods a read fails after exactly 10 s, unless it may be stale", async () => {
+  const { rig, one } = await startFronts(60_000);
+  await one.apply("cached", set("a"));
+  await rig.kill("relief-0");
+  await rig.cluster.time.elapse(1_500);
+  const startMs = rig.cluster.time.nowMs();
+  const failed = one
+    .start("k", plainRead)
+    .catch((error: unknown) => [error, rig.cluster.time.nowMs() - startMs]);
+  expect(await rig.cluster.after(failed, 11_000)).toEqual([
+    expect.any(ReadFailure),
+    expect.closeTo(10_000, -2),
+  ]);
+  expect(await one.apply("cached", plainRead)).toBe("a");
+});
+
+test("a change whose outcome is unknown is not sent again", async () => {
+  const { one } = await startFronts();
+  const change = vi.spyOn(one.tier, "change").mockResolvedValue({ type: "unknown" });
+  await expect(one.start("k", set("a"))).rejects.toThrow(/^ERR .* may have been saved/);
+  const refresh = { type: "expire", ttlMs: 1, returnsString: true } as const;
+  await expect(one.start("k", refresh)).rejects.toThrow(ReadFailure);
+  expect(change).toHaveBeenCalledTimes(2);
+});

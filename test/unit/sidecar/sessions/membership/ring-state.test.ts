@@ -1,0 +1,44 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { create, toBinary } from "@bufbuild/protobuf";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { RingStateSchema } from "../../../../../proto/gen/spillway/ring/v1/ring_pb.ts";
+import type { RingEpoch } from "../../../../../sidecar/sessions/ring/index.ts";
+import {
+  acceptorMessageOf,
+  decodeRingState,
+  readAcceptorFile,
+  writeAcceptorFile,
+} from "../../../../../sidecar/sessions/membership/ring-state.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+
+const members = [{ nodeId: "a", zone: "east" }, { nodeId: "b" }, { nodeId: "c" }];
+const epoch = { ringId: "ring", number: 3, members };
+
+test("the acceptor's saved promises survive a restart, and a damaged file is refused", () => {
+  const file = join(temporaryFolder(), "rings/logins.json");
+  expect(readAcceptorFile(file)).toBeUndefined();
+  const value = { ...epoch, number: 4, next: [...members, { nodeId: "d" }] };
+  const accepted = { ballot: { round: 1, proposer: "a 7" }, value };
+  const state = { epoch, promised: { round: 2, proposer: "b 9" }, accepted, isVoter: true };
+  writeAcceptorFile(file, acceptorMessageOf(state));
+  expect(readAcceptorFile(file)).toEqual(state);
+  writeFileSync(file, "{");
+  expect(() => readAcceptorFile(file)).toThrow(file);
+});
+
+test("an invalid epoch is refused", () => {
+  const decode = (it: RingEpoch) => {
+    const acceptor = acceptorMessageOf({ epoch: it, isVoter: true });
+    return decodeRingState(toBinary(RingStateSchema, create(RingStateSchema, { acceptor })));
+  };
+  expect(decode(epoch)).toBeDefined();
+  const many = Array.from({ length: 16 }, (_, index) => ({ nodeId: `n${index}` }));
+  const changes = [{ number: 0 }, { members: [] }, { next: many }, { members: [{ nodeId: "\n" }] }];
+  for (const change of changes) expect(decode({ ...epoch, ...change })).toBeUndefined();
+});
+
+test("the decoder never throws on random bytes", () => {
+  fc.assert(fc.property(fc.uint8Array(), (bytes) => void decodeRingState(bytes)));
+});

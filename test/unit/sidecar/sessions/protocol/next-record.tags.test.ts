@@ -1,0 +1,148 @@
+/** Tags from values, and bars. Each record passes through its binary format, as at an owner. */
+import { expect, test } from "vitest";
+import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
+import type { KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
+import type { Operation } from "../../../../../sidecar/sessions/protocol/operations.ts";
+import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";
+import { type StoredValue, tagAt } from "../../../../../sidecar/sessions/protocol/value-paths.ts";
+import { decodeRecord, encodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
+import {
+  retainedUntilMs,
+  type SessionRecord,
+} from "../../../../../sidecar/sessions/store/records/index.ts";
+
+const key = "k";
+const hourMs = 3_600_000;
+const prefixes = ["a prefix"];
+const lifetime = { ttlMs: hourMs, maxAgeMs: 1_000 * hourMs };
+const hashOf = (tag: string) => tag.padEnd(8);
+const redis = {
+  tagsOf: (stored: StoredValue) => [tagAt(stored, "$.user") ?? []].flat().map(hashOf),
+};
+const json = (session: object) => Buffer.from(JSON.stringify(session));
+
+/** One key at its primary, which forgets the record as early as it may. */
+class Key {
+  nowMs = 1;
+  #record: SessionRecord | undefined;
+
+  get tags(): string[] {
+    return (this.#record?.tags ?? []).map((tag) => tag.trim());
+  }
+
+  call(call: KeyCall) {
+    const { nowMs } = this;
+    if (this.#record && retainedUntilMs(this.#record) < nowMs) this.#record = undefined;
+    const { result, record } = planCall(call, 1, { found: this.#record, nowMs, lifetime, redis });
+    if (record !== undefined) this.#record = decodeRecord(encodeRecord(record));
+    return result;
+  }
+
+  apply(...operations: Operation[]) {
+    return this.call({ type: "change", key, operations, prefixes, maxValueBytes: 1_000 });
+  }
+
+  /** @returns whether the value was kept. */
+  set(session: object, ttlMs = hourMs): boolean {
+    expect(this.apply({ type: "set", value: json(session), ttlMs })).toMatchObject({
+      outcomes: [1],
+    });
+    const read = this.call({ type: "read", key });
+    return read.type === "session" && json(session).equals(read.value ?? json([]));
+  }
+
+  /** A write of HTTP or the SDK. */
+  write(session: object, tags?: string[]) {
+    const fields = { value: json(session), prefixes, tags: tags?.map(hashOf) };
+    return this.call({ type: "write", key, session: fields });
+  }
+}
+
+/** It is barred for an hour. */
+function revokedKey(): Key {
+  const it = new Key();
+  it.set({ user: "ann" });
+  const ended = it.call({ type: "end", key, revokes: true, ifTagged: hashOf("ann") });
+  expect(ended).toMatchObject({ wasAlive: true });
+  return it;
+}
+
+test("derived tags follow each new value, and explicit tags stay", () => {
+  const it = new Key();
+  it.write({ user: "ann" }, ["team"]);
+  expect(it.tags).toEqual(["ann", "team"]);
+  it.set({ user: "bea" });
+  expect(it.tags).toEqual(["bea", "team"]);
+  it.write({});
+  expect(it.tags).toEqual(["team"]);
+});
+
+test("the tags of a hash follow each change of a field", () => {
+  const it = new Key();
+  const field = (name: string) => encodeHash(new Map([[name, Buffer.from("ann")]]));
+  it.apply({ type: "setFields", value: field("user") });
+  it.apply({ type: "setFields", value: field("note") });
+  expect(it.tags).toEqual(["ann"]);
+  it.apply({ type: "deleteFields", value: field("user") });
+  expect(it.tags).toEqual([]);
+});
+
+test("a barred key stores a value without a tag, and drops one with any tag", () => {
+  const it = revokedKey();
+  const sessions = [{ user: "ann" }, { csrf: 1 }, { user: "ann" }, { user: "bea" }, { csrf: 2 }];
+  expect(sessions.map((session) => it.set(session))).toEqual([false, true, false, false, true]);
+});
+
+test.for<[string, (it: Key) => unknown]>([
+  ["nothing", () => undefined],
+  ["a write with a long TTL", (it) => it.set({}, 10 * hourMs)],
+  ["a write that expires at once", (it) => it.set({}, 1)],
+  ["a write and EXPIRE", (it) => [it.set({}), it.apply({ type: "expire", ttlMs: 10 * hourMs })]],
+  ["a short write and DEL", (it) => [it.set({}, 10), it.apply({ type: "delete" })]],
+  ["a long write and DEL", (it) => [it.set({}, 10 * hourMs), it.apply({ type: "delete" })]],
+  [
+    "a write and a deletion by HTTP",
+    (it) => [it.set({}, 10), it.call({ type: "end", key, revokes: false })],
+  ],
+])("after %s, the bar expires exactly when the revoked record would have", ([, act]) => {
+  const it = revokedKey();
+  it.nowMs = 60_000;
+  act(it);
+  it.nowMs = hourMs;
+  expect(it.set({ user: "ann" })).toBe(false);
+  it.nowMs = hourMs + 1;
+  expect(it.set({ user: "ann" })).toBe(true);
+});
+
+test("a second revocation does not shorten the bar", () => {
+  const it = revokedKey();
+  it.set({}, 10);
+  it.call({ type: "end", key, revokes: true });
+  it.nowMs = hourMs;
+  expect(it.set({ user: "ann" })).toBe(false);
+});
+
+test("HTTP and the SDK cannot write a barred key at all", () => {
+  const it = revokedKey();
+  expect(it.write({})).toEqual({ type: "refused", reason: "revoked" });
+  it.set({});
+  expect(it.write({})).toEqual({ type: "refused", reason: "revoked" });
+});
+
+test("a revoked value without a tag does not come back with a late save", () => {
+  const it = new Key();
+  it.set({ uid: "ann" });
+  it.call({ type: "end", key, revokes: true });
+  expect(it.set({ uid: "ann" })).toBe(false);
+  it.call({ type: "end", key, revokes: true });
+  expect(it.set({ uid: "ann" })).toBe(false);
+});
+
+test("a revocation also bars a key whose user has just signed out", () => {
+  const it = new Key();
+  it.set({ user: "ann" });
+  it.apply({ type: "delete" });
+  it.call({ type: "end", key, revokes: true, ifTagged: hashOf("ann") });
+  it.nowMs = hourMs;
+  expect([it.set({ user: "ann" }), it.set({ csrf: 1 })]).toEqual([false, true]);
+});

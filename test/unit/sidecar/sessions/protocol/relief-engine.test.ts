@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import type { Epoch } from "../../../../../sidecar/sessions/ring/index.ts";
+import { ReliefEngine } from "../../../../../sidecar/sessions/protocol/relief-engine.ts";
+import { Disk } from "../../../../sim/sessions/disk.ts";
+import { MemoryStore } from "../../../../sim/sessions/memory-store.ts";
+
+const epoch = { number: 1, members: ["a", "b", "c"].map((nodeId) => ({ nodeId })) };
+
+test("a pod that has been replaced sends nothing in its member's name, also after a restart", () => {
+  const disk = new Disk(new MemoryStore(() => undefined));
+  const viewWith = (generation: number) => ({ epoch, generations: new Map([["a", generation]]) });
+  disk.save({ generation: 5, view: viewWith(5), inSync: [0], acceptedPod: "a.1" });
+  const identity = { self: "a", pod: "a.1", newGeneration: 100, epoch };
+  const stores = { store: disk.records, terms: disk, state: disk };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
+  const start = () => new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
+  const engine = start();
+  expect(engine.advance(0)).not.toEqual([]);
+
+  const response = { type: "outdated", call: 1, view: viewWith(6) } as const;
+  const message = { type: "response", by: "coordinator", response } as const;
+  engine.handle({ type: "peer", from: "b", message }, 1);
+  expect(engine.advance(1_000)).toEqual([]);
+  expect(start().advance(0)).toEqual([]);
+});
+
+const members = (...names: string[]) => names.map((nodeId) => ({ nodeId }));
+const leaving = { number: 2, members: members("a", "b", "c", "d"), next: epoch.members };
+const left = { number: 3, members: epoch.members };
+const joining = { number: 4, members: epoch.members, next: leaving.members };
+
+/** Starts a pod whose kept store knows a generation of member a. */
+function restart(self: string, saved: Epoch, configured: Epoch, generationOfA: number) {
+  const disk = new Disk(new MemoryStore(() => undefined));
+  const view = { epoch: saved, generations: new Map([["a", generationOfA]]) };
+  disk.save({ generation: 5, view, inSync: [0], acceptedPod: self });
+  const identity = { self, pod: self, newGeneration: 100, epoch: configured };
+  const stores = { store: disk.records, terms: disk, state: disk };
+  const lifetime = { ttlMs: 1_000, maxAgeMs: 1_000 };
+  const settings = { partitions: [0], maxHeldKeys: 1, lifetime, epochMsOf: () => 0 };
+  return new ReliefEngine({ ...identity, ...stores, ...settings }, 0);
+}
+
+/** Has a pod send its heartbeats, copy requests and a search, and delivers those for member a. */
+function deliver(from: string, sender: ReliefEngine, a: ReliefEngine, nowMs: number): void {
+  const message = { type: "request", id: 1, call: { type: "search", tag: "user" } } as const;
+  const search = sender.handle({ type: "front", channel: 1, message }, nowMs);
+  for (const effect of [...search, ...sender.advance(nowMs)]) {
+    if (effect.type !== "peer" || effect.to !== "a") continue;
+    a.handle({ type: "peer", from, message: effect.message }, nowMs);
+  }
+}
+
+test.each([
+  [leaving, leaving],
+  [leaving, joining],
+  [left, left],
+  [left, joining],
+])(
+  "a former member does not mark a new pod whose clock is behind as replaced (%#)",
+  (saved, configured) => {
+    const [a, former] = [restart("a", left, left, 5), restart("d", saved, configured, 9)];
+    deliver("d", former, a, 0);
+    former.handle({ type: "epoch", epoch: joining }, 0);
+    deliver("d", former, a, 1_000);
+    expect(a.epoch).toEqual(joining);
+    expect(a.isReplaced).toBe(false);
+  },
+);
+
+test("an owner that has missed an epoch still rejects a store that was replaced", () => {
+  const a = restart("a", left, left, 5);
+  deliver("b", restart("b", leaving, joining, 9), a, 0);
+  expect(a.isReplaced).toBe(true);
+});

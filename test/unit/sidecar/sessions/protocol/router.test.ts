@@ -1,0 +1,72 @@
+/** The simulations test most of the router. These cases need a schedule that they rarely meet. */
+import { expect, test } from "vitest";
+import { noStamp } from "../../../../../runtime/pure/stamp.ts";
+import type { SessionResult } from "../../../../../sidecar/sessions/protocol/messages.ts";
+import { Router, type RouterEffect } from "../../../../../sidecar/sessions/protocol/router.ts";
+
+const pod = "relief-0";
+const session: SessionResult = {
+  type: "session",
+  value: new Uint8Array(1),
+  version: noStamp,
+  expiresInMs: 60_000,
+  hardExpiresInMs: 60_000,
+  ownTtlMs: undefined,
+  ageMs: 0,
+  isNew: false,
+};
+
+function requestsOf(effects: readonly RouterEffect[]): number[] {
+  return effects.flatMap((it) =>
+    it.type === "send" && it.message.type === "request" ? [it.message.id] : [],
+  );
+}
+
+/** Reads a key at time 0, and renews the lease while the read waits. */
+function isCachedAfter(waitMs: number): boolean {
+  const router = new Router({ number: 1, members: [{ nodeId: pod }] });
+  const renew = (effects: readonly RouterEffect[], nowMs: number): void => {
+    for (const id of requestsOf(effects)) {
+      router.handle({ type: "message", pod, message: { type: "response", id } }, nowMs);
+    }
+  };
+  renew(router.handle({ type: "opened", pod }, 0), 0);
+  const read = router.handle({ type: "call", id: 1, call: { type: "read", key: "ann" } }, 0);
+  const [id = 0] = requestsOf(read);
+  for (let nowMs = 0; nowMs <= waitMs; nowMs += 100) renew(router.advance(nowMs), nowMs);
+  const response = { id, result: session, mayCache: true, maxCacheMs: 5_000 };
+  return router
+    .handle({ type: "message", pod, message: { type: "response", ...response } }, waitMs)
+    .some(({ type }) => type === "cache");
+}
+
+test("a late response is not cached if the lease already outlasts its time limit", () => {
+  expect(isCachedAfter(3_000)).toBe(true);
+  expect(isCachedAfter(4_500)).toBe(false);
+});
+
+test("a member that is being removed gets no write that another owner accepts", () => {
+  const members = ["a", "b", "c", "d"].map((nodeId) => ({ nodeId }));
+  const router = new Router({ number: 1, members });
+  /** Accepts every request. @returns the pod that got the first one. */
+  const accept = (effects: readonly RouterEffect[]): string | undefined => {
+    const sent = effects.find((it) => it.type === "send");
+    if (sent === undefined) return undefined;
+    for (const id of requestsOf(effects)) {
+      const message = { type: "response", id, result: session } as const;
+      router.handle({ type: "message", pod: sent.pod, message }, 0);
+    }
+    return sent.pod;
+  };
+  const receivers = () =>
+    Array.from({ length: 100 }, (_, id) => {
+      const key = String.fromCharCode(id * 2).repeat(24);
+      const call = { type: "write", key, session: { value: new Uint8Array(1) } } as const;
+      return accept(router.handle({ type: "call", id, call }, 0));
+    });
+  for (const { nodeId } of members) accept(router.handle({ type: "opened", pod: nodeId }, 0));
+  expect(new Set(receivers())).toEqual(new Set(["a", "b", "c", "d"]));
+
+  router.handle({ type: "epoch", epoch: { number: 2, members, next: members.slice(1) } }, 0);
+  expect(new Set(receivers())).toEqual(new Set(["b", "c", "d"]));
+});

@@ -1,0 +1,55 @@
+import { describe, expect, test } from "vitest";
+import { stampAfter, noStamp } from "../../../../../runtime/pure/stamp.ts";
+import { decodeRecord, encodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
+import type { SessionRecord } from "../../../../../sidecar/sessions/store/records/index.ts";
+import { goldenBytes } from "../../../../support/golden-bytes.ts";
+
+const startMs = 1_700_000_000_000;
+
+function stampOf(atMs: number, counter: number) {
+  const { low, high } = stampAfter(atMs, noStamp);
+  return { low: low | counter, high };
+}
+
+const deleted: SessionRecord = {
+  term: 0,
+  firstVersion: stampOf(startMs, 1),
+  version: stampOf(startMs + 40_000, 2),
+  expiresAtMs: startMs + 60_000,
+  hardExpiresAtMs: startMs + 90_000,
+  formerExpiryMs: 0,
+  tags: [],
+  formerTags: [],
+  isRevoked: false,
+};
+
+/** The type makes a new field of a record a compile error here. */
+const full: Required<SessionRecord> = {
+  ...deleted,
+  term: 7,
+  formerExpiryMs: startMs + 70_000,
+  ownTtlMs: 20_000,
+  tags: ["tag-one\xff"],
+  formerTags: ["former-1", "former-2"],
+  prefixes: ["prefix-1", "prefix-2", "prefix-3"],
+  value: Buffer.of(0, 255, 1),
+  isHash: true,
+  isRevoked: false,
+  barredUntilMs: startMs + 80_000,
+};
+
+describe.each<[string, SessionRecord]>([
+  ["full", full],
+  ["plain", { ...deleted, hardExpiresAtMs: Infinity, value: Buffer.of(42) }],
+  ["hash", { ...deleted, isHash: true, value: Buffer.of(42) }],
+  ["deleted", deleted],
+  ["revoked", { ...deleted, isRevoked: true }],
+])("a %s session record", (name, record) => {
+  test("is written as the committed bytes", () => {
+    expect(encodeRecord(record)).toEqual(goldenBytes(`record-${name}`));
+  });
+
+  test("is read from the committed bytes", () => {
+    expect(decodeRecord(goldenBytes(`record-${name}`))).toEqual(record);
+  });
+});

@@ -1,0 +1,127 @@
+import { expect, test } from "vitest";
+import { type DemandPod, reportsWaitMs, type Term } from "../../../../sidecar/terms/queue-term.ts";
+import { removedRetentionMs, TermAuthority } from "../../../../sidecar/terms/term-authority.ts";
+
+const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
+const [a, b, c] = [member("a"), member("b"), member("c")];
+const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
+const report = { term, replica: undefined, isCurrent: false, isFinal: true };
+
+function pod(nodeId: string, over: Partial<DemandPod> = {}): DemandPod {
+  return {
+    ...member(nodeId),
+    state: "running",
+    isEligible: true,
+    startedAtMs: 0,
+    host: "",
+    ...over,
+  };
+}
+
+function authorityOf(pods: readonly DemandPod[], patientUntilMs?: number): TermAuthority {
+  const authority = new TermAuthority(patientUntilMs);
+  authority.stored(term);
+  authority.setPods(pods);
+  return authority;
+}
+
+test("a primary cannot switch roles with a backup that has terminated", () => {
+  const swap = (pods: readonly DemandPod[]) => {
+    const authority = authorityOf(pods);
+    authority.heard(a, { report, request: { after: term, primary: b, backup: a } });
+    return authority.decide(0, 200)?.term.primary;
+  };
+  expect(swap([pod("a"), pod("b")])).toEqual(b);
+  expect(swap([pod("a")])).toBeUndefined();
+});
+
+test("a new authority waits longer for an unreported pod before it starts an empty queue", () => {
+  const authority = authorityOf([pod("c"), pod("d", { incarnation: 0 })], 40_000);
+  authority.heard(c, { report });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  expect(authority.decide(reportsWaitMs, 200)).toBeUndefined();
+  expect(authority.nextDeadlineMs()).toBe(40_000);
+  expect(authority.decide(40_000, 200)?.cause).toBe("empty");
+});
+
+test("after the store is rolled back, terms continue above the highest that a pod knows", () => {
+  const authority = authorityOf([pod("a"), pod("b")]);
+  const later = { ...term, number: 9, primary: b, primarySince: 8, backup: a };
+  for (const from of [a, b]) authority.heard(from, { report: { ...report, term: later } });
+  expect(authority.decide(0, 200)).toEqual({ term: { ...later, number: 10 }, cause: "recovered" });
+});
+
+test("a notice has at most 64 pods: the members, and then those that can become the backup", () => {
+  const silent = Array.from({ length: 1_000 }, (_, at) => pod(`silent-${at}`, { startedAtMs: 9 }));
+  const authority = authorityOf([...silent, pod("c"), pod("a")]);
+  authority.heard(c, { report });
+  const pods = authority.notice()?.pods ?? [];
+  expect(pods).toHaveLength(64);
+  expect(pods.filter(({ isEligible }) => isEligible)).toEqual([pod("c")]);
+  expect(pods.slice(0, 2)).toMatchObject([a, { ...b, state: "ended" }]);
+});
+
+test("no new queue starts while members that are no longer selected retain the old one", () => {
+  const causeAt = (nowMs: number, unselected: readonly DemandPod[]) => {
+    const authority = authorityOf([]);
+    authority.setPods([pod("c")], [pod("a"), pod("b")]);
+    authority.heard(c, { report });
+    expect(authority.decide(0, 200)).toBeUndefined();
+    authority.setPods([pod("c")], unselected);
+    return authority.decide(nowMs, 200)?.cause;
+  };
+  expect(causeAt(removedRetentionMs - 1, [pod("b")])).toBeUndefined();
+  expect(causeAt(removedRetentionMs, [pod("a"), pod("b")])).toBe("empty");
+  expect(causeAt(1, [pod("a", { incarnation: 2 }), pod("b", { state: "ended" })])).toBe("empty");
+});
+
+test("the partner of a member that is no longer selected takes over at once", () => {
+  const authority = authorityOf([]);
+  authority.setPods([pod("b")], [pod("a")]);
+  expect(authority.notice()?.pods).toContainEqual(
+    expect.objectContaining({ ...a, state: "ended" }),
+  );
+  authority.heard(b, { report, request: { after: term, primary: b, backup: undefined } });
+  expect(authority.awaitsSelector(0)).toBe(false);
+  expect(authority.decide(0, 200)?.term.primary).toEqual(b);
+});
+
+test("a term request cannot add an ineligible pod", () => {
+  const grants = (from: typeof a, backup: typeof a | undefined, unfit: string) => {
+    const authority = authorityOf(
+      ["a", "b", "c"].map((it) => pod(it, { isEligible: it !== unfit })),
+    );
+    authority.heard(from, { report, request: { after: term, primary: from, backup } });
+    return authority.decide(0, 200) !== undefined;
+  };
+  expect([grants(a, c, "c"), grants(c, undefined, "c")]).toEqual([false, false]);
+  // The new backup has not reported, and the primary is a member already.
+  expect(grants(a, c, "a")).toBe(true);
+});
+
+test("the pod of a Job is named only for a newer replica, or if there is no other pod", () => {
+  const named = (tick: number, pods: readonly DemandPod[]) => {
+    const authority = authorityOf([pod("job", { isOfJob: true, startedAtMs: 9 }), ...pods]);
+    authority.heard(member("job"), { report: { ...report, replica: { primarySince: 5, tick } } });
+    authority.heard(c, { report: { ...report, replica: { primarySince: 5, tick: 1 } } });
+    return authority.decide(0, 200)?.term.primary.nodeId;
+  };
+  expect([named(1, [pod("c")]), named(2, [pod("c")]), named(1, [])]).toEqual(["c", "job", "job"]);
+});
+
+test("a primary that has left while it had a backup may not have known of its items", () => {
+  const authority = authorityOf([pod("a")]);
+  authority.heard(a, { report: { ...report, hasLeft: true } });
+  expect(authority.decide(0, 200)).toEqual({
+    term: { ...term, isClosed: true },
+    cause: "abandoned",
+  });
+});
+
+test("a closed term is opened again if its primary returns, so that a later loss is reported", () => {
+  const authority = authorityOf([pod("a")]);
+  authority.stored({ ...term, isClosed: true });
+  expect(authority.decide(0, 200)).toBeUndefined();
+  authority.heard(a, { report });
+  expect(authority.decide(0, 200)?.term).toEqual({ ...term, isClosed: false });
+});

@@ -1,0 +1,24 @@
+import { expect, test, vi } from "vitest";
+import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import { OpenTickets } from "../../../../../../sidecar/work/api/grpc/open-tickets.ts";
+import { introducePeers, NodeCluster } from "../../../../../support/node-cluster.ts";
+
+test("a watch ends with QUEUE_AWAY after a minute without the ticket's issuer", async () => {
+  const cluster = new NodeCluster();
+  const demands = [{ name: "echo", durability: "memory" as const }];
+  const issuer = await cluster.start("web-0", { demands });
+  const other = await cluster.start("web-1", { demands });
+  await cluster.time.elapse(1_000);
+  introducePeers(issuer, other);
+  const ticket = await cluster.add(issuer, "echo");
+  const onOutcome = vi.fn();
+  const stream = { isFull: false, end: () => undefined };
+  const work = createWorkService(other.node);
+  new OpenTickets({ work, timers: cluster.time, stream, onOutcome }).add(1n, ticket, true);
+  await cluster.time.elapse(5_000);
+  await issuer.kill();
+  await cluster.time.elapse(59_000);
+  expect(onOutcome).not.toHaveBeenCalled();
+  await cluster.time.elapse(15_000);
+  expect(onOutcome.mock.calls).toMatchObject([[1n, ticket, { refusal: { code: "QUEUE_AWAY" } }]]);
+});

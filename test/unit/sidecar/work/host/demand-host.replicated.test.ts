@@ -1,0 +1,306 @@
+import { describe, expect, test } from "vitest";
+import { createMetrics } from "../../../../../runtime/index.ts";
+import { collectNodeMetrics, nodeMetrics } from "../../../../../sidecar/work/metrics.ts";
+import { introducePeers } from "../../../../support/node-cluster.ts";
+import { echoResult, type Pod, ReplicatedPods } from "../../../../support/replicated-pods.ts";
+
+const noBytes = new Uint8Array();
+
+describe("a worker", () => {
+  test("is offered only the primary, and keeps its lease when that changes", async () => {
+    const pods = await ReplicatedPods.start();
+    const ticket = await pods.add(pods.role("forwarder"));
+    const worker = await pods.worker();
+    const { capabilities } = worker.node;
+    const offered = () => capabilities.capabilities()[0]?.demands.map(({ node }) => node);
+    const { lease } = await pods.cluster.pull(worker, "echo");
+    expect(offered()).toEqual([pods.role("primary").nodeId]);
+    await pods.kill(pods.role("primary"));
+    const settled = capabilities.settle(lease, { kind: "complete", result: echoResult });
+    expect(await pods.cluster.after(settled, 1_000)).toMatchObject({ ok: true });
+    expect(offered()).toEqual([pods.role("primary").nodeId]);
+    const item = await pods.value(pods.role("primary").work.item(ticket));
+    expect(item).toMatchObject({ state: "done", acquired: 1, failed: 0 });
+  });
+
+  test("says that it waits for a primary while that does not respond", async () => {
+    const pods = await ReplicatedPods.start();
+    await pods.add(pods.role("forwarder"));
+    const worker = await pods.worker({ peers: [], isControlled: true });
+    introducePeers(worker, ...pods.all);
+    await pods.work();
+    const snapshot = () => worker.node.capabilities.hosts.get("echo")?.snapshot();
+    expect(snapshot()?.waitsForPrimary).toBeUndefined();
+    pods.cluster.authority.isUnavailable = true;
+    pods.cutOff(pods.role("primary"));
+    await pods.cluster.time.elapse(30_000);
+    const notDelivering = expect.stringContaining("primary");
+    expect(snapshot()).toMatchObject({ waitsForPrimary: true, notDelivering });
+  });
+
+  test("that has only the operator's list connects to the primary alone, and follows it", async () => {
+    const pods = await ReplicatedPods.start();
+    const tickets = [await pods.add(pods.role("backup")), await pods.add(pods.role("backup"))];
+    const worker = await pods.worker({ peers: [], isControlled: true });
+    introducePeers(worker, ...pods.all);
+    expect(await pods.work()).toBe(tickets[0]);
+    const connected = worker.node.neighbourhood.connections().map(({ peer }) => peer.nodeId);
+    expect(connected).toEqual([pods.role("primary").nodeId]);
+    await pods.kill(pods.role("primary"));
+    await pods.cluster.time.elapse(100);
+    introducePeers(worker, ...pods.all);
+    const startedMs = pods.cluster.time.nowMs();
+    expect(await pods.work()).toBe(tickets[1]);
+    expect(pods.cluster.time.nowMs() - startedMs).toBeLessThan(500);
+  });
+});
+
+describe("an outcome", () => {
+  test("goes to the pod that added the item, whose stream resumes across a failover", async () => {
+    const pods = await ReplicatedPods.start();
+    const [adder, backup] = [pods.role("forwarder"), pods.role("backup")];
+    const [feed, otherFeed] = [pods.feed(adder), pods.feed(backup)];
+    const tickets = [await pods.add(adder, { priority: 7 }), await pods.add(adder)];
+    await pods.work();
+    await pods.kill(pods.role("primary"));
+    await pods.work();
+    expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
+    const { lastAttempts: _, ...looked } = await pods.value(adder.work.item(tickets[0] ?? ""));
+    expect(feed[0]?.item).toEqual({
+      ...looked,
+      createdAtMs: expect.closeTo(looked.createdAtMs, -2),
+    });
+    expect(pods.feed(adder, { afterId: feed[0]?.id ?? "" })).toEqual(feed.slice(1));
+    expect(otherFeed).toEqual([]);
+  });
+
+  test("of a redriven item also goes to the pod that added it", async () => {
+    const pods = await ReplicatedPods.start();
+    const feed = pods.feed(pods.role("forwarder"));
+    const ticket = await pods.add(pods.role("forwarder"));
+    const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
+    await pods.work({ kind: "reject", error });
+    await pods.value(pods.role("backup").work.redrive(ticket));
+    await pods.work();
+    expect(feed.map(({ item }) => item.state)).toEqual(["dead", "done"]);
+  });
+
+  test("reaches a named producer after its sidecar's restart, unless it is acknowledged", async () => {
+    const pods = await ReplicatedPods.start();
+    const named = { submitter: "billing", afterId: "0" };
+    const first = pods.role("forwarder");
+    const tickets = [];
+    for (const pod of [first, first, first, pods.role("backup")]) {
+      tickets.push(await pods.add(pod, { submitter: "billing" }));
+    }
+    first.work.acknowledge("echo", await pods.work());
+    await pods.work();
+    expect(pods.feed(first, named).map(({ item }) => item.ticket)).toEqual([tickets[1]]);
+    await pods.kill(first);
+    await pods.cluster.time.elapse(1_000);
+    // Real incarnations are times, like the id of a queue.
+    pods.cluster.nextIncarnation = Math.round(pods.cluster.nowEpochMs());
+    const feed = pods.feed(await pods.startPod(first.nodeId), named);
+    await pods.work();
+    await pods.work();
+    await pods.cluster.time.elapse(2_000);
+    expect(feed.map(({ item }) => item.ticket)).toEqual(tickets.slice(1, 3));
+  });
+
+  test("is retained for streams within `retention`", async () => {
+    const pods = await ReplicatedPods.start(3, { retention: { maxItems: 2 } });
+    const adder = pods.role("forwarder");
+    for (let count = 0; count < 4; count++)
+      await pods.value(adder.work.cancel(await pods.add(adder)));
+    await pods.add(adder);
+    expect(pods.feed(adder, { afterId: "0" })).toHaveLength(2);
+  });
+});
+
+describe("an add", () => {
+  test("that waits for capacity keeps waiting through a failover", async () => {
+    const pods = await ReplicatedPods.start(3, { queue: { maxItems: 1, overflow: "wait" } });
+    const adder = pods.role("forwarder");
+    await pods.add(pods.role("backup"));
+    const gone = new AbortController();
+    const withdrawn = adder.work.add("echo", noBytes, {}, gone.signal);
+    const waiting = adder.work.add("echo", noBytes, {});
+    await pods.cluster.time.elapse(25_000);
+    await pods.kill(pods.role("primary"));
+    gone.abort();
+    await pods.work();
+    expect(await pods.code(withdrawn)).toBe("QUEUE_AWAY");
+    expect((await pods.value(waiting)).ticket).toBe(await pods.work());
+  });
+
+  test("is refused with the reason after 20 s without a primary", async () => {
+    const pods = new ReplicatedPods({});
+    pods.cluster.authority.isUnavailable = true;
+    const { work } = await pods.startPod("web-0");
+    expect(await pods.response(work.add("echo", noBytes, {}))).toMatchObject({
+      refusal: { code: "QUEUE_AWAY", detail: expect.stringContaining("was not added") },
+    });
+    pods.cluster.authority.isUnavailable = false;
+    await pods.add(pods.all[0] as Pod);
+    expect(work.demands()[0]?.counts.ready).toBe(1);
+  });
+});
+
+test("each item is counted once, and no counter decreases when the primary changes", async () => {
+  const pods = await ReplicatedPods.start();
+  const registries = pods.all.map(({ node }) => {
+    const metrics = createMetrics();
+    collectNodeMetrics(node, metrics, metrics.register(nodeMetrics));
+    return metrics;
+  });
+  const series = async (name: string): Promise<number[]> => {
+    const lines = (await Promise.all(registries.map((it) => it.expose()))).join("\n").split("\n");
+    const named = lines.filter((line) => line.startsWith(`spillway_demand_${name}{`));
+    return named.map((line) => Number(line.split(" ").at(-1))).sort((one, other) => one - other);
+  };
+  for (const pod of pods.all) await pods.add(pod);
+  pods.role("primary").node.demands.stopping();
+  await pods.cluster.time.elapse(2_000);
+  expect(await series("pending_items")).toEqual([3]);
+  expect(await series("items_added_total")).toEqual([0, 0, 3]);
+  expect(await series("primary")).toEqual([0, 0, 1]);
+  expect(await series("redundant")).toEqual([1]);
+  expect(new Set(await series("term"))).toEqual(
+    new Set([pods.cluster.authority.termOf("echo")?.number]),
+  );
+  const counts = pods.all.map(({ node, work }) => {
+    const rows = node.ownQueues.list({ limit: 10, state: "ready" });
+    const { unsavedItems } = node.demands.hosts.get("echo")?.exposure ?? {};
+    const [view] = work.demands();
+    return [view?.counts.ready, rows.ok && rows.value.items.length, unsavedItems].join();
+  });
+  expect(counts.sort()).toEqual(["0,0,0", "0,0,0", "3,3,3"]);
+});
+
+describe("a pod that stops", () => {
+  test("as the primary, leaves a redundant queue behind, and delays adds for under 2 s", async () => {
+    const pods = await ReplicatedPods.start();
+    const [primary, adder] = [pods.role("primary"), pods.role("forwarder")];
+    const ticket = await pods.add(primary);
+    const added = adder.work.add("echo", noBytes, {});
+    expect(await pods.stop(primary)).toBeLessThan(2_000);
+    expect(await pods.cluster.after(added, 0)).toMatchObject({ ok: true });
+    await pods.kill(pods.role("primary"));
+    expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
+  });
+
+  test("as a Job, exits as soon as its adds are acknowledged", async () => {
+    const pods = await ReplicatedPods.start(2);
+    const job = await pods.startPod("web-2", { isJob: true });
+    const added = job.work.add("echo", noBytes, {});
+    expect(await pods.stop(job)).toBeLessThan(1_000);
+    expect((await pods.value(added)).ticket).toBe(await pods.work());
+    expect(pods.warnings).toEqual([]);
+  });
+
+  test("as the last one, refuses adds and stays until its items are done", async () => {
+    const pods = await ReplicatedPods.start(1);
+    const last = pods.role("primary");
+    await pods.add(last);
+    let isDrained = false;
+    void last.node.drain().then(() => (isDrained = true));
+    expect(await pods.code(last.work.add("echo", noBytes, {}))).toBe("DRAINING");
+    await pods.cluster.time.elapse(5_000);
+    expect(isDrained).toBe(false);
+    expect(pods.warnings).toEqual([expect.stringContaining("unfinished items are lost")]);
+    await pods.work();
+    expect(isDrained).toBe(true);
+  });
+
+  test("as the last one, reports its dead items to the authority", async () => {
+    const pods = await ReplicatedPods.start(1);
+    await pods.add(pods.role("primary"));
+    const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
+    await pods.work({ kind: "reject", error });
+    await pods.stop(pods.role("primary"));
+    await pods.cluster.time.elapse(100);
+    const last = pods.cluster.authority.lastDecision;
+    expect(last).toMatchObject({ cause: "abandoned", deadItems: 1 });
+  });
+
+  test("after its Demand was removed, does not wait for a term", async () => {
+    const pods = await ReplicatedPods.start(2);
+    const backup = pods.role("backup");
+    pods.cluster.authority.isUnavailable = true;
+    backup.configure({ peers: pods.spec.peers ?? [] });
+    expect(await pods.stop(backup)).toBeLessThan(1_000);
+  });
+
+  test("together with all others, reports that the items are lost", async () => {
+    const pods = await ReplicatedPods.start(2);
+    await pods.add(pods.role("backup"));
+    for (const { node } of pods.all) node.demands.stopping();
+    await pods.cluster.time.elapse(3_000);
+    await pods.kill(...pods.all);
+    expect(pods.warnings).toEqual([expect.stringContaining("unfinished items are lost")]);
+  });
+
+  test("together with all others, does not wait if there is no work", async () => {
+    const pods = await ReplicatedPods.start();
+    const stops = pods.all.map(async ({ node }) => {
+      await node.drain();
+      node.close("it stops");
+    });
+    await pods.cluster.after(Promise.all(stops), 3_000);
+    expect(pods.all.map(({ node }) => node.demands.isClosed)).toEqual([true, true, true]);
+  });
+});
+
+describe("the next primary", () => {
+  test("is paused if the Demand is, and short of memory if its pod is", async () => {
+    const pods = await ReplicatedPods.start();
+    const [primary, backup] = [pods.role("primary"), pods.role("backup")];
+    const demands = [{ name: "echo", durability: "replicated", paused: true }] as const;
+    for (const pod of pods.all) pod.configure({ ...pods.spec, demands });
+    backup.memory.set("high");
+    await pods.kill(primary);
+    await pods.add(backup);
+    await expect(pods.work()).rejects.toThrow("nothing was pulled");
+    expect(backup.node.demands.hosts.get("echo")?.queue.isShortOfMemory).toBe(true);
+  });
+
+  test("continues the schedules", async () => {
+    const schedules = [{ name: "tick", cron: "* * * * *" }];
+    const pods = await ReplicatedPods.start(3, { schedules });
+    await pods.cluster.time.elapse(60_000);
+    await pods.work();
+    await pods.kill(pods.role("primary"));
+    await pods.cluster.time.elapse(60_000);
+    const counts = pods.all.map(({ work }) => work.demands()[0]?.counts);
+    expect(counts.map((it) => `${it?.done} ${it?.ready}`).sort()).toEqual(["0 0", "1 1"]);
+  });
+});
+
+describe("a removed Demand", () => {
+  test("keeps its items and its backup until it is added again", async () => {
+    const pods = await ReplicatedPods.start();
+    const adder = pods.role("forwarder");
+    const feed = pods.feed(adder);
+    const ticket = await pods.add(adder);
+    for (const pod of pods.all) pod.configure({ peers: pods.spec.peers ?? [] });
+    expect(await pods.code(adder.work.add("echo", noBytes, {}))).toBe("UNKNOWN_DEMAND");
+    await pods.cluster.time.elapse(60_000);
+    expect(pods.role("primary").work.demands()[0]?.replication?.isRedundant).toBe(true);
+    expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
+    for (const pod of pods.all) pod.configure(pods.spec);
+    await pods.cluster.time.elapse(12_000);
+    await pods.kill(pods.role("primary"));
+    expect(await pods.work()).toBe(ticket);
+    expect(feed).toHaveLength(1);
+  });
+
+  test("that comes back with another durability is a new Demand", async () => {
+    const pods = await ReplicatedPods.start(1);
+    const pod = pods.role("primary");
+    await pods.add(pod);
+    pod.configure({ demands: [{ name: "echo" }] });
+    await pods.add(pod);
+    const [view] = pod.work.demands();
+    expect([view?.counts.ready, view?.replication]).toEqual([1, undefined]);
+  });
+});

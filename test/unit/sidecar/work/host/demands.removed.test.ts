@@ -1,0 +1,190 @@
+/** What becomes of the items of a demand that the configuration no longer has. */
+import { describe, expect, it } from "vitest";
+import { silentLogger } from "../../../../../runtime/index.ts";
+import {
+  type ClusterNode,
+  type ClusterNodeSpec,
+  NodeCluster,
+} from "../../../../support/node-cluster.ts";
+
+const demand = { name: "echo" };
+const present = { demands: [demand] };
+const absent = { demands: [] };
+const keptMs = 600_000;
+const removedOutcome = { value: { outcome: { system: { code: "DEMAND_REMOVED" } } } };
+const result = new Uint8Array([0x10, 0x05]);
+
+async function pair(more: ClusterNodeSpec = {}) {
+  const cluster = new NodeCluster();
+  const producer = await cluster.start("producer", { ...present, ...more });
+  const provider = await cluster.start("provider", {
+    capabilities: [{ name: "echo", concurrency: 2 }],
+    peers: ["producer"],
+  });
+  return { cluster, producer, provider };
+}
+
+/** An item that the provider works on. */
+async function working(cluster: NodeCluster, producer: ClusterNode, provider: ClusterNode) {
+  const ticket = await cluster.add(producer, "echo");
+  const presence = provider.node.capabilities.openPresence("echo");
+  if (!presence.ok) throw new Error("no presence");
+  const { lease } = await cluster.pull(provider, "echo", presence.value.id);
+  await cluster.time.elapse(100);
+  return { ticket, lease };
+}
+
+/** By demand. */
+function providersOf({ node }: ClusterNode): Record<string, string[]> {
+  const demands = node.demands.demands();
+  return Object.fromEntries(demands.map((it) => [it.name, it.providers.map(({ id }) => id)]));
+}
+
+describe("a removed demand", () => {
+  it("retains waiting items, and grants them only once its manifest is back", async () => {
+    const { cluster, producer, provider } = await pair();
+    await cluster.time.elapse(1_000);
+    const ticket = await cluster.add(producer, "echo");
+    producer.configure(absent);
+    await expect(cluster.pull(provider, "echo")).rejects.toThrow("nothing was pulled");
+    producer.configure(present);
+    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+  });
+
+  it("releases a provider that holds none of its items, so that it can serve others", async () => {
+    const cluster = new NodeCluster();
+    const producer = await cluster.start("producer", present);
+    const capabilities = [{ name: "echo", maxDemands: 1 }];
+    const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
+    const { lease } = await working(cluster, producer, provider);
+    await cluster.add(producer, "echo");
+    producer.configure({ demands: [{ name: "renamed" }] });
+    const ticket = await cluster.add(producer, "renamed");
+    await cluster.time.elapse(5_000);
+    expect(providersOf(producer)).toEqual({ echo: ["provider"], renamed: [] });
+    void provider.node.capabilities.settle(lease, { kind: "complete", result });
+    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+    expect(providersOf(producer)).toEqual({ echo: [], renamed: ["provider"] });
+  });
+
+  it("resumes at once with its busy providers when it is added again", async () => {
+    const { cluster, producer, provider } = await pair();
+    await working(cluster, producer, provider);
+    const ticket = await cluster.add(producer, "echo");
+    producer.configure(absent);
+    await cluster.time.elapse(3_000);
+    producer.configure(present);
+    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+  });
+
+  it("records the results of running items", async () => {
+    const { cluster, producer, provider } = await pair();
+    const { ticket, lease } = await working(cluster, producer, provider);
+    producer.configure(absent);
+    await cluster.time.elapse(60_000);
+    const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
+    expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
+    expect(producer.node.demands.item(ticket)).toMatchObject({ value: { outcome: { result } } });
+  });
+
+  it("refuses adds with the reason, but allows cancelling a retained item", async () => {
+    const { cluster, producer } = await pair();
+    const ticket = await cluster.add(producer, "echo");
+    producer.configure(absent);
+    const refused = await producer.node.demands.add("echo", new Uint8Array(), {});
+    expect(refused).toMatchObject({
+      refusal: { code: "UNKNOWN_DEMAND", detail: expect.stringContaining("was removed") },
+    });
+    const cancelled = await producer.node.demands.cancel(ticket);
+    expect(cancelled).toMatchObject({ value: { state: "cancelled" } });
+  });
+
+  it("is not offered to new providers", async () => {
+    const cluster = new NodeCluster();
+    const producer = await cluster.start("producer", present);
+    await cluster.add(producer, "echo");
+    producer.configure(absent);
+    await cluster.start("provider", { capabilities: [demand], peers: ["producer"] });
+    await cluster.time.elapse(10_000);
+    expect(providersOf(producer)).toEqual({ echo: [] });
+  });
+
+  it("drops its items after 10 minutes, and gives waiting callers the reason", async () => {
+    const { cluster, producer } = await pair();
+    const ticket = await cluster.add(producer, "echo");
+    producer.configure(absent);
+    const ended = producer.node.demands.waitForItem(ticket, 2 * keptMs);
+    await cluster.time.elapse(keptMs - 1_000);
+    // The same configuration again does not prolong it.
+    producer.configure(absent);
+    expect(producer.node.demands.demands()).toMatchObject([{ droppedInSeconds: 1 }]);
+    expect(await cluster.after(ended, 1_100)).toMatchObject(removedOutcome);
+    expect(producer.node.demands.demands()).toEqual([]);
+  });
+
+  it("restarts its grace period and logs once on each removal", async () => {
+    const logged: unknown[] = [];
+    const logger = { ...silentLogger, warn: (facts: unknown) => void logged.push(facts) };
+    const { cluster, producer } = await pair({ logger });
+    const ticket = await cluster.add(producer, "echo");
+    for (let round = 0; round < 3; round++) {
+      producer.configure(absent);
+      producer.configure(absent);
+      await cluster.time.elapse(keptMs - 1_000);
+      producer.configure(present);
+      await cluster.time.elapse(1_000);
+    }
+    expect(producer.node.demands.item(ticket)).toMatchObject({ value: { state: "ready" } });
+    const until = new Date(cluster.nowEpochMs()).toISOString();
+    expect(logged).toHaveLength(3);
+    expect(logged[2]).toEqual({ demand: "echo", items: 1, until });
+  });
+
+  it.each<[string, ClusterNodeSpec]>([
+    ["never had an item", {}],
+    ["was closed by its program", { endsRemoved: true }],
+  ])("closes at once, with its outcome streams, if it %s", async (_, more) => {
+    const { cluster, producer } = await pair(more);
+    if (more.endsRemoved === true) await cluster.add(producer, "echo");
+    let ends = 0;
+    producer.node.demands.subscribeOutcomes("echo", { onEnd: () => (ends += 1) }, () => undefined);
+    producer.configure(absent);
+    expect(producer.node.demands.demands()).toEqual([]);
+    expect(ends).toBe(1);
+  });
+
+  it("closes if it is added again with another contract, and gives the worker the reason", async () => {
+    const { cluster, producer, provider } = await pair();
+    const { ticket, lease } = await working(cluster, producer, provider);
+    const reasons: string[] = [];
+    provider.node.capabilities.onLeaseEnded(lease, (reason) => reasons.push(reason));
+    const ended = producer.node.demands.waitForItem(ticket, 60_000);
+    producer.configure(absent);
+    producer.configure({ demands: [{ ...demand, response: "echo.v1.Ask" }] });
+    expect(await ended).toMatchObject(removedOutcome);
+    expect(producer.node.demands.demands()).toMatchObject([{ counts: { cancelled: 0 } }]);
+    await cluster.time.elapse(100);
+    const why = expect.stringContaining("the Demand echo was removed");
+    expect(reasons).toEqual([why]);
+    const late = provider.node.capabilities.settle(lease, { kind: "complete", result });
+    expect(await cluster.after(late, 1_000)).toMatchObject({ refusal: { detail: why } });
+  });
+
+  it("is drained once no item is running, even if some wait, and leaves no timer", async () => {
+    const { cluster, producer, provider } = await pair();
+    const { lease } = await working(cluster, producer, provider);
+    await cluster.add(producer, "echo", { delayMs: 300_000 });
+    producer.configure(absent);
+    let drained = false;
+    const draining = producer.node.drain().then(() => (drained = true));
+    await cluster.time.elapse(5_000);
+    expect(drained).toBe(false);
+    void provider.node.capabilities.settle(lease, { kind: "complete", result });
+    await cluster.after(draining, 1_000);
+    for (const { node } of [provider, producer]) node.close("the test ends");
+    await provider.kill();
+    await producer.kill();
+    await cluster.time.elapse(10_000);
+    expect(cluster.time.timerCount).toBe(0);
+  });
+});

@@ -1,0 +1,82 @@
+/** A worker answers small items with large results, faster than the queue can pass them on. */
+import { describe, expect, test, vi } from "vitest";
+import type { QueueStore } from "../../../../../sidecar/work/host/host-components.ts";
+import type { ItemInfo } from "../../../../../sidecar/work/service/work-service.ts";
+import { NodeCluster } from "../../../../support/node-cluster.ts";
+
+/** A text of a little less than 2 MiB in field 1. Eight fit into a queue's part of the budget. */
+const result = Buffer.concat([Buffer.from([10, 128, 128, 127]), Buffer.alloc(127 * 2 ** 14, "a")]);
+const items = 12;
+
+describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
+  async function rig(store?: QueueStore) {
+    const cluster = new NodeCluster();
+    const capabilities = [{ name: "echo", concurrency: items }];
+    const isLocal = where === "the same pod";
+    const producer = await cluster.start("producer", {
+      demands: [{ name: "echo", ...(store && { durability: "disk" as const }) }],
+      ...(store && { openStore: () => store }),
+      ...(isLocal && { capabilities }),
+    });
+    const worker = isLocal
+      ? producer
+      : await cluster.start("worker", { capabilities, peers: ["producer"] });
+    const leases: string[] = [];
+    for (let count = 0; count < items; count++) {
+      await cluster.add(producer, "echo");
+      leases.push((await cluster.pull(worker, "echo")).lease);
+    }
+    const { demands, neighbourhood } = producer.node;
+    const { time } = cluster;
+    return {
+      time,
+      demands,
+      closeLink: vi.spyOn(neighbourhood.channels, "close"),
+      done: () => demands.hosts.get("echo")?.report().counts.done,
+      async completeAll(this: void): Promise<void> {
+        for (const lease of leases) {
+          void worker.node.capabilities.settle(lease, { kind: "complete", result });
+          await time.elapse(50);
+        }
+      },
+    };
+  }
+
+  test("waits for a slow disk without losing its channel", async () => {
+    let written = Promise.resolve();
+    const { time, done, completeAll, closeLink } = await rig({
+      tryReserve: () => true,
+      release: () => undefined,
+      list: () => [],
+      commit: async () => undefined,
+      isDamaged: false,
+      write: () => written,
+    });
+    const disk = Promise.withResolvers<void>();
+    written = disk.promise;
+    await completeAll();
+    await time.elapse(500);
+    expect(done()).toBe(9);
+    disk.resolve();
+    await time.until(() => done() === items, 400, "all results");
+    expect(closeLink).not.toHaveBeenCalled();
+  });
+
+  test("keeps its results and its leases while readers are stuck for longer than a lease", async () => {
+    const { time, demands, done, completeAll } = await rig();
+    const unread: ItemInfo[] = [];
+    // A result that two readers wait for counts once.
+    for (let count = 0; count < 2; count++) {
+      demands.subscribeOutcomes("echo", {}, ({ item }) => {
+        unread.push(item);
+        demands.countReader(item, 1);
+      });
+    }
+    await completeAll();
+    await time.elapse(20_000);
+    expect(done()).toBe(9);
+    for (const item of unread.splice(0)) demands.countReader(item, -1);
+    await time.until(() => done() === items, 30_000, "all results");
+    expect(demands.hosts.get("echo")?.snapshot().totals).toMatchObject({ granted: items });
+  });
+});

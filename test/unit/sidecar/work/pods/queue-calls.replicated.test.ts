@@ -1,0 +1,111 @@
+import { describe, expect, test } from "vitest";
+import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
+
+const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
+
+describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) => {
+  test("every call works with the items that other pods added", async () => {
+    const pods = await ReplicatedPods.start();
+    const { work } = pods.role(role);
+    const tickets = [];
+    for (const pod of pods.all) tickets.push(await pods.add(pod));
+    const [done = "", dead = "", cancelled = ""] = tickets;
+    const listed = await pods.value(work.items("echo", { limit: 10 }));
+    expect(listed.items.map(({ ticket }) => ticket).sort()).toEqual(tickets.toSorted());
+    const nodeId = pods.role("primary").nodeId;
+    expect(await pods.value(work.explain(done))).toMatchObject({ state: "ready", nodeId });
+    expect(await pods.value(work.cancel(cancelled))).toMatchObject({ state: "cancelled" });
+
+    const waits = [done, dead].map((ticket) => work.waitForItem(ticket, 30_000));
+    await pods.work();
+    await pods.work({ kind: "reject", error });
+    expect(await pods.response(Promise.all(waits))).toMatchObject([
+      { value: { outcome: { result: echoResult }, lastAttempts: [{ worker: "worker" }] } },
+      { value: { state: "dead", outcome: { error } } },
+    ]);
+    expect(await pods.code(work.cancel(done))).toBe("ALREADY_ENDED");
+    expect(await pods.value(work.redrive(dead))).toMatchObject({ state: "ready" });
+    await pods.work({ kind: "reject", error });
+    const discard = work.deadItems("echo", "discard", { limit: 5 }, "demand");
+    expect(await pods.value(discard)).toEqual({ done: 1, left: 0 });
+
+    const [own] = work.demands();
+    expect(own && (await pods.response(work.describe(own)))).toMatchObject({
+      counts: { done: 1, cancelled: 1, dead: 0 },
+      providers: [{ id: "worker" }],
+      replication: { role, primary: nodeId, countsFrom: nodeId, isRedundant: true },
+    });
+    const badCursor = await pods.response(work.items("echo", { limit: 1, after: "x" }));
+    expect(badCursor).toMatchObject({ refusal: { fieldPath: "query.cursor" } });
+    expect(pods.warnings).toEqual([]);
+  });
+});
+
+describe("while the primary is cut off", () => {
+  test("a lookup and a wait at another pod get their response from the next primary", async () => {
+    const pods = await ReplicatedPods.start();
+    const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
+    const ticket = await pods.add(primary);
+    const waiting = work.waitForItem(ticket, 60_000);
+    pods.cutOff(primary);
+    expect(await pods.value(work.item(ticket))).toMatchObject({ state: "ready" });
+    await pods.work();
+    expect(await pods.cluster.after(waiting, 100)).toMatchObject({ value: { state: "done" } });
+  });
+
+  test("it returns QUEUE_AWAY both for its own items and for items added later", async () => {
+    const pods = await ReplicatedPods.start();
+    const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
+    const ticket = await pods.add(primary);
+    pods.cluster.authority.isUnavailable = true;
+    pods.cutOff(primary);
+    const calls = [primary.work.cancel(ticket), primary.work.item(ticket)];
+    for (const call of calls) expect(await pods.code(call)).toBe("QUEUE_AWAY");
+    expect(primary.work.demands()[0]?.replication).toMatchObject({ isStalled: true });
+    pods.cluster.authority.isUnavailable = false;
+    const later = await pods.add(other);
+    expect(await pods.code(primary.work.item(later))).toBe("QUEUE_AWAY");
+    pods.cutOff(primary, "heal");
+    // The cancel never reached the backup.
+    expect(await pods.value(primary.work.item(ticket))).toMatchObject({ state: "ready" });
+  });
+
+  test("a view at another pod reports that it has no counts", async () => {
+    const pods = await ReplicatedPods.start();
+    const { work } = pods.role("forwarder");
+    pods.cutOff(pods.role("primary"));
+    const views = await pods.response(Promise.all(work.demands().map((it) => work.describe(it))));
+    expect(views.map(({ replication }) => replication?.countsFrom)).toEqual([undefined]);
+  });
+});
+
+test("pages list each item once, whichever pod serves each page", async () => {
+  const pods = await ReplicatedPods.start();
+  const tickets = [];
+  for (const pod of [...pods.all, ...pods.all]) tickets.push(await pods.add(pod));
+  const listed: string[] = [];
+  for (const { work } of pods.all) {
+    const page = await pods.value(work.items("echo", { limit: 2, after: listed.at(-1) }));
+    listed.push(...page.items.map(({ ticket }) => ticket));
+    expect([page.more, page.pod]).toEqual([listed.length < 6, undefined]);
+  }
+  expect(listed.toSorted()).toEqual(tickets.toSorted());
+});
+
+test("a missing item is correctly reported as unknown, dropped or lost", async () => {
+  const pods = await ReplicatedPods.start(3, { retention: { maxItems: 1 } });
+  const pod = pods.role("forwarder");
+  const queueId = pods.cluster.authority.termOf("echo")?.queueId;
+  const invented = new Tickets(pod, new Uint8Array(16)).of("echo", queueId).write(1);
+  const tickets = [await pods.add(pod), await pods.add(pod), await pods.add(pod)];
+  expect(await pods.code(pod.work.item(invented))).toBe("UNKNOWN_TICKET");
+  await pods.work();
+  await pods.work();
+  expect(await pods.code(pod.work.item(tickets[0] ?? ""))).toBe("OUTCOME_DROPPED");
+  const waiting = pod.work.waitForItem(tickets[2] ?? "", 30_000);
+  await pods.kill(pods.role("primary"), pods.role("backup"));
+  expect(await pods.cluster.after(waiting, 1_000)).toMatchObject({
+    refusal: { code: "QUEUE_LOST" },
+  });
+});

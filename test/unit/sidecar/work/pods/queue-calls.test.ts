@@ -1,0 +1,338 @@
+/** Calls with the ticket of a group of one. */
+import { create } from "@bufbuild/protobuf";
+import { describe, expect, test, vi } from "vitest";
+import {
+  ItemInfoSchema,
+  ItemOperation,
+} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { silentLogger } from "../../../../../runtime/index.ts";
+import type { Result } from "../../../../../sidecar/refusals/refusal.ts";
+import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { encodeResponse, decodeRequest } from "../../../../../sidecar/work/wire/queue-messages.ts";
+import { createWorkService } from "../../../../../sidecar/work/node.ts";
+import { QueueClient, queuesService } from "../../../../../sidecar/work/pods/queue-client.ts";
+import { MemoryDisk } from "../../../../support/memory-disk.ts";
+import { type ClusterNode, introducePeers, NodeCluster } from "../../../../support/node-cluster.ts";
+
+const demands = [{ name: "echo", durability: "memory" as const }];
+const capabilities = [{ name: "echo" }];
+const result = new Uint8Array([0x10, 0x05]);
+
+const workOf = ({ node }: ClusterNode) => createWorkService(node);
+
+/** Two pods of one Demand that know each other, with a worker; one has an item. */
+async function twoPods() {
+  const cluster = new NodeCluster();
+  const first = await cluster.start("web-0", { demands });
+  const second = await cluster.start("web-1", { demands });
+  const worker = await cluster.start("worker", { capabilities, peers: ["web-0", "web-1"] });
+  await cluster.time.elapse(10_000);
+  introducePeers(first, second);
+  await cluster.time.elapse(1_000);
+  const ticket = await cluster.add(first, "echo");
+  const at = <T>(call: Promise<Result<T>>) => cluster.after(call, 20_000);
+  return { cluster, first, second, worker, ticket, at };
+}
+
+describe("an item of another pod of the Demand", () => {
+  test("is found by its ticket, waited for, and its result read", async () => {
+    const { cluster, second, worker, ticket, at } = await twoPods();
+    const work = workOf(second);
+    const shown = { ticket, demand: "echo", state: "ready", acquired: 0, failed: 0 };
+    expect(await at(work.item(ticket))).toMatchObject({ ok: true, value: shown });
+    const waiting = work.waitForItem(ticket, 60_000);
+    await cluster.time.elapse(25_000);
+    const item = await cluster.pull(worker, "echo");
+    await at(worker.node.capabilities.settle(item.lease, { kind: "complete", result }));
+    const outcome = { run: 1, kind: "result", result };
+    expect(await at(waiting)).toMatchObject({ value: { state: "done", outcome } });
+    expect(await at(work.cancel(ticket))).toMatchObject({ refusal: { code: "ALREADY_ENDED" } });
+  });
+
+  test("is explained, cancelled, and redriven when it is dead", async () => {
+    const { cluster, first, second, worker, ticket, at } = await twoPods();
+    const work = workOf(second);
+    const explained = await at(work.explain(ticket));
+    expect(explained).toEqual(first.node.demands.explain(ticket));
+    const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
+    const item = await cluster.pull(worker, "echo");
+    await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
+    const dead = { state: "dead", request: new Uint8Array(), lastAttempts: [{ code: "BAD" }] };
+    expect(await at(work.item(ticket))).toMatchObject({ value: dead });
+    expect(await at(work.redrive(ticket))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
+  });
+
+  test("can be looked up while over a thousand waits for another item are open", async () => {
+    const { cluster, first, second, ticket, at } = await twoPods();
+    const work = workOf(second);
+    const others = await cluster.add(first, "echo");
+    const waits = Array.from({ length: 1_100 }, () => work.waitForItem(ticket, 30_000));
+    await cluster.time.elapse(5_000);
+    expect(await at(work.item(others))).toMatchObject({ value: { state: "ready" } });
+    await cluster.time.elapse(30_000);
+    const states = (await Promise.all(waits)).map((it) => (it.ok ? it.value.state : it.refusal));
+    expect(new Set(states)).toEqual(new Set(["ready"]));
+  });
+
+  test("can be looked up during a wait for another item, also after a reconnect", async () => {
+    const { cluster, first, second, ticket, at } = await twoPods();
+    const work = workOf(second);
+    const others = await cluster.add(first, "echo");
+    const waiting = work.waitForItem(ticket, 60_000);
+    await cluster.time.elapse(1_000);
+    cluster.network.cut("web-0", "web-1");
+    await cluster.time.elapse(4_000);
+    // The wait began anew, and will be long.
+    expect(await at(work.item(others))).toMatchObject({ value: { state: "ready" } });
+    await cluster.after(waiting, 60_000);
+  });
+
+  test("is reported lost only if its issuer says so", async () => {
+    const { cluster, first, second, ticket, at } = await twoPods();
+    const work = workOf(second);
+    await first.kill();
+    // It is known still, and does not answer.
+    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    const again = await cluster.start("web-0", { demands });
+    await cluster.time.elapse(10_000);
+    introducePeers(again, second);
+    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
+  });
+
+  test("gets QUEUE_AWAY at a new pod that does not know the other pods yet", async () => {
+    const { cluster, ticket, at } = await twoPods();
+    const work = workOf(await cluster.start("web-2", { demands }));
+    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  });
+
+  test("is not disclosed to a pod that merely claims to have the Demand", async () => {
+    const { cluster, first, ticket, at } = await twoPods();
+    const stranger = await cluster.start("stranger", {
+      demands,
+      capabilities,
+      peers: ["web-0"],
+    });
+    await cluster.time.elapse(10_000);
+    const work = workOf(stranger);
+    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    introducePeers(first, stranger);
+    expect(await at(work.item(ticket))).toMatchObject({ value: { state: "ready" } });
+  });
+
+  test("is not disclosed to an unverified pod before the operator lists the Demand's pods", async () => {
+    const cluster = new NodeCluster();
+    const first = await cluster.start("web-0", { demands, isControlled: true });
+    const stranger = await cluster.start("stranger", {
+      demands,
+      capabilities,
+      peers: ["web-0"],
+    });
+    await cluster.time.elapse(10_000);
+    const ticket = await cluster.add(first, "echo");
+    const asked = cluster.after(workOf(stranger).item(ticket), 20_000);
+    expect(await asked).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  });
+
+  test("is not disclosed to a pod that only shares another Demand", async () => {
+    const cluster = new NodeCluster();
+    const both = [...demands, { name: "secret" }];
+    const first = await cluster.start("web-0", { demands: both });
+    const second = await cluster.start("web-1", { demands });
+    await cluster.time.elapse(1_000);
+    introducePeers(first, second);
+    await cluster.time.elapse(1_000);
+    const work = workOf(second);
+    const tickets = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
+    const found = tickets.map((ticket) => cluster.after(work.item(ticket), 20_000));
+    expect(await Promise.all(found)).toMatchObject([{ ok: true }, { ok: false }]);
+  });
+
+  test("is polled at a limited rate if its pod responds at once instead of waiting", async () => {
+    const { cluster, first, second, ticket } = await twoPods();
+    const { channels } = first.node.neighbourhood;
+    let asked = 0;
+    channels.serve(queuesService, () => ({
+      onMessage: (link, bytes) => {
+        const message = decodeRequest(bytes);
+        if (message === undefined) return;
+        asked += 1;
+        const item = create(ItemInfoSchema, { ticket, state: "ready" });
+        channels.send(link, encodeResponse(message.call, { case: "item", value: item }));
+      },
+      onLost: () => undefined,
+    }));
+    const waiting = workOf(second).waitForItem(ticket, 5_000);
+    expect(await cluster.after(waiting, 6_000)).toMatchObject({ value: { state: "ready" } });
+    expect(asked).toBeGreaterThan(1);
+    expect(asked).toBeLessThan(55);
+  });
+
+  test("is found by every call of a burst", async () => {
+    const { cluster, second, ticket } = await twoPods();
+    const burst = Array.from({ length: 2_500 }, () => workOf(second).item(ticket));
+    const found = await cluster.after(Promise.all(burst), 20_000);
+    expect(found.filter(({ ok }) => !ok)).toEqual([]);
+  });
+
+  test("is found during thousands of lookups of forged tickets while a pod is down", async () => {
+    const { cluster, first, second, ticket, at } = await twoPods();
+    const away = await cluster.start("web-2", { demands });
+    await cluster.time.elapse(1_000);
+    introducePeers(first, second, away);
+    await away.kill();
+    await cluster.time.elapse(10_000);
+    const work = workOf(second);
+    const givers = ["nobody", "web-2"].map(
+      (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
+    );
+    for (let sequence = 1; sequence <= 1_100; sequence += 1) {
+      for (const tickets of givers) void work.item(tickets.write(sequence));
+    }
+    await cluster.time.elapse(1_000);
+    expect(await at(work.item(ticket))).toMatchObject({ value: { ticket } });
+  });
+
+  test("is not disclosed to a pod without the Demand", async () => {
+    const { cluster, worker, ticket } = await twoPods();
+    const calls = new QueueClient(
+      { nodeId: "web-0", demand: "echo" },
+      {
+        clock: cluster.time,
+        timers: cluster.time,
+        logger: silentLogger,
+        channels: worker.node.neighbourhood.channels,
+      },
+    );
+    const value = { ticket, operation: ItemOperation.GET };
+    expect(await cluster.after(calls.request({ case: "item", value }), 5_000)).toBeUndefined();
+    calls.close();
+  });
+});
+
+/** The state of an item, or the code of the refusal. */
+async function lookUp(cluster: NodeCluster, pod: ClusterNode, ticket: string): Promise<string> {
+  const found = await cluster.after(workOf(pod).item(ticket), 20_000);
+  return found.ok ? found.value.state : found.refusal.code;
+}
+
+test("a pod without the Demand does not report its items as lost", async () => {
+  const { cluster, worker, ticket } = await twoPods();
+  const other = await cluster.start("other", { demands: [{ name: "mails" }] });
+  for (const pod of [worker, other]) {
+    expect(await lookUp(cluster, pod, ticket)).toBe("UNKNOWN_DEMAND");
+  }
+});
+
+test("a ticket with an invalid node id is unknown", async () => {
+  const { cluster, first } = await twoPods();
+  const invented = new Tickets({ nodeId: "no id!", incarnation: 1 }, new Uint8Array(16), "echo");
+  expect(await lookUp(cluster, first, invented.write(1))).toBe("UNKNOWN_TICKET");
+});
+
+describe.each(["is still listed", "is no longer listed"])(
+  "if the issuer has ended and %s",
+  (how) => {
+    test("waits end after a minute with QUEUE_AWAY, and without a time for a retry", async () => {
+      const { cluster, first, second, ticket, at } = await twoPods();
+      await first.kill();
+      if (how === "is no longer listed") introducePeers(second);
+      const wait = (waitMs: number) => workOf(second).waitForItem(ticket, waitMs);
+      const away = { code: "QUEUE_AWAY", detail: expect.stringContaining("web-0") };
+      const retry = { ...away, retryAfterMs: expect.any(Number) };
+      expect(await cluster.after(wait(45_000), 55_000)).toEqual({ ok: false, refusal: retry });
+      expect(await at(wait(600_000))).toEqual({ ok: false, refusal: away });
+    });
+  },
+);
+
+test("the minute begins again when the issuer has responded", async () => {
+  const { cluster, second, ticket } = await twoPods();
+  const waiting = workOf(second).waitForItem(ticket, 200_000);
+  for (let outages = 0; outages < 2; outages++) {
+    cluster.network.halfOpen("web-0", "web-1");
+    await cluster.time.elapse(40_000);
+    cluster.network.heal("web-0", "web-1");
+    await cluster.time.elapse(50_000);
+  }
+  expect(await cluster.after(waiting, 30_000)).toMatchObject({ value: { state: "ready" } });
+});
+
+test("with Disk, a ticket reaches the pod that has its issuer's disk, and no other calls it lost", async () => {
+  const onDisk = (disk = new MemoryDisk()) => ({
+    demands: [{ name: "echo", durability: "disk" as const, retainedItems: 0 }],
+    openStore: () => disk,
+  });
+  const cluster = new NodeCluster();
+  const disk = new MemoryDisk();
+  const [issuer, other] = [
+    await cluster.start("old", onDisk(disk)),
+    await cluster.start("other", onDisk()),
+  ];
+  const add = () => cluster.after(cluster.add(issuer, "echo"), 100);
+  const tickets = [await add(), await add()];
+  await cluster.after(workOf(issuer).cancel(tickets[1] ?? ""), 100);
+  await issuer.kill();
+  const lookUpAll = (pod: ClusterNode) =>
+    Promise.all(tickets.map((it) => lookUp(cluster, pod, it)));
+  const meet = async (...pods: ClusterNode[]): Promise<void> => {
+    await cluster.time.elapse(1_000);
+    introducePeers(...pods);
+    await cluster.time.elapse(1_000);
+  };
+  const third = await cluster.start("third", onDisk());
+  await meet(other, third);
+  expect(await lookUpAll(other)).toEqual(["QUEUE_AWAY", "QUEUE_AWAY"]);
+  const next = await cluster.start("new", onDisk(disk.copy()));
+  await meet(other, third, next);
+  for (const pod of [other, next])
+    expect(await lookUpAll(pod)).toEqual(["ready", "OUTCOME_DROPPED"]);
+});
+
+test("lists, redrives and discards cover one pod, and name it", async () => {
+  const { cluster, first, second, worker, ticket, at } = await twoPods();
+  const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
+  const { lease } = await cluster.pull(worker, "echo");
+  await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
+  const list = (pod: ClusterNode) => at(workOf(pod).items("echo", { limit: 9 }));
+  const change = (pod: ClusterNode, action: "redrive" | "discard") =>
+    at(workOf(pod).deadItems("echo", action, { limit: 9 }, "demand"));
+  expect(await list(second)).toMatchObject({ value: { items: [], pod: "web-1" } });
+  expect(await change(second, "discard")).toMatchObject({ value: { done: 0, pod: "web-1" } });
+  expect(await list(first)).toMatchObject({ value: { items: [{ ticket }], pod: "web-0" } });
+  expect(await change(first, "redrive")).toMatchObject({ value: { done: 1, pod: "web-0" } });
+});
+
+describe("large results", () => {
+  async function withResults(count: number) {
+    const pods = await twoPods();
+    const { cluster, first, worker, at } = pods;
+    // Field 1 has 3 MiB.
+    const large = Buffer.concat([Buffer.from("0a8080c001", "hex"), Buffer.alloc(3 * 2 ** 20)]);
+    for (let done = 0; done < count; done += 1) {
+      await cluster.add(first, "echo");
+      const { lease } = await cluster.pull(worker, "echo");
+      await at(worker.node.capabilities.settle(lease, { kind: "complete", result: large }));
+    }
+    return pods;
+  }
+
+  test("shorten a page, but it has at least one item", async () => {
+    const { first, at } = await withResults(2);
+    const page = await at(workOf(first).items("echo", { state: "done", limit: 100 }));
+    expect(page.ok && [page.value.items.length, page.value.more]).toEqual([1, true]);
+  });
+
+  test("reach every call of a burst from another pod", async () => {
+    const { second, ticket, at } = await withResults(1);
+    const burst = Array.from({ length: 30 }, () => workOf(second).item(ticket));
+    for (const call of burst) expect((await at(call)).ok).toBe(true);
+  });
+});
+
+test("an error in the issuer becomes INTERNAL, and does not end it", async () => {
+  const { cluster, first, second, ticket } = await twoPods();
+  vi.spyOn(first.node.demands, "waitForItem").mockRejectedValueOnce(new Error("a bug"));
+  expect(await lookUp(cluster, second, ticket)).toBe("INTERNAL");
+  expect(await lookUp(cluster, second, ticket)).toBe("ready");
+});

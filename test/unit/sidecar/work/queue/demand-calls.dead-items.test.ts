@@ -1,0 +1,172 @@
+/** Visible, redrivable, one outcome for each run. */
+import { create } from "@bufbuild/protobuf";
+import { describe, expect, test } from "vitest";
+import { ApplicationErrorSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { DeadSelection } from "../../../../../sidecar/work/queue/demand-events.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+
+/** A queue of five dead items, which died one second after the other. */
+function rigOfDead(options: ConstructorParameters<typeof DemandRig>[0] = {}): DemandRig {
+  const rig = new DemandRig(options);
+  const worker = rig.provider("worker-0", 5);
+  for (let index = 0; index < 5; index++) {
+    rig.add();
+    worker.started();
+    worker.reject();
+    rig.elapse(1_000);
+  }
+  return rig;
+}
+
+function deadItems(
+  rig: DemandRig,
+  action: "redrive" | "discard",
+  selection: DeadSelection,
+): unknown {
+  const effects = rig.handle({ type: "deadItems", call: 999, action, selection });
+  return effects.flatMap((effect) => (effect.type === "reply" ? [effect.reply] : []))[0];
+}
+
+describe("the last dead item", () => {
+  const lastDead = (rig: DemandRig) => rig.queue.snapshot(rig.nowMs).lastDead;
+
+  test("is shown for 5 minutes", () => {
+    const rig = rigOfDead();
+    const { ticket } = rig.item(5);
+    expect(lastDead(rig)).toMatchObject({ ticket, code: "BAD", ageSeconds: 1 });
+    rig.elapse(299_000);
+    expect(lastDead(rig)).toBeUndefined();
+  });
+
+  test("falls back to the previous one after a redrive, and to none when all are redriven", () => {
+    const rig = rigOfDead();
+    rig.redrive(5);
+    expect(lastDead(rig)?.ticket).toBe(rig.item(4).ticket);
+    deadItems(rig, "redrive", { limit: 9 });
+    expect(lastDead(rig)).toBeUndefined();
+  });
+});
+
+describe("dropped dead items", () => {
+  const dropped = (rig: DemandRig) => rig.queue.snapshot(rig.nowMs).deadDropped;
+
+  test("are reported for 5 minutes if they were dropped for capacity", () => {
+    const rig = rigOfDead({ deadLetter: { maxItems: 4 } });
+    expect(dropped(rig)).toMatch(/^the last one 1s ago.*raise deadLetter\.maxItems/i);
+    rig.elapse(299_000);
+    expect(dropped(rig)).toBeUndefined();
+  });
+
+  test("are not reported if they reached their maximum age", () => {
+    const rig = rigOfDead({ deadLetter: { maxAgeMs: 2_000 } });
+    expect(rig.queue.snapshot(rig.nowMs).totals.deadLettersDropped).toBeGreaterThan(0);
+    expect(dropped(rig)).toBeUndefined();
+  });
+});
+
+describe("a dead item", () => {
+  test("shows its request and the truncated errors of its last ten attempts", () => {
+    const rig = new DemandRig({
+      retry: { maxAttempts: 12, backoff: { initialMs: 0 } },
+      lease: { durationMs: 1_000 },
+    });
+    const worker = rig.provider("worker-0", 20);
+    const sequence = rig.add({}, new Uint8Array([7, 8]));
+    worker.started();
+    rig.elapse(1_000);
+    for (let attempt = 2; attempt <= 12; attempt++) {
+      worker.started();
+      const facts = { code: `E${String(attempt)}`, message: "x".repeat(4_000), retryable: true };
+      const error = create(ApplicationErrorSchema, facts);
+      worker.send({ case: "fail", value: { lease: worker.lease(), error } });
+      rig.elapse(0);
+    }
+    const letter = rig.queue.details(sequence, rig.nowMs);
+    expect(letter?.request).toEqual(new Uint8Array([7, 8]));
+    expect(letter?.attempts.map(({ code }) => code)).toEqual(
+      Array.from({ length: 10 }, (_, index) => `E${String(index + 3)}`),
+    );
+    for (const { message } of letter?.attempts ?? []) expect(message).toHaveLength(960);
+  });
+
+  test("shows an attempt whose lease expired without an error code", () => {
+    const rig = new DemandRig({ retry: { maxAttempts: 1 }, lease: { durationMs: 1_000 } });
+    const worker = rig.provider("worker-0", 1);
+    const sequence = rig.add();
+    worker.started();
+    rig.elapse(1_000);
+    expect(rig.queue.details(sequence, rig.nowMs)?.attempts).toMatchObject([
+      { code: undefined, message: "its lease ran out" },
+    ]);
+  });
+
+  test("gets its full deadline again on redrive, and queues behind waiting items", () => {
+    const rig = new DemandRig({ retry: { maxAttempts: 1 } });
+    const worker = rig.provider("worker-0", 1);
+    const old = rig.add({ deadlineMs: 5_000 });
+    worker.reject();
+    rig.elapse(3_600_000);
+    const waiting = rig.add();
+    rig.redrive(old);
+    rig.elapse(4_000);
+    expect(rig.item(old).state).toBe("ready");
+    worker.credit(1);
+    expect(rig.item(waiting).state).toBe("leased");
+    rig.elapse(1_000);
+    expect(rig.item(old).state).toBe("expired");
+  });
+});
+
+describe("many dead items", () => {
+  test("are redriven in batches, in the order in which they died", () => {
+    const rig = rigOfDead();
+    expect(deadItems(rig, "redrive", { limit: 2 })).toEqual({
+      kind: "deadItems",
+      action: "redrive",
+      sequences: [1, 2],
+      left: 3,
+    });
+    expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ dead: 3, ready: 2 });
+  });
+
+  test("are redriven only up to the queue's capacity", () => {
+    const rig = rigOfDead({ queue: { maxItems: 3 } });
+    rig.add();
+    expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [1, 2], left: 3 });
+    expect(deadItems(rig, "redrive", { limit: 100 })).toMatchObject({ sequences: [], left: 3 });
+  });
+
+  test("are selected by ticket, code and age", () => {
+    const rig = rigOfDead();
+    const limit = 100;
+    const sequences = new Set([2, 4, 77]);
+    expect(deadItems(rig, "redrive", { limit, code: "OTHER" })).toMatchObject({ left: 0 });
+    expect(deadItems(rig, "redrive", { limit, olderThanMs: 4_500 })).toMatchObject({
+      sequences: [1],
+      left: 0,
+    });
+    expect(deadItems(rig, "discard", { limit, sequences })).toMatchObject({
+      sequences: [2, 4],
+      left: 0,
+    });
+  });
+
+  test("are deleted with their idempotency keys when they are discarded", () => {
+    const rig = new DemandRig();
+    const worker = rig.provider("worker-0", 1);
+    const sequence = rig.add({ idempotencyKey: "k" });
+    worker.reject();
+    deadItems(rig, "discard", { limit: 1 });
+    expect(rig.queue.item(sequence)).toBeUndefined();
+    expect(rig.queue.snapshot(rig.nowMs).counts.dead).toBe(0);
+    expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ created: true });
+  });
+
+  test("are not redriven while the queue drains", () => {
+    const rig = rigOfDead();
+    rig.handle({ type: "drain" });
+    expect(deadItems(rig, "redrive", { limit: 1 })).toMatchObject({
+      refusal: { code: "DRAINING" },
+    });
+  });
+});

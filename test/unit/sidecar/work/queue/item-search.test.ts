@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { type ItemSearch, searchItems } from "../../../../../sidecar/work/queue/item-search.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+import { restoreQueue } from "../../../../support/queue-steps.ts";
+
+function search({ queue }: DemandRig, query: Partial<ItemSearch>) {
+  const { items, next } = searchItems(new Map([[0, queue]]), { limit: 100, ...query });
+  return { found: items.map(({ age }) => age.sequence), next };
+}
+
+test("each filter finds its items, including finished ones, newest first", () => {
+  const rig = new DemandRig();
+  const [first, second] = [rig.provider("first"), rig.provider("second")];
+  const done = rig.add({ orderingKey: "BAD" });
+  first.credit(1);
+  first.fail(undefined, { delayMs: 0 });
+  second.credit(1);
+  second.complete();
+  const dead = rig.add({ idempotencyKey: "order-1" });
+  second.credit(1);
+  second.reject();
+  const delayed = rig.add();
+  second.credit(1);
+  second.fail(undefined, { delayMs: 60_000 });
+  const leased = rig.add({ orderingKey: "order-1" });
+  first.credit(1);
+  first.started();
+  const ready = rig.add();
+  const found = (query: Partial<ItemSearch>) => search(rig, query).found;
+  expect(found({})).toEqual([ready, leased, delayed, dead, done]);
+  for (const [state, sequence] of Object.entries({ ready, leased, delayed, dead, done })) {
+    expect(found({ state: state as ItemSearch["state"] })).toEqual([sequence]);
+  }
+  expect(found({ key: "order-1" })).toEqual([leased, dead]);
+  expect(found({ code: "BAD" })).toEqual([delayed, dead]);
+  expect(found({ search: "BAD" })).toEqual([delayed, dead, done]);
+  expect(found({ worker: "first" })).toEqual([leased, done]);
+  expect(found({ worker: "second", key: "order-1" })).toEqual([dead]);
+});
+
+test("a search stops after 10,000 items, but finds a rare state beyond them at once", () => {
+  const rig = new DemandRig({ queue: { maxItems: 20_000 } });
+  const worker = rig.provider("worker", 2);
+  const dead = rig.add({ idempotencyKey: "old" });
+  worker.reject();
+  const leased = rig.add();
+  for (let index = 0; index < 9_999; index++) rig.add();
+  const first = search(rig, { key: "old" });
+  expect(first).toMatchObject({ found: [], next: { sequence: leased } });
+  expect(search(rig, { key: "old", after: first.next })).toEqual({ found: [dead] });
+  expect(search(rig, { state: "dead" })).toEqual({ found: [dead] });
+  expect(search(rig, { state: "leased" })).toEqual({ found: [leased] });
+});
+
+test("after a failover, items are listed by their age, whichever has ended first", () => {
+  const rig = new DemandRig();
+  const sequences = [1, 2, 3].map(() => (rig.elapse(10), rig.add())).toReversed();
+  for (const sequence of sequences) rig.cancel(sequence);
+  expect(search(restoreQueue(rig, new DemandRig()), {}).found).toEqual(sequences);
+});

@@ -1,0 +1,253 @@
+/**
+ * What `explain` names in its sentences, from the situations that they describe: whole nodes on the
+ * in-process network. The engine decides which reason is given when.
+ */
+import { describe, expect, it } from "vitest";
+import type { ExplanationView } from "../../../../../sidecar/work/service/work-service.ts";
+import { explanationViewOf } from "../../../../../sidecar/work/service/explanation-view.ts";
+import { type ClusterNode, NodeCluster } from "../../../../support/node-cluster.ts";
+
+const demand = { name: "echo" };
+const capability = { name: "echo" };
+const peers = ["producer"];
+
+async function producing() {
+  const cluster = new NodeCluster();
+  const producer = await cluster.start("producer", { demands: [demand] });
+  return { cluster, producer };
+}
+
+function explain({ node }: ClusterNode, ticket: string): ExplanationView {
+  const explained = node.demands.explain(ticket);
+  if (!explained.ok) throw new Error(explained.refusal.detail);
+  return explained.value;
+}
+
+function sentences(node: ClusterNode, ticket: string): string[] {
+  return explain(node, ticket).reasons.map(({ message }) => message);
+}
+
+describe("an explanation", () => {
+  it("shows when a delay ends, with the date in its facts", async () => {
+    const { cluster, producer } = await producing();
+    const ticket = await cluster.add(producer, "echo", { delayMs: 60_000 });
+    await cluster.time.elapse(10_000);
+    const until = new Date(cluster.nowEpochMs() + 50_000).toISOString();
+    expect(explain(producer, ticket)).toEqual({
+      state: "delayed",
+      nodeId: "producer",
+      reasons: [
+        {
+          code: "DELAYED",
+          message: expect.stringContaining(until),
+          facts: { until, failed: 0 },
+        },
+      ],
+    });
+  });
+
+  it("shows that the demand was removed, and when the item will be dropped", async () => {
+    const { cluster, producer } = await producing();
+    const ticket = await cluster.add(producer, "echo");
+    producer.configure({ demands: [] });
+    const until = new Date(cluster.nowEpochMs() + 600_000).toISOString();
+    const message = expect.stringContaining(until);
+    expect(explain(producer, ticket).reasons).toEqual([
+      { code: "DEMAND_REMOVED", message, facts: { until } },
+    ]);
+  });
+
+  it("shows a delay after failed attempts", async () => {
+    const { cluster, producer } = await producing();
+    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const ticket = await cluster.add(producer, "echo");
+    const { lease } = await cluster.pull(provider, "echo");
+    const error = { code: "BAD", message: "no", retryable: true, details: "" };
+    const failing = provider.node.capabilities.settle(lease, {
+      kind: "fail",
+      error,
+      delayMs: 60_000,
+    });
+    await cluster.after(failing, 1_000);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/ 20\S+Z .*1 failed attempt$/),
+    ]);
+  });
+
+  it("shows that providers have no credit, and how many items they hold", async () => {
+    const { cluster, producer } = await producing();
+    const provider = await cluster.start("provider", {
+      capabilities: [{ ...capability, concurrency: 1 }],
+      peers,
+    });
+    const [held, ticket] = [
+      await cluster.add(producer, "echo"),
+      await cluster.add(producer, "echo"),
+    ];
+    await cluster.pull(provider, "echo");
+    await cluster.time.elapse(100);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/1 connected.*1 slot\b.*1 item\b/),
+    ]);
+    expect(sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
+  });
+
+  it("shows that the application is not listening on its port, until it is", async () => {
+    const { cluster, producer } = await producing();
+    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const detail = "application not listening on port 8080";
+    // As push delivery tells it, also before the first link.
+    const reason = { kind: "notListening", port: 8_080, detail } as const;
+    provider.node.capabilities.reportNotReady("echo", reason);
+    const ticket = await cluster.add(producer, "echo");
+    await cluster.time.elapse(1_000);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/not listening.*8080.*provider provider/),
+    ]);
+    const notReady = { kind: "notReady", port: 8_080, detail: "/ready answers 503" } as const;
+    provider.node.capabilities.reportNotReady("echo", notReady);
+    await cluster.time.elapse(10);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/not ready.*provider provider.*\/ready answers 503/),
+    ]);
+    const view = provider.node.capabilities.capability("echo");
+    expect(view.ok && view.value.notDelivering).toBe("/ready answers 503");
+    provider.node.capabilities.reportNotReady("echo", undefined);
+    await cluster.time.elapse(10);
+    expect(sentences(producer, ticket)).toEqual([expect.stringMatching(/^all providers are busy/)]);
+  });
+
+  it("shows a type mismatch with the peer and the difference", async () => {
+    const { cluster, producer } = await producing();
+    await cluster.start("provider", {
+      capabilities: [{ ...capability, version: 2 }],
+      peers,
+    });
+    const ticket = await cluster.add(producer, "echo");
+    await cluster.time.elapse(5_000);
+    expect(explain(producer, ticket).reasons).toEqual([
+      expect.objectContaining({ code: "NO_PROVIDER" }),
+      {
+        code: "TYPE_MISMATCH",
+        message: expect.stringMatching(
+          /provider .*: echo\.v1\.Ask\.size \(2\) is uint32 in the demand/,
+        ),
+        facts: expect.objectContaining({ peer: "provider", capability: "echo" }),
+      },
+    ]);
+  });
+
+  it("names the item that blocks the ordering key", async () => {
+    const { cluster, producer } = await producing();
+    const first = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
+    const second = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
+    expect(sentences(producer, second)).toEqual([expect.stringContaining(first)]);
+  });
+
+  it("shows how long a lost provider retains the item, and how an item finished", async () => {
+    const { cluster, producer } = await producing();
+    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const ticket = await cluster.add(producer, "echo");
+    await cluster.pull(provider, "echo");
+    await provider.kill();
+    await cluster.time.elapse(4_000);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/provider provider .* 20\S+Z$/),
+    ]);
+    await cluster.after(producer.node.demands.cancel(ticket), 1_000);
+    expect(sentences(producer, ticket)).toEqual([
+      expect.stringMatching(/^ended as cancelled: CANCELLED: ./),
+    ]);
+  });
+
+  it("is refused for a ticket of another node, like a lookup", async () => {
+    const { cluster, producer } = await producing();
+    const other = await cluster.start("other", { demands: [demand] });
+    const ticket = await cluster.add(other, "echo");
+    expect(producer.node.demands.explain(ticket)).toMatchObject({
+      refusal: { code: "QUEUE_LOST" },
+    });
+    expect(producer.node.demands.explain("nonsense")).toMatchObject({
+      refusal: { code: "UNKNOWN_TICKET" },
+    });
+  });
+});
+
+it("shows that the provider has not started the item", () => {
+  const reasons = [
+    { code: "LEASED", provider: "worker-0", runningMs: undefined, progress: undefined },
+  ] as const;
+  expect(explanationViewOf({ state: "leased", reasons }, 0).reasons).toEqual([
+    {
+      code: "LEASED",
+      message: expect.stringContaining("worker-0"),
+      facts: { provider: "worker-0", started: false },
+    },
+  ]);
+});
+
+it("shows the same progress as the item and its demand", async () => {
+  const { cluster, producer } = await producing();
+  const provider = await cluster.start("provider", { capabilities: [capability], peers });
+  const ticket = await cluster.add(producer, "echo");
+  const { lease } = await cluster.pull(provider, "echo");
+  await cluster.time.elapse(5_000);
+  const heartbeat = { kind: "heartbeat", progress: "120 of 500 pages" } as const;
+  await cluster.after(provider.node.capabilities.settle(lease, heartbeat), 10);
+  await cluster.time.elapse(3_000);
+  const { reasons } = explain(producer, ticket);
+  expect(reasons).toEqual([
+    {
+      code: "LEASED",
+      message: expect.stringMatching(/provider provider .* 8s; .* 3s ago: 120 of 500 pages$/),
+      facts: {
+        provider: "provider",
+        started: true,
+        runningSeconds: expect.closeTo(8, 0),
+        progress: "120 of 500 pages",
+        progressAgeSeconds: expect.closeTo(3, 0),
+      },
+    },
+  ]);
+  const progress = { text: "120 of 500 pages", ageSeconds: expect.closeTo(3, 0) };
+  expect(producer.node.demands.item(ticket)).toMatchObject({ value: { progress } });
+  const [view] = producer.node.demands.demands();
+  expect(view?.progress).toEqual({ ...progress, ticket, runningSeconds: expect.closeTo(8, 0) });
+});
+
+describe("the explanation of a finished item", () => {
+  it("includes the application's error and the number of attempts", async () => {
+    const { cluster, producer } = await producing();
+    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const ticket = await cluster.add(producer, "echo");
+    const { lease } = await cluster.pull(provider, "echo");
+    const error = { code: "NOT_AN_IMAGE", message: "no picture", retryable: false, details: "" };
+    const rejecting = provider.node.capabilities.settle(lease, { kind: "reject", error });
+    await cluster.after(rejecting, 1_000);
+    expect(explain(producer, ticket).reasons).toEqual([
+      {
+        code: "ENDED",
+        message: expect.stringMatching(/dead.*NOT_AN_IMAGE.*1 attempt\b.*no picture/),
+        facts: { state: "dead", word: "NOT_AN_IMAGE", attempts: 1, detail: "no picture" },
+      },
+    ]);
+  });
+
+  function messageOf(word: string, attempts: number, detail: string): string | undefined {
+    const reasons = [{ code: "ENDED", state: "dead", word, attempts, detail }] as const;
+    return explanationViewOf({ state: "dead", reasons }, 0).reasons[0]?.message;
+  }
+
+  it.each([
+    ["result", 2, "", "ended as dead: result after 2 attempts"],
+    ["CANCELLED", 0, "by you", "ended as dead: CANCELLED: by you"],
+    ["BAD", 1, "a\nb\u001b[31mc\u202e", "ended as dead: BAD after 1 attempt: a b [31mc"],
+  ])("is one line for any message: %s, %i, %j", (word, attempts, detail, message) => {
+    expect(messageOf(word, attempts, detail)).toBe(message);
+  });
+
+  it("truncates a long message", () => {
+    const message = messageOf("BAD", 0, "x".repeat(4_096)) ?? "";
+    expect(message).toMatch(/: x{300}…$/);
+  });
+});

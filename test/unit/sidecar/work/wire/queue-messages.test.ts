@@ -1,0 +1,95 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import type {
+  ItemInfoSchema,
+  ItemSchema,
+} from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
+import { largestPayloadBytes } from "../../../../../sidecar/work/core/limits.ts";
+import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
+import { decodeResponse, encodeResponse } from "../../../../../sidecar/work/wire/queue-messages.ts";
+
+const ticket = new Tickets({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
+
+function bytesOfRecord(item: MessageInitShape<typeof ItemSchema>) {
+  const value = { version: {}, records: { records: [{ sequence: 1n, item }] } };
+  return encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } }));
+}
+
+function told(item: MessageInitShape<typeof ItemSchema>) {
+  return decodePodMessage(bytesOfRecord({ ticket, ...item }));
+}
+
+function shown(item: MessageInitShape<typeof ItemInfoSchema>) {
+  return decodeResponse(encodeResponse(1n, { case: "item", value: { ticket, ...item } }));
+}
+
+test.each<MessageInitShape<typeof ItemSchema>>([
+  { deadlineInMs: NaN },
+  { createdMsAgo: Infinity },
+  { readyInMs: 1e300 },
+  { delivery: 2 ** 32 - 1 },
+  // With these no provider could be told of it, nor another pod: their sessions would end.
+  { ticket: "no ticket" },
+  { traceparent: "x".repeat(257) },
+  { errors: [{ message: "x".repeat(32_769) }] },
+  { errors: [{ worker: "x".repeat(32_769) }] },
+  { errors: [{ startedMsAgo: Number.NaN }] },
+  { worker: "x".repeat(257) },
+  { durationMs: Infinity },
+  { lease: { incarnation: 2n ** 53n - 1n } },
+  { lease: { nodeId: "x".repeat(513) } },
+  { lease: { capability: "x".repeat(513) } },
+  { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
+])("an item of another pod with %o is refused", (wrong) => {
+  expect(told(wrong)).toBeUndefined();
+  expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
+});
+
+test.each<MessageInitShape<typeof ItemInfoSchema>>([
+  { ticket: "no ticket" },
+  { createdMsAgo: Infinity },
+  { progress: { reportedMsAgo: NaN } },
+  { details: { durationMs: Infinity } },
+  { details: { worker: "x".repeat(257) } },
+  { details: { errors: [{ message: "x".repeat(32_769) }] } },
+  { details: { errors: [{ startedMsAgo: NaN }] } },
+  { outcome: { kind: { case: "error", value: { details: "x".repeat(32_769) } } } },
+])("a response of another pod with %o is refused", (wrong) => {
+  expect(shown(wrong)).toBeUndefined();
+  expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
+});
+
+test("the largest item with the longest errors still fits into a valid message", () => {
+  const letters = (count: number) => "漢".repeat(count);
+  const error = { code: letters(64), message: letters(4_096), details: letters(16_384) };
+  const item = {
+    ticket,
+    state: "dead",
+    request: new Uint8Array(largestPayloadBytes),
+    submitter: letters(256),
+    orderingKey: "😀".repeat(256),
+    idempotencyKey: letters(256),
+    errors: Array.from({ length: 10 }, () => ({ code: letters(64), message: letters(960) })),
+    outcome: { kind: { case: "error", value: error } },
+  } as const;
+  expect(bytesOfRecord(item).length).toBeLessThan(wireLimits.maxMessageBytes);
+  expect(told(item)).toBeDefined();
+  expect(told({ request: new Uint8Array(largestPayloadBytes + 1) })).toBeUndefined();
+});
+
+test("a small item does not pin the large message that carried it", () => {
+  const outcome = { kind: { case: "result", value: new Uint8Array([2]) } } as const;
+  const unknownField = Buffer.concat([
+    Buffer.from([0x7a, 0x80, 0x80, 0x40]),
+    Buffer.alloc(2 ** 20),
+  ]);
+  const record = bytesOfRecord({ ticket, request: new Uint8Array([1]), outcome });
+  const { kind } = decodePodMessage(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
+  const item = kind?.case === "changes" ? kind.value.records?.records[0]?.item : undefined;
+  const payloads = [item?.request, item?.outcome?.kind.value] as Uint8Array[];
+  expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
+  for (const { buffer } of payloads) expect(buffer.byteLength).toBeLessThan(65_536);
+});

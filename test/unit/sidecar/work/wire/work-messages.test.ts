@@ -1,0 +1,113 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { describe, expect, test } from "vitest";
+import {
+  ToDemandSchema,
+  ToProviderSchema,
+} from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import {
+  decodeToDemand,
+  decodeToProvider,
+  encodeToDemand,
+  encodeToProvider,
+  workMessageLimits,
+} from "../../../../../sidecar/work/wire/work-messages.ts";
+
+type ToDemandInit = MessageInitShape<typeof ToDemandSchema>;
+type ToProviderInit = MessageInitShape<typeof ToProviderSchema>;
+
+describe("work messages", () => {
+  test("returns payloads that outlive the input buffer", () => {
+    const result = new Uint8Array(100).fill(3);
+    const kind = {
+      case: "complete",
+      value: { lease: { sequence: 1n, delivery: 1 }, result },
+    } as const;
+    const came = encodeToDemand(create(ToDemandSchema, { kind }));
+    const decoded = decodeToDemand(came);
+    came.fill(0);
+    expect(decoded).toEqual({ ok: true, value: create(ToDemandSchema, { kind }) });
+  });
+
+  test("refuses a message that exceeds a limit", () => {
+    const items = Array.from({ length: workMessageLimits.deliveries + 1 }, () => ({
+      lease: { sequence: 1n, delivery: 1 },
+    }));
+    const many = create(ToProviderSchema, { kind: { case: "deliver", value: { items } } });
+    expect(decodeToProvider(encodeToProvider(many))).toEqual({
+      ok: false,
+      reason: expect.stringMatching(/ 1001 items.* 1000/),
+    });
+    const ticket = "t".repeat(workMessageLimits.nameLength + 1);
+    const long = create(ToProviderSchema, {
+      kind: {
+        case: "deliver",
+        value: { items: [{ lease: { sequence: 1n, delivery: 1 }, ticket }] },
+      },
+    });
+    expect(decodeToProvider(encodeToProvider(long))).toEqual({
+      ok: false,
+      reason: expect.stringMatching(/ ticket .*513.* 512/),
+    });
+  });
+
+  test.each([
+    ["leases of a start", decodeToDemand, 3, [0x0a, 0]],
+    ["leases of a greeting", decodeToDemand, 1, [0x3a, 0]],
+    ["items", decodeToProvider, 5, [0x0a, 2, 0x0a, 0]],
+    ["settled leases", decodeToProvider, 6, [0x0a, 0]],
+  ])("millions of empty %s are refused before they take memory", (_, decode, kind, entry) => {
+    // A length of 15 MiB, as a varint.
+    const head = Buffer.from([(kind << 3) | 2, 0x80, 0x80, 0xc0, 0x07]);
+    const body = Buffer.alloc(15 * 1_048_576, Buffer.from(entry));
+    const startedBytes = process.memoryUsage().heapUsed;
+    expect(decode(Buffer.concat([head, body]))).toEqual({
+      ok: false,
+      reason: expect.stringContaining(" values"),
+    });
+    expect(process.memoryUsage().heapUsed - startedBytes).toBeLessThan(50 * 1_048_576);
+  });
+
+  test.each<[string, NonNullable<ToDemandInit["kind"]>]>([
+    ["a hash of 33 bytes", { case: "hello", value: { contractHash: new Uint8Array(33) } }],
+    ["a long progress", { case: "renew", value: { progressText: "x".repeat(4_097) } }],
+  ])("%s of a provider is refused", (_, kind) => {
+    expect(decodeToDemand(encodeToDemand(create(ToDemandSchema, { kind })))).toMatchObject({
+      ok: false,
+    });
+  });
+
+  test.each<[string, NonNullable<ToProviderInit["kind"]>]>([
+    [
+      "an incarnation that is not a safe integer",
+      { case: "admit", value: { incarnation: 2n ** 53n } },
+    ],
+    ["a long state", { case: "settled", value: { state: "x".repeat(513) } }],
+  ])("%s of a demand is refused", (_, kind) => {
+    expect(decodeToProvider(encodeToProvider(create(ToProviderSchema, { kind })))).toMatchObject({
+      ok: false,
+    });
+  });
+
+  test("the detail of a not-ready reason is limited in length", () => {
+    const detail = "x".repeat(workMessageLimits.sentenceLength + 1);
+    const notReady = create(ToDemandSchema, { kind: { case: "notReady", value: { detail } } });
+    expect(decodeToDemand(encodeToDemand(notReady))).toEqual({
+      ok: false,
+      reason: expect.stringMatching(/ notReady .*4097.* 4096/),
+    });
+  });
+
+  test("bytes that are not a message are refused with a reason", () => {
+    expect(decodeToDemand(Uint8Array.of(0x22, 0x05, 0x01))).toMatchObject({ ok: false });
+    expect(decodeToProvider(Uint8Array.of(0x2a, 0x05, 0x01))).toMatchObject({ ok: false });
+  });
+
+  test("a message kind of a later version is passed on for the engines to ignore", () => {
+    const later = Uint8Array.of(0xfa, 0x01, 0x01, 0x07);
+    expect(decodeToDemand(later)).toMatchObject({ ok: true, value: { kind: { case: undefined } } });
+    expect(decodeToProvider(later)).toMatchObject({
+      ok: true,
+      value: { kind: { case: undefined } },
+    });
+  });
+});
