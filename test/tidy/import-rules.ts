@@ -3,7 +3,7 @@
  * their comments say what to do instead.
  */
 import type { IForbiddenRuleType } from "dependency-cruiser";
-import { type Module, moduleNamed, modules, shippedTrees } from "./modules.ts";
+import { type Module, moduleNamed, modules, shippedTrees, workLayers } from "./modules.ts";
 
 const shipped = `^(${shippedTrees.join("|")})/`;
 const ours = "^(cli|operator|proto|resources|runtime|sidecar|test|tools|examples)/";
@@ -73,10 +73,33 @@ function entryPointRule(folder: string): IForbiddenRuleType {
   };
 }
 
+/** Imports between the folders of sidecar/work run one way. A folder without a layer has none. */
+function layerRules(): IForbiddenRuleType[] {
+  const folders = workLayers.map((layer) => `^sidecar/work/${layer}/`);
+  const rule = {
+    name: "layers of sidecar/work",
+    severity: "error",
+    comment: "import only from folders that stand earlier in workLayers of test/tidy/modules.ts",
+  } as const;
+  return [
+    ...folders.map((path, index) => ({
+      ...rule,
+      from: { path },
+      to: { path: "^sidecar/work/", pathNot: folders.slice(0, index + 1) },
+    })),
+    {
+      ...rule,
+      from: { path: "^sidecar/work/.+/", pathNot: folders },
+      to: { path: "^sidecar/work/" },
+    },
+  ];
+}
+
 /** Every rule of imports. @param indexed folders with an index.ts. */
 export function importRules(indexed: readonly string[]): readonly IForbiddenRuleType[] {
   return [
     ...modules.flatMap(rulesOf),
+    ...layerRules(),
     ...indexed.filter((folder) => !enteredByFile.includes(folder)).map(entryPointRule),
     {
       name: "no cycles",

@@ -36,17 +36,61 @@ function pureModule(
 
 const messages = ["@bufbuild/protobuf"];
 const basics = ["proto/gen", "runtime/pure", "runtime"];
+const workBasics = [
+  "proto/gen",
+  "runtime/pure",
+  "resources/settings",
+  "sidecar/reports",
+  "sidecar/contract/work-contract.ts",
+];
+
+/**
+ * The folders of sidecar/work. Each imports only those before it, and none of the files beside
+ * them.
+ */
+export const workLayers = [
+  "core",
+  "items",
+  "queue",
+  "provider",
+  "replication",
+  "log",
+  "service",
+  "wire",
+  "host",
+  "pods",
+  "api/http",
+  "api/push",
+  "api/grpc",
+] as const;
 
 /** The decisions of the sidecar's subjects; each belongs to the module whose folder it is in. */
 const engines: readonly Module[] = [
+  pureModule("sidecar/refusals", []),
+  pureModule("sidecar/terms", ["proto/gen", "runtime/pure"], messages),
+  pureModule("sidecar/reports", ["proto/gen", "runtime/pure"], messages),
+  pureModule("sidecar/work/core", workBasics, messages),
+  pureModule("sidecar/work/items", [...workBasics, "sidecar/work/core"], messages),
   pureModule(
-    "sidecar/work/engine",
-    ["proto/gen", "runtime/pure", "resources/settings", "sidecar/contract/work-contract.ts"],
+    "sidecar/work/queue",
+    [...workBasics, "sidecar/work/core", "sidecar/work/items"],
+    messages,
+  ),
+  pureModule(
+    "sidecar/work/provider",
+    [...workBasics, "sidecar/work/core", "sidecar/terms"],
     messages,
   ),
   pureModule(
     "sidecar/work/replication",
-    ["proto/gen", "runtime/pure", "sidecar/work/engine"],
+    [
+      "proto/gen",
+      "runtime/pure",
+      "sidecar/work/core",
+      "sidecar/work/items",
+      "sidecar/work/queue",
+      "sidecar/terms",
+    ],
     messages,
   ),
   pureModule("sidecar/sessions/table", ["runtime/pure"]),
@@ -67,7 +111,13 @@ const engines: readonly Module[] = [
   pureModule("sidecar/peers/negotiation", ["proto/gen", "runtime/pure"], messages),
   pureModule(
     "sidecar/control/protocol",
-    ["proto/gen", "runtime/pure", "sidecar/node/ports.ts", "sidecar/sessions/tier-state.ts"],
+    [
+      "proto/gen",
+      "runtime/pure",
+      "sidecar/node/ports.ts",
+      "sidecar/sessions/tier-state.ts",
+      "sidecar/terms",
+    ],
     messages,
   ),
 ];
@@ -77,19 +127,28 @@ const sidecarModules: readonly Module[] = [
   ioModule("sidecar/peers", basics, ["@bufbuild/protobuf", "@fails-components/webtransport"]),
   ioModule(
     "sidecar/http",
-    ["proto/gen", "runtime", "sidecar/contract"],
+    ["proto/gen", "runtime", "sidecar/contract", "sidecar/refusals"],
     ["@bufbuild/protobuf", "fastify", "@fastify/ajv-compiler", "@fastify/swagger"],
   ),
   // Work and sessions never import each other.
   ioModule(
     "sidecar/work",
-    [...basics, "resources/settings", "sidecar/contract", "sidecar/peers", "sidecar/http"],
+    [
+      ...basics,
+      "resources/settings",
+      "sidecar/contract",
+      "sidecar/peers",
+      "sidecar/http",
+      "sidecar/refusals",
+      "sidecar/reports",
+      "sidecar/terms",
+    ],
     ["@bufbuild/protobuf", "fastify"],
   ),
   ioModule("sidecar/sessions/store", basics, ["lmdb", "iovalkey"]),
   ioModule(
     "sidecar/sessions/membership",
-    [...basics, "sidecar/peers", "sidecar/sessions/store/records"],
+    [...basics, "sidecar/sessions/ring", "sidecar/peers", "sidecar/sessions/store/records"],
     messages,
   ),
   ioModule(
@@ -101,6 +160,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/peers",
       "sidecar/sessions/membership",
       "sidecar/sessions/store",
+      "sidecar/refusals",
     ],
     ["@bufbuild/protobuf", "fastify", "koffi"],
   ),
@@ -113,6 +173,7 @@ const sidecarModules: readonly Module[] = [
       "sidecar/sessions/membership",
       "sidecar/work",
       "sidecar/sessions",
+      "sidecar/terms",
     ],
     messages,
   ),
@@ -129,12 +190,13 @@ const sidecarModules: readonly Module[] = [
       "sidecar/sessions",
       "sidecar/node",
       "sidecar/process",
+      "sidecar/refusals",
     ],
     ["@bufbuild/protobuf", "express-session", "@fastify/session", "@opentelemetry/api"],
   ),
   ioModule(
     "sidecar/control",
-    [...basics, "sidecar/node"],
+    [...basics, "sidecar/node", "sidecar/terms"],
     ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
   ),
   ioModule(
@@ -150,6 +212,8 @@ const sidecarModules: readonly Module[] = [
       "sidecar/sessions",
       "sidecar/node",
       "sidecar/control",
+      "sidecar/refusals",
+      "sidecar/terms",
     ],
     ["@bufbuild/protobuf", "fastify", "koffi", "yaml"],
   ),
@@ -175,7 +239,7 @@ const operatorModules: readonly Module[] = [
     ["@kubernetes/client-node", "undici", "prom-client"],
   ),
   pureModule("operator/manifests", ["resources"]),
-  pureModule("operator/reconcile", ["resources", "runtime/pure"]),
+  pureModule("operator/reconcile", ["resources", "runtime/pure", "sidecar/terms"]),
   // Asked by the API server about pods, where it has no MutatingAdmissionPolicy.
   ioModule("operator/injection/webhook", [
     "runtime/pure",
@@ -190,6 +254,7 @@ const operatorModules: readonly Module[] = [
     [
       ...basics,
       "resources",
+      "sidecar/terms",
       // The hash of a route, which announcements name too.
       "sidecar/peers/signed-announcement.ts",
     ],
@@ -206,6 +271,7 @@ const operatorModules: readonly Module[] = [
       "operator/reconcile",
       "operator/injection",
       "operator/control",
+      "sidecar/terms",
       // What the operator says of a contract holds for sidecars: one reader for both.
       "sidecar/contract/contract-descriptors.ts",
       "sidecar/contract/contract.ts",
@@ -263,6 +329,8 @@ export const modules: readonly Module[] = [
       "operator/injection",
       "sidecar/sessions",
       "sidecar/process",
+      "sidecar/reports",
+      "sidecar/terms",
       // To refuse the schedules that a sidecar would refuse.
       "sidecar/contract/contract.ts",
       "sidecar/contract/encode-schedules.ts",

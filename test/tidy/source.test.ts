@@ -16,7 +16,7 @@ const all = readFiles(handWritten);
 const shipped = all.filter(({ path }) => shippedSource.test(path));
 /** Where JSON and bytes become messages. */
 const mayCast = (path: string): boolean =>
-  /^sidecar\/(contract\/|work\/messages\/|sessions\/sharing\/wire\.ts$)/.test(path) ||
+  /^sidecar\/(contract\/|work\/wire\/|sessions\/wire\/wire\.ts$)/.test(path) ||
   /\/(node-config|read-settings|demand-report|page\/client)\.ts$/.test(path);
 /** Programs that a config file of a tool must export by default. */
 const isConfig = (path: string): boolean => path.endsWith(".config.ts");

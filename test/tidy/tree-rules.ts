@@ -1,4 +1,5 @@
 /** Rules on names and words of files. Each returns what breaks it. */
+import { dirname } from "node:path";
 import type { Finding, SourceFile } from "./tree.ts";
 
 const kebab = /^\.?[a-z0-9]+(-[a-z0-9]+)*$/;
@@ -56,6 +57,19 @@ export function mirrorFindings(path: string, known: ReadonlySet<string>): Findin
   if (known.has(`${source}.ts`)) return [];
   const remedy = "name it after the file it tests, or put it in another folder of test/";
   return [{ path, message: `mirror: there is no ${source}.ts`, remedy }];
+}
+
+const maxFolderFiles = 25;
+
+/** A folder has few enough files to be taken in at a glance. Its subfolders do not count. */
+export function folderFindings(paths: readonly string[]): Finding[] {
+  return [...Map.groupBy(paths, (path) => dirname(path))]
+    .filter(([, files]) => files.length > maxFolderFiles)
+    .map(([path, files]) => ({
+      path,
+      message: `folder: ${files.length} files, and the limit is ${maxFolderFiles}`,
+      remedy: "split it by subject, into folders of at most 20",
+    }));
 }
 
 // Written in pieces so that this file does not break its own rule.

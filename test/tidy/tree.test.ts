@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { completeLock, type LockFile, missingPackages } from "../../tools/complete-lock-file.ts";
+import { shippedTrees } from "./modules.ts";
 import {
+  folderFindings,
   installScriptFindings,
   mirrorFindings,
   nameFindings,
@@ -15,6 +17,11 @@ const textFiles = /\.(ts|js|mjs|json|md|ya?ml|proto|html|css|sh|toml|txt)$|^\.ci
 describe("the repository", () => {
   test("has only kebab-case file and folder names, and no generic ones", () => {
     expect(asLines(paths.flatMap(nameFindings))).toEqual([]);
+  });
+
+  test("has at most 25 files in each folder of shipped code", () => {
+    const shipped = paths.filter((path) => shippedTrees.some((it) => path.startsWith(`${it}/`)));
+    expect(asLines(folderFindings(shipped))).toEqual([]);
   });
 
   test("has each unit test at the path that mirrors its source file", () => {
@@ -88,6 +95,12 @@ describe("the checks of the repository", () => {
     expect(nameFindings("README.md")).toEqual([]);
     expect(nameFindings("examples/thumbnails/gen/thumbnail_pb.ts")).toEqual([]);
     expect(nameFindings("examples/thumbnails/thumbnail_pb.ts")).toHaveLength(1);
+  });
+
+  test("detect a folder with too many files", () => {
+    const files = Array.from({ length: 25 }, (_, index) => `cli/${index}.ts`);
+    expect(folderFindings([...files, "cli/up/more.ts"])).toEqual([]);
+    expect(folderFindings([...files, "cli/more.ts"])).toHaveLength(1);
   });
 
   test("detect a unit test without a source file", () => {
