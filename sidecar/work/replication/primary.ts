@@ -189,7 +189,8 @@ export class Primary {
       if (effect.type === "closeChannel") this.#channels.delete(effect.channelId);
       else if (effect.type === "reply") this.#calls.delete(effect.call);
     }
-    return [...messages, ...released, ...this.adds.takeDiskRefusals(nowMs)];
+    const effects = isDiskless ? released.map(withoutAcknowledgement) : released;
+    return [...messages, ...effects, ...this.adds.takeDiskRefusals(nowMs)];
   }
 
   confirm(from: Member, { primarySince, stream: number, index }: Confirmed, nowMs: number): void {
@@ -338,6 +339,16 @@ export class Primary {
     this.#streams.push(stream);
     return stream;
   }
+}
+
+/** An add that the disk has not taken is in the queue, but a crash would lose it. */
+function withoutAcknowledgement(effect: PrimaryEffect): PrimaryEffect {
+  if (effect.type !== "reply" || effect.reply.kind !== "added") return effect;
+  const { ticket: value } = effect.reply;
+  const detail =
+    `The item ${value} is in the queue, but its volume cannot be written, so a crash would lose ` +
+    "it. Look it up, or repeat the add with an idempotency key.";
+  return { ...effect, reply: { kind: "refused", refusal: { code: "QUEUE_AWAY", detail, value } } };
 }
 
 function isSilent({ silentSinceMs }: BackupStream, nowMs: number): boolean {

@@ -173,6 +173,13 @@ test("while its disk fails, a queue refuses adds and works off its items", async
   expect([ticket, later].map(pod.lookUp)).toEqual(["done", "ready"]);
 });
 
+test("an add whose write fails is not acknowledged", async () => {
+  const pod = await podWith();
+  await pod.add();
+  pod.disk.beforeWrite = () => Promise.reject(new Error("EIO"));
+  await expect(pod.add()).rejects.toThrow("QUEUE_AWAY");
+});
+
 describe("at a planned stop", () => {
   test("a pod with a claim ends at once, and its waiters get no outcome", async () => {
     const pod = await podWith({}, { isPersistent: true });
