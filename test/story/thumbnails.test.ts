@@ -56,12 +56,13 @@ describe("POST /thumbnails", () => {
   });
 
   test("each item adds one waiting time and one running time to the metrics", async () => {
-    const web = running.status().programs.find(({ port }) => port === running.port);
+    // Only the primary measures them, and either pod of web may be it.
+    const urls = running.status().programs.map(({ sidecar }) => `${sidecar.adminUrl}/metrics`);
     const counts = async (): Promise<number[]> => {
-      const text = await (await fetch(`${web?.sidecar.adminUrl ?? ""}/metrics`)).text();
+      const texts = await Promise.all(urls.map(async (url) => (await fetch(url)).text()));
       return ["item_wait", "attempt_duration"].map((name) => {
         const line = new RegExp(`^spillway_demand_${name}_seconds_count\\S* (\\d+)$`, "m");
-        return Number(line.exec(text)?.[1] ?? 0);
+        return texts.reduce((sum, text) => sum + Number(line.exec(text)?.[1] ?? 0), 0);
       });
     };
     const before = await counts();

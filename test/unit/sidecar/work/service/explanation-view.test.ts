@@ -210,7 +210,14 @@ it("shows the same progress as the item and its demand", async () => {
     },
   ]);
   const progress = { text: "120 of 500 pages", ageSeconds: expect.closeTo(3, 0) };
-  expect(producer.node.demands.item(ticket)).toMatchObject({ value: { progress } });
+  expect(producer.node.demands.item(ticket)).toMatchObject({
+    value: {
+      progress: {
+        text: progress.text,
+        reportedAtMs: expect.closeTo(cluster.time.nowMs() - 3_000, -3),
+      },
+    },
+  });
   const [view] = producer.node.demands.demands();
   expect(view?.progress).toEqual({ ...progress, ticket, runningSeconds: expect.closeTo(8, 0) });
 });
