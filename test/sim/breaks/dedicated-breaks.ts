@@ -7,7 +7,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "primary-does-not-wait-for-its-disk",
     checker: "item-lost",
-    firstSeed: 11,
+    firstSeed: 21,
     file: `${folder}primary.ts`,
     from: "(this.#log?.finishedWrite ?? 0)",
     to: "Infinity",
@@ -15,6 +15,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "backup-does-not-wait-for-its-disk",
     checker: "item-lost",
+    firstSeed: 12,
     file: `${folder}queue-pod.ts`,
     from: "{ tick: 0, write: this.#log.finishedWrite }",
     to: "{ tick: 0, write: Infinity }",
@@ -29,6 +30,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "other-disk-is-not-awaited",
     checker: "queue-lost",
+    firstSeed: 2,
     file: "sidecar/terms/queue-term.ts",
     from: "candidates.length < diskCount",
     to: "false",
@@ -39,6 +41,6 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
     firstSeed: 5,
     file: `${folder}primary.ts`,
     from: "(hasDisk || releasesBackup)",
-    to: "releasesBackup",
+    to: "(false)",
   },
 ];

@@ -14,6 +14,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "said-before-the-disk-has-it",
     checker: "item-lost",
+    firstSeed: 450,
     file: `${folder}primary.ts`,
     from: "this.#isGroupOfOne && this.#log?.hasFailed === true",
     to: "this.#isGroupOfOne",
@@ -21,6 +22,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "changes-during-a-failure-are-not-written",
     checker: "every-ticket",
+    firstSeed: 150,
     file: `${folder}primary.ts`,
     from: 'this.#log.write("change", records, state);',
     to: 'this.#log.write("change", this.#log.hasFailed ? [] : records, state);',
@@ -56,6 +58,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "retained-key-is-not-restored",
     checker: "one-ticket",
+    firstSeed: 150,
     file: "sidecar/work/queue/restore.ts",
     from: "store.retainedKeys.restore(restored);",
     to: "continue;",
@@ -63,6 +66,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "delayed-item-leaves-its-key",
     checker: "key-order",
+    firstSeed: 100,
     file: "sidecar/work/queue/restore.ts",
     from: "  // Priority aging continues from the previous primary.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
@@ -70,6 +74,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "position-not-recorded",
     checker: "key-order",
+    firstSeed: 150,
     file: "sidecar/work/queue/item-record.ts",
     from: "    position: item.position,\n",
     to: "    position: 0,\n",
@@ -122,6 +127,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "memory-keeps-its-queue-id",
     checker: "lost-is-not-dropped",
+    firstSeed: 200,
     file: `${folder}queue-pod.ts`,
     from: "Math.max(primary.incarnation, storedId + 1)",
     to: "storedId + 1",
@@ -164,6 +170,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "refused-add-keeps-its-space",
     checker: "disk-space",
+    firstSeed: 100,
     file: `${folder}replica-log.ts`,
     from: "return void this.#release();",
     to: "return void (admitted.inFlight = 0);",
@@ -171,6 +178,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "failed-write-keeps-its-space",
     checker: "disk-space",
+    firstSeed: 100,
     file: `${folder}replica-log.ts`,
     from: "admitted.inFlight += admitted.waiting;",
     to: "admitted.inFlight = admitted.waiting;",
@@ -185,6 +193,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "draining-queue-admits-nobody",
     checker: "liveness",
+    firstSeed: 650,
     file: "sidecar/work/queue/provider-admission.ts",
     from: "} else if (state.closed) {",
     to: "} else if (state.draining) {",

@@ -7,7 +7,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "term-not-compared",
     checker: "item-lost",
-    firstSeed: 525,
+    firstSeed: 606,
     file: "sidecar/terms/queue-term.ts",
     from: "after.number !== current.number || ",
     to: "",
@@ -15,7 +15,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "former-primary-is-confirmed",
     checker: "one-ticket",
-    firstSeed: 239,
+    firstSeed: 417,
     file: `${folder}queue-pod.ts`,
     from: "    if (term === undefined || this.#primary !== undefined) return;",
     to: `if (term === undefined) return;
@@ -39,7 +39,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 1046,
+    firstSeed: 1_362,
     file: `${folder}primary.ts`,
     from: "    this.#uncommitted.add(effects, { tick: this.#tick, write: this.#log?.lastWrite ?? 0 });",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -51,7 +51,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "primary-drops-its-backup",
     checker: "item-lost",
-    firstSeed: 403,
+    firstSeed: 558,
     file: `${folder}primary.ts`,
     from: "it.isNeeded || isGood(it)",
     to: "(it.isNeeded && !isSilent(it, nowMs)) || isGood(it)",
@@ -59,7 +59,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "grants-are-no-records",
     checker: "overlap",
-    firstSeed: 325,
+    firstSeed: 341,
     file: "sidecar/work/queue/granting.ts",
     from: "state.store.markChanged(item);",
     to: "",
@@ -67,7 +67,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "attempts-are-forgotten",
     checker: "attempts",
-    firstSeed: 76,
+    firstSeed: 78,
     file: "sidecar/work/queue/restore.ts",
     from: "  const last = record.lease;",
     to: "  const last = record.lease; item.failed = 0;",
@@ -75,7 +75,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "positions-are-forgotten",
     checker: "order",
-    firstSeed: 9,
+    firstSeed: 11,
     file: "sidecar/work/queue/restore.ts",
     from: "(other.outcomeNumber ?? 0) || one.position - other.position",
     to: "(other.outcomeNumber ?? 0) || other.position - one.position",
@@ -98,7 +98,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "backup-proposed-before-it-is-filled",
     checker: "one-ticket",
-    firstSeed: 84,
+    firstSeed: 95,
     file: `${folder}primary.ts`,
     from: 'if (good?.phase.name === "complete") good.propose(',
     to: "good?.propose(",
@@ -106,7 +106,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-need-not-confirm",
     checker: "one-ticket",
-    firstSeed: 177,
+    firstSeed: 2_519,
     file: `${folder}primary.ts`,
     from: 'if (phase.name !== "filling") tick',
     to: 'if (phase.name === "named") tick',
@@ -114,7 +114,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-does-not-take-over",
     checker: "needless-loss",
-    firstSeed: 1_557,
+    firstSeed: 3_237,
     file: `${folder}queue-pod.ts`,
     from: "changes.proposedIn === term.number",
     to: "false",
@@ -122,7 +122,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "no-witness-needed",
     checker: "wait",
-    firstSeed: 328,
+    firstSeed: 341,
     file: `${folder}witnesses.ts`,
     from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
     to: "true",
@@ -138,7 +138,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "stopping-primary-does-not-stay",
     checker: "queue-lost",
-    firstSeed: 148,
+    firstSeed: 181,
     file: `${folder}queue-pod.ts`,
     from: "primary: successor, backup: self",
     to: "primary: successor, backup: undefined",
@@ -146,7 +146,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "hand-over-waits-for-the-operator",
     checker: "wait",
-    firstSeed: 203,
+    firstSeed: 276,
     file: `${folder}queue-pod.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
@@ -171,6 +171,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "outcomes-are-not-asked-for-again",
     checker: "outcome",
+    firstSeed: 3,
     file: `${folder}forwarder.ts`,
     from: "watched: [...this.#watched.values()]",
     to: "watched: []",
@@ -178,7 +179,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "lease-lasts-from-the-sent-renewal",
     checker: "overlap",
-    firstSeed: 447,
+    firstSeed: 452,
     file: "sidecar/work/provider/lease-renewal.ts",
     from: "if (lease.autoRenewed && sentAtMs === undefined) {",
     to: "if (lease.autoRenewed) {",
@@ -186,7 +187,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "pause-counts-as-an-attempt",
     checker: "pause-is-no-attempt",
-    firstSeed: 38,
+    firstSeed: 686,
     file: "sidecar/work/queue/settlement.ts",
     from: "if (isRenewedSinceStall) {",
     to: "if (true) {",
@@ -194,7 +195,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "old-replica-is-dropped",
     checker: "old-replica",
-    firstSeed: 74,
+    firstSeed: 117,
     file: `${folder}queue-pod.ts`,
     from: "if (isPair && this.#log === undefined) this.#replica.drop();",
     to: "this.#replica.drop();",
@@ -209,7 +210,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "last-time-is-forgotten-in-a-rollout",
     checker: "every-time",
-    firstSeed: 15,
+    firstSeed: 80,
     file: "sidecar/work/items/schedules.ts",
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = Math.max(scheduleEpochMs, this.#calendar.nowEpochMs());",
@@ -233,6 +234,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "job-stays-the-primary",
     checker: "job-is-last",
+    firstSeed: 7,
     file: `${folder}queue-pod.ts`,
     from: "isLastChoice || ",
     to: "",
@@ -240,6 +242,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "job-stays-the-backup",
     checker: "job-is-last",
+    firstSeed: 19,
     file: `${folder}primary.ts`,
     from: "2 * Number(witnesses.isOfJob(pod)) + ",
     to: "",
@@ -247,6 +250,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "stopping-backup-waits-in-vain",
     checker: "slow-stop",
+    firstSeed: 3,
     file: `${folder}primary.ts`,
     from: "this.#hasWaitedInVain(good, nowMs) || ",
     to: "",
@@ -254,6 +258,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "starting-pod-is-not-awaited",
     checker: "queue-lost",
+    firstSeed: 26,
     file: `${folder}witnesses.ts`,
     from: "this.#isPodStarting || ",
     to: "",
@@ -261,6 +266,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "last-pod-leaves-its-items",
     checker: "silent-loss",
+    firstSeed: 7,
     file: `${folder}queue-pod.ts`,
     from: "this.queue?.openItems === 0 && ",
     to: "",
@@ -268,6 +274,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "clean-end-is-a-loss",
     checker: "false-loss",
+    firstSeed: 15,
     file: "sidecar/terms/term-authority.ts",
     from: 'deadItems === 0 ? "finished" : "abandoned"',
     to: '"abandoned"',
@@ -275,6 +282,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "crash-is-a-clean-end",
     checker: "silent-loss",
+    firstSeed: 7,
     file: "sidecar/terms/term-authority.ts",
     from: '{ term, cause: "abandoned" }',
     to: '{ term, cause: "finished" }',
@@ -282,7 +290,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "waiting-pod-backs-off",
     checker: "wait",
-    firstSeed: 156,
+    firstSeed: 186,
     file: `${folder}queue-pod.ts`,
     from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
     to: "return false;",
