@@ -265,7 +265,12 @@ describe("relief pods with disks", () => {
       expect(all.filter((it) => 503 in it)).toEqual([]);
       return true;
     }, patient);
-    expect(await readAll("read after a reboot")).toEqual({ 200: sessions });
+    // That was one partition, and the others may get their primaries later.
+    const statuses = await eventually(async () => {
+      const read = await readAll("read after a reboot");
+      return 503 in read ? undefined : read;
+    }, patient);
+    expect(statuses).toEqual({ 200: sessions });
     expect(await kept.statuses("web-0", { ...one, verb: "read" })).toEqual({ 410: 1 });
   });
 });
