@@ -33,7 +33,7 @@ export class MemoryDisk implements QueueStore {
     return this.write(...args);
   }
 
-  /** What a power cut leaves if no later write reaches the disk. */
+  /** The disk after a power cut that loses all later writes. */
   copy(): MemoryDisk {
     const copy = new MemoryDisk();
     copy.#queues = new Map(this.#queues);

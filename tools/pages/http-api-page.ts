@@ -218,7 +218,7 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/drain",
-    what: "stops taking new work. It answers when all work is finished or handed over",
+    what: "stops taking new work. It responds when the pod holds no more leases",
   },
 ] as const;
 

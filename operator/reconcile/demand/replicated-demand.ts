@@ -111,7 +111,7 @@ interface LostTerm {
   readonly demand: string;
   readonly term: StoredTerm;
   readonly decision: Pick<TermDecision, "cause" | "deadItems">;
-  /** What a primary last reported. Undefined if none has reported to this leader. */
+  /** The primary's last report. Undefined if none has reported to this leader. */
   readonly reported: { readonly items: number; readonly deadItems: number } | undefined;
 }
 

@@ -31,7 +31,7 @@ export type QueuePodInput =
   | { readonly type: "watchUnacknowledged" }
   /** At any other pod than the primary, a channel is closed and a call is refused. */
   | PrimaryInput
-  /** What the authority says. `pods` has the term's members, and others only if this pod is one. */
+  /** The authority's notice. `pods` has the term's members, and others only if this pod is one. */
   | ({ readonly type: "authority" } & TermNotice)
   /**
    * Messages between this pod and another arrive in order from now on, and none that were sent

@@ -23,7 +23,7 @@ export class SimDisk {
   failsUntilMs = 0;
   /** Until then no space can be reserved. */
   fullUntilMs = 0;
-  /** What the process has reserved and not released. */
+  /** The space that the process has reserved and not released. */
   reservedBytes = 0;
   /** The number of writes that a crash has interrupted. */
   torn = 0;

@@ -83,7 +83,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.time.elapse(1_000);
     cluster.network.cut("web-0", "web-1");
     await cluster.time.elapse(4_000);
-    // The wait began anew, and will be long.
+    // The long wait has been sent again.
     expect(await at(work.item(others))).toMatchObject({ value: { state: "ready" } });
     await cluster.after(waiting, 60_000);
   });
