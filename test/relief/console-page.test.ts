@@ -177,6 +177,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectOnlyText(1);
       await link(page, "order-mails").click();
       await button(page, `Try these again: ${markup}`).click();
+      await page.getByRole("dialog").waitFor();
       await expectOnlyText(2);
       await page.keyboard.press("Escape");
       await link(page, markup).click();

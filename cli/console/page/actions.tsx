@@ -1,6 +1,6 @@
 /** Every change asks first and names its count. Afterwards it reports how many it has made. */
 import { type ComponentChildren, createContext } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ChangeResult, ItemAction } from "../api.ts";
 import { change, type Result } from "./client.ts";
 import { countOf, formatNumber } from "./format.ts";
@@ -143,7 +143,8 @@ function Dialog(props: {
   const { question, consequence, verb, isFinal } = props.action;
   const dialog = useRef<HTMLDialogElement>(null);
   const [isRunning, setRunning] = useState(false);
-  useEffect(() => dialog.current?.showModal(), []);
+  // An ordinary effect runs after the next paint, and an Escape before it would be lost.
+  useLayoutEffect(() => dialog.current?.showModal(), []);
   const confirm = (): void => {
     setRunning(true);
     void props.onConfirm(props.action);
