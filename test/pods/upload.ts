@@ -87,7 +87,9 @@ async function sendOnce(url: string, upload: Upload, image: Buffer): Promise<Att
       body: image,
     });
     if (status !== 200) {
-      return { kind: "refused", why: `${String(status)} ${body.toString("utf8").slice(0, 300)}` };
+      const why = `${String(status)} ${body.toString("utf8").slice(0, 300)}`;
+      // A forced deletion stops the sidecar together with its program, which may still respond.
+      return { kind: why.includes('"code":"DRAINING"') ? "broken" : "refused", why };
     }
     const wrong = await differenceOf(upload, body);
     return wrong === undefined ? { kind: "right" } : { kind: "refused", why: wrong };

@@ -42,7 +42,13 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
 });
 
 test("a backup that was proposed during an outage of the operator continues the queue", () => {
-  expect(runReplicationSimulation(326_332_028).violation).toBeUndefined();
+  for (const seed of [326_332_028, 700_054]) {
+    expect(runReplicationSimulation(seed).violation).toBeUndefined();
+  }
+});
+
+test("a switchover does not wait for a planned backup that has ended meanwhile", () => {
+  expect(runReplicationSimulation(700_385).violation).toBeUndefined();
 });
 
 test("the same seed gives the same run", () => {

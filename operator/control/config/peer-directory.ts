@@ -16,6 +16,11 @@ import { controlLimits } from "../control-limits.ts";
 import type { DesiredDemand, DesiredTier } from "./desired-resource.ts";
 import { digestOf, type Part, type Snapshot, snapshotOf, SnapshotHistory } from "./snapshot.ts";
 
+interface PeerPart extends Part<Peer> {
+  /** Its size in a message. */
+  readonly bytes: number;
+}
+
 interface PodInNamespace {
   readonly uid: string;
   readonly namespace: string;
@@ -56,7 +61,7 @@ interface Group {
   /** Created on first use, because thousands of pods may have no attached sidecar. */
   history: SnapshotHistory<Peer> | undefined;
   /** The entries of the last snapshot. Most can be reused at the next refresh. */
-  parts: ReadonlyMap<ServingNode, Part<Peer>>;
+  parts: ReadonlyMap<ServingNode, PeerPart>;
 }
 
 /**
@@ -185,18 +190,19 @@ export class PeerDirectory {
    * Selects a group's peers within the limits. Each route contributes its lowest node ids, which is
    * as good as a random choice.
    */
-  #parts(group: Group): ReadonlyMap<ServingNode, Part<Peer>> {
+  #parts(group: Group): ReadonlyMap<ServingNode, PeerPart> {
     const { routes, parts: known } = group;
     const quota = demandQuota(group);
-    const parts = new Map<ServingNode, Part<Peer>>();
-    let demandCount = 0;
+    const parts = new Map<ServingNode, PeerPart>();
+    let [demandCount, bytes] = [0, 0];
     for (const nodeId of this.#nodeIdsOf(routes, quota)) {
       const server = this.#servers.get(nodeId);
       if (server === undefined) continue;
       const part = known.get(server) ?? partOf(server, routes);
       demandCount += part.value.demands.length;
+      bytes += part.bytes;
       if (parts.size >= controlLimits.maxPeers) break;
-      if (demandCount > quota) break;
+      if (demandCount > quota || bytes > controlLimits.maxPeerBytes) break;
       parts.set(server, part);
     }
     return parts;
@@ -246,13 +252,13 @@ function demandQuota({ siblings, demandCount }: Group): number {
 const maxSharedParts = 64;
 
 /** The entries of each node, keyed by the Demands they list, so that groups can share them. */
-const partCache = new WeakMap<ServingNode, Map<string, Part<Peer>>>();
+const partCache = new WeakMap<ServingNode, Map<string, PeerPart>>();
 
-function partOf(server: ServingNode, routes: ReadonlySet<bigint>): Part<Peer> {
+function partOf(server: ServingNode, routes: ReadonlySet<bigint>): PeerPart {
   const demands = server.serves.flatMap((it) =>
     it.kind === "Demand" && routes.has(it.route) ? [it] : [],
   );
-  const known = partCache.get(server) ?? new RecentMap<string, Part<Peer>>(maxSharedParts);
+  const known = partCache.get(server) ?? new RecentMap<string, PeerPart>(maxSharedParts);
   const cacheKey = demands.map(({ uid }) => uid).join(" ");
   const part = known.get(cacheKey) ?? newPart(server, demands);
   partCache.set(server, known.set(cacheKey, part));
@@ -262,7 +268,7 @@ function partOf(server: ServingNode, routes: ReadonlySet<bigint>): Part<Peer> {
 function newPart(
   { nodeId, address, incarnation, kubeNode }: ServingNode,
   demands: readonly ServedDemand[],
-): Part<Peer> {
+): PeerPart {
   const peer = create(PeerSchema, {
     nodeId,
     address,
@@ -280,7 +286,8 @@ function newPart(
       }),
     ),
   });
-  return { key: nodeId, digest: digestOf(toBinary(PeerSchema, peer)), value: peer };
+  const encoded = toBinary(PeerSchema, peer);
+  return { key: nodeId, digest: digestOf(encoded), value: peer, bytes: encoded.byteLength };
 }
 
 function sameServer(a: ServingNode, b: ServingNode): boolean {

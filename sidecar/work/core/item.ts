@@ -194,7 +194,7 @@ export interface ItemInit {
   readonly contractTag: number;
   readonly submitter: string | undefined;
   /** A forwarder or an earlier incarnation has issued the ticket, so it must be stored. */
-  readonly isAdopted?: boolean;
+  readonly hasForeignTicket?: boolean;
 }
 
 /** What an add with a unique key changes in an existing item. */
@@ -224,7 +224,7 @@ export class Item implements ItemInit {
   submitter: string | undefined;
   request: Uint8Array;
   lifetimeMs: number;
-  readonly isAdopted: boolean;
+  readonly hasForeignTicket: boolean;
   state: ItemState = "ready";
   acquired = 0;
   failed = 0;
@@ -275,7 +275,7 @@ export class Item implements ItemInit {
     this.submitter = init.submitter;
     this.request = request;
     this.lifetimeMs = init.lifetimeMs;
-    this.isAdopted = init.isAdopted ?? false;
+    this.hasForeignTicket = init.hasForeignTicket ?? false;
   }
 }
 
@@ -307,7 +307,7 @@ export class EndedItem {
   readonly digest: string;
   submitter: string | undefined;
   /** Undefined if the ticket can be computed from the sequence. */
-  readonly adoptedTicket: string | undefined;
+  readonly foreignTicket: string | undefined;
   readonly outcome: Outcome;
   readonly outcomeNumber: number;
   /** When the item ended, rounded up. */
@@ -340,7 +340,7 @@ export class EndedItem {
     this.orderingKey = item.orderingKey;
     this.digest = item.digest;
     this.submitter = item.submitter;
-    this.adoptedTicket = item.isAdopted ? item.ticket : undefined;
+    this.foreignTicket = item.hasForeignTicket ? item.ticket : undefined;
     this.outcome = outcome;
     this.outcomeNumber = item.outcomeNumber;
     this.atMs = Math.ceil(nowMs);

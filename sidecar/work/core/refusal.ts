@@ -1,6 +1,6 @@
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 
-/** The refusal codes of both engines, a subset of the API's error codes. */
+/** The refusal codes of queues and workers, a subset of the API's error codes. */
 export type WorkRefusalCode =
   | "INVALID_ARGUMENT"
   | "UNKNOWN_DEMAND"
@@ -38,6 +38,14 @@ export const invalidTicket: WorkRefusal = {
   code: "UNKNOWN_TICKET",
   detail: "This is not a valid ticket. Use the ticket from the answer when the item was added.",
 };
+
+/** The refusal for an add to a Demand that is no longer configured. */
+export function removedDemand(name: string): WorkRefusal {
+  const detail =
+    `The Demand ${name} was removed, or no longer selects this program. Restore its manifest ` +
+    "to add items.";
+  return { code: "UNKNOWN_DEMAND", detail };
+}
 
 /** Why a queue on a disk refuses adds. */
 export const volumeRefusals = {

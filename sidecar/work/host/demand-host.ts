@@ -20,7 +20,7 @@ import type { DemandOptions } from "../items/demand-options.ts";
 import { DemandQueue } from "../queue/demand-queue.ts";
 import type { ItemInfo, SystemCode } from "../core/item.ts";
 import { QueueHistory } from "../items/queue-history.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
+import { removedDemand } from "../core/refusal.ts";
 import type {
   DemandSnapshot,
   DemandTotals,
@@ -226,7 +226,7 @@ export class DemandHost implements ChannelHandler {
         if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
         else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
       }, signal && { signal, onAbort: this.#abandon });
-      const refusal = this.#addRefusal();
+      const refusal = this.#removedUntilMs === Infinity ? undefined : removedDemand(this.name);
       this.#pump.later({ type: "add", call, request, options, contractTag, refusal });
     });
   }
@@ -533,14 +533,6 @@ export class DemandHost implements ChannelHandler {
     this.#removedUntilMs = Infinity;
     this.#standIn = undefined;
     this.#pump.handle({ type: "configure", contract: this.contract.work, options: this.options });
-  }
-
-  #addRefusal(): WorkRefusal | undefined {
-    if (this.#removedUntilMs === Infinity) return undefined;
-    const detail =
-      `The Demand ${this.name} was removed, or no longer selects this program. Restore its ` +
-      "manifest to add items.";
-    return { code: "UNKNOWN_DEMAND", detail };
   }
 
   readonly #abandon = (call: number): void => {

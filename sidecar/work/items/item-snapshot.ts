@@ -3,13 +3,14 @@ import { parseTicket, type TicketParts, type Tickets } from "../core/ticket.ts";
 
 export function ticketOf(item: KnownItem, tickets: Tickets): string {
   if (item instanceof Item) return item.ticket;
-  return item.adoptedTicket ?? tickets.write(item.sequence);
+  return item.foreignTicket ?? tickets.write(item.sequence);
 }
 
-/** The parts of an item's ticket. Only the ticket of an adopted item has to be parsed. */
+/** The parts of an item's ticket. Only a foreign one has to be parsed. */
 export function ticketPartsOf(item: KnownItem, tickets: Tickets): TicketParts {
-  const isAdopted = item instanceof Item ? item.isAdopted : item.adoptedTicket !== undefined;
-  const parts = isAdopted ? parseTicket(ticketOf(item, tickets)) : undefined;
+  const hasForeignTicket =
+    item instanceof Item ? item.hasForeignTicket : item.foreignTicket !== undefined;
+  const parts = hasForeignTicket ? parseTicket(ticketOf(item, tickets)) : undefined;
   return parts ?? tickets.partsOf(item.sequence);
 }
 

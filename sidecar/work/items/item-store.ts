@@ -74,8 +74,8 @@ export class ItemStore {
     cancelled: new AgeIndex(),
     expired: new AgeIndex(),
   };
-  /** The sequences of adopted items, by ticket. */
-  readonly #adopted = new Map<string, number>();
+  /** The sequences of the items whose tickets this process has not issued. */
+  readonly #foreign = new Map<string, number>();
   /** The sequences that changed since the last `takeChanges`. Undefined while tracking is off. */
   #changed: Set<number> | undefined;
   /** Undefined until the first `takeTimes`, so that unread samples cannot pile up. */
@@ -169,14 +169,14 @@ export class ItemStore {
   /** The item with this ticket, while it is retained. */
   byTicket(ticket: string): KnownItem | undefined {
     const own = this.#tickets.resolve(ticket);
-    const found = this.get(this.adoptedSequence(ticket) ?? (own.ok ? own.value : 0));
+    const found = this.get(this.sequenceOfForeign(ticket) ?? (own.ok ? own.value : 0));
     // In a replicated queue, an item of another pod may have the sequence of this pod's ticket.
     return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
   }
 
-  /** The sequence of the item that was adopted with this ticket, while it is retained. */
-  adoptedSequence(ticket: string): number | undefined {
-    return this.#adopted.get(ticket);
+  /** The sequence of the item with this foreign ticket, while it is retained. */
+  sequenceOfForeign(ticket: string): number | undefined {
+    return this.#foreign.get(ticket);
   }
 
   /** Turns change tracking on or off. */
@@ -205,7 +205,7 @@ export class ItemStore {
   add(item: Item, readyAtMs: number, nowMs: number): void {
     this.#items.set(item.sequence, item);
     this.#changed?.add(item.sequence);
-    if (item.isAdopted) this.#adopted.set(item.ticket, item.sequence);
+    if (item.hasForeignTicket) this.#foreign.set(item.ticket, item.sequence);
     if (item.idempotencyKey !== undefined) this.#keys.set(item.idempotencyKey, item);
     this.#countPending(item, 1);
     this.#byState[item.state].add(item);
@@ -496,8 +496,8 @@ export class ItemStore {
     this.#items.delete(known.sequence);
     this.receipts.itemDropped(known.sequence);
     this.#changed?.add(known.sequence);
-    const ticket = known instanceof Item ? known.ticket : known.adoptedTicket;
-    if (ticket !== undefined) this.#adopted.delete(ticket);
+    const ticket = known instanceof Item ? known.ticket : known.foreignTicket;
+    if (ticket !== undefined) this.#foreign.delete(ticket);
     this.#byState[known.state].remove(known);
     if (known.state === "dead") this.#deadCounts.remove(known);
   }

@@ -7,7 +7,7 @@ import { EndedItem, type KnownItem, Item, type ItemInit } from "../core/item.ts"
 import { failureOf } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import type { AddId } from "../items/receipts.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
+import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
 import { droppedOutcome } from "../core/ticket.ts";
 import { debouncedUntilMs } from "../items/unique-keys.ts";
@@ -228,7 +228,7 @@ export class DemandCalls {
     const init: ItemInit = {
       sequence,
       ticket: add.ticket ?? this.#state.tickets.write(sequence),
-      isAdopted: add.ticket !== undefined,
+      hasForeignTicket: add.ticket !== undefined,
       priority: options.priority ?? defaultPriority,
       createdAtMs: Math.round(add.receivedAtMs),
       deadlineAtMs: add.receivedAtMs + deadlineMs,
@@ -335,12 +335,7 @@ export class DemandCalls {
 
   #closedRefusal(): WorkRefusal | undefined {
     const { draining, closed, removed, name } = this.#state;
-    if (removed) {
-      const detail =
-        `The Demand ${name} was removed, or no longer selects this program. Restore its manifest ` +
-        "to add items.";
-      return { code: "UNKNOWN_DEMAND", detail };
-    }
+    if (removed) return removedDemand(name);
     if (!draining && !closed) return undefined;
     return { code: "DRAINING", detail: `The Demand ${name} is ending and takes no more items.` };
   }

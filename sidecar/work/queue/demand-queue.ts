@@ -286,9 +286,9 @@ export class DemandQueue {
     return { open: pendingBytes + keyBytes, ended: endedBytes };
   }
 
-  /** The sequence of the item that was adopted with this ticket, while it is retained. */
-  adoptedSequence(ticket: string): number | undefined {
-    return this.#state.store.adoptedSequence(ticket);
+  /** The sequence of the item with this foreign ticket, while it is retained. */
+  sequenceOfForeign(ticket: string): number | undefined {
+    return this.#state.store.sequenceOfForeign(ticket);
   }
 
   /** The sequence of the item with this ticket, whoever issued it, while it is retained. */
@@ -495,13 +495,6 @@ export class DemandQueue {
   explain(sequence: number, nowMs: number): Explanation | undefined {
     const item = this.#state.store.get(sequence);
     return item === undefined ? undefined : explainItem(this.#state, item, nowMs);
-  }
-
-  /** The nodes that have a lease or a channel. */
-  peers(): readonly NodeId[] {
-    const nodes = new Set<NodeId>();
-    for (const provider of this.#state.channels.providers()) nodes.add(provider.nodeId);
-    return [...nodes];
   }
 
   #configure(contract: WorkContract, options: DemandOptions): void {

@@ -98,7 +98,7 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
     {
       sequence,
       ticket: record.ticket,
-      isAdopted: true,
+      hasForeignTicket: true,
       digest: record.digest,
       priority: Math.min(9, record.priority),
       createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),

@@ -48,7 +48,7 @@ function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number
     const id = { producerId: record.producerId, number: record.addNumber };
     store.receipts.add(id, record.ticket, { sequence, isDetached }, nowMs);
   }
-  if (isDetached || store.adoptedSequence(record.ticket) !== undefined) return;
+  if (isDetached || store.sequenceOfForeign(record.ticket) !== undefined) return;
   const item = itemFromRecord(record, sequence, recordedAtMs);
   store.add(item, recordedAtMs + Math.min(record.readyInMs, maxDurationMs), nowMs);
   // Priority aging continues from the previous primary.

@@ -73,9 +73,10 @@ export class ForwardedAdds {
       this.#queue.take(addInput(add, this.#lastCall, refusal), nowMs);
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
-    for (const ticket of watched) this.#watch(sender, ticket, this.#queue.adoptedSequence(ticket));
+    for (const ticket of watched)
+      this.#watch(sender, ticket, this.#queue.sequenceOfForeign(ticket));
     for (const ticket of acknowledged) {
-      const sequence = this.#queue.adoptedSequence(ticket);
+      const sequence = this.#queue.sequenceOfForeign(ticket);
       if (sequence !== undefined) this.#queue.take({ type: "acknowledge", sequence }, nowMs);
     }
     if (!forward.wantsUnacknowledged) return;

@@ -291,14 +291,11 @@ export class Primary {
 
   /** Begins to fill a pod that would be a better backup than the term's, if there is one. */
   #fillBetter(present: BackupStream, nowMs: number): BackupStream | undefined {
-    const isMisplaced = this.#drawbackOf(present.peer) > Number(!this.#witnesses.spansHosts);
     const wanted = this.move?.backup;
-    const isFree =
-      wanted !== undefined &&
-      (this.#cooldownsUntilMs.get(wanted.nodeId) ?? 0) <= nowMs &&
-      !this.#streams.some(({ peer }) => peer.nodeId === wanted.nodeId);
-    if (isFree && this.#witnesses.isStaying(wanted)) return this.#open(wanted);
-    return isMisplaced ? this.#fillAnother(nowMs, present) : undefined;
+    const moved = wanted && this.#fillAnother(nowMs, (pod) => isSameMember(pod, wanted));
+    const drawback = this.#drawbackOf(present.peer);
+    if (moved !== undefined || drawback <= Number(!this.#witnesses.spansHosts)) return moved;
+    return this.#fillAnother(nowMs, (pod) => this.#drawbackOf(pod) < drawback);
   }
 
   /** The pod of a Job is the last choice, and a pod on this host the one before it. */
@@ -308,11 +305,8 @@ export class Primary {
     return 2 * Number(witnesses.isOfJob(pod)) + Number(isNear);
   }
 
-  /**
-   * Of equal pods it prefers the one that started last, which will stay longest.
-   * @param present only a better pod than this backup will do.
-   */
-  #fillAnother(nowMs: number, present?: BackupStream): BackupStream | undefined {
+  /** Of equal pods it prefers the one that started last, which will stay longest. */
+  #fillAnother(nowMs: number, isWanted?: (pod: DemandPod) => boolean): BackupStream | undefined {
     for (const [nodeId, untilMs] of this.#cooldownsUntilMs) {
       if (untilMs <= nowMs) this.#cooldownsUntilMs.delete(nodeId);
     }
@@ -321,10 +315,9 @@ export class Primary {
       pod.nodeId !== self &&
       !this.#cooldownsUntilMs.has(pod.nodeId) &&
       !this.#streams.some(({ peer }) => isSameMember(peer, pod));
-    const limit = present === undefined ? Infinity : this.#drawbackOf(present.peer);
     const [best] = [...this.#witnesses.pods]
       .filter((pod) => pod.isEligible && pod.state === "running" && isFree(pod))
-      .filter((pod) => this.#drawbackOf(pod) < limit)
+      .filter((pod) => isWanted?.(pod) ?? true)
       .sort(
         (one, other) =>
           this.#drawbackOf(one) - this.#drawbackOf(other) || other.startedAtMs - one.startedAtMs,

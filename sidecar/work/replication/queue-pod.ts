@@ -21,7 +21,7 @@
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
  * the term changes, and it may take over, because the authority may have agreed unheard. A
  * backup on the primary's host is replaced in the same way once a pod runs on another host. These
- * steps and the hand-over also spread the queues of many Demands over the pods (spread.ts).
+ * steps and the switchover also spread the queues of many Demands over the pods (spread.ts).
  *
  * **The pod of a Job** is the last choice. As the backup it is replaced once another pod is filled,
  * and as the primary it changes places with a backup that is not a Job's.
@@ -52,7 +52,7 @@
  *   A pod that has left stays in this phase.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
- * - `handingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
+ * - `switchingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
  *   have the same version, so nothing is copied. It resumes if the authority is silent for 2 s.
  *   Afterwards it stays as the backup until there is another.
  *
@@ -109,7 +109,7 @@ import { patience, replacementWaitMs, Witnesses } from "./witnesses.ts";
 const heartbeatMs = 500;
 /** After this much silence of its partner, a pod probes the others. */
 const probeAfterMs = 2_000;
-/** The longest pause for a hand-over. */
+/** The longest pause for a switchover. */
 const maxPauseMs = 2_000;
 
 const probe = { case: "probe", value: { $typeName: "spillway.queues.v1.Probe" } } as const;
@@ -124,10 +124,10 @@ type Phase =
   | { readonly name: "forwarder" }
   /** `heardAtMs` is Infinity while the queue is quiescent. */
   | { readonly name: "backup"; heardAtMs: number }
-  /** `hasPaused`: a hand-over has timed out in this term, so the next requests need no pause. */
+  /** `hasPaused`: a switchover has timed out in this term, so the next requests need no pause. */
   | { readonly name: "primary"; readonly primary: Primary; readonly hasPaused: boolean }
   | {
-      readonly name: "handingOver";
+      readonly name: "switchingOver";
       readonly primary: Primary;
       readonly untilMs: number;
       /** Bounded by the senders' credit and their limits on pending adds. */
@@ -231,7 +231,10 @@ export class QueuePod {
   waitsForTerm(nowMs: number): boolean {
     if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;
     if (this.#term === undefined || this.#haveMembersEnded) return true;
-    if (this.#phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
+    const phase = this.#phase;
+    if (phase.name === "forwarder") return nowMs - this.#unansweredSinceMs >= probeAfterMs;
+    // The authority may not have heard that this pod was proposed, and give up the queue.
+    if (phase.name === "backup" && nowMs - phase.heardAtMs >= probeAfterMs) return true;
     return this.isStopping || this.#lastRequest !== undefined;
   }
 
@@ -303,7 +306,7 @@ export class QueuePod {
     const phase = this.#phase;
     if (nowMs >= (this.#filledUntilMs ?? 0)) this.#filledUntilMs = undefined;
     if (phase.name === "primary") phase.primary.begin(nowMs);
-    if (phase.name === "handingOver" && nowMs >= phase.untilMs) this.#resume(nowMs);
+    if (phase.name === "switchingOver" && nowMs >= phase.untilMs) this.#resume(nowMs);
     // This pod was frozen, so the silence may have been its own.
     if (phase.name === "backup" && nowMs > this.#heartbeatAtMs + probeAfterMs) {
       phase.heardAtMs = Math.max(phase.heardAtMs, nowMs);
@@ -402,7 +405,7 @@ export class QueuePod {
     const phase = this.#phase;
     const writeAtMs = this.#log?.nextDeadlineMs() ?? Infinity;
     if (this.#isIdle) return writeAtMs;
-    const ownMs = phase.name === "handingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
+    const ownMs = phase.name === "switchingOver" ? phase.untilMs : this.queue?.nextDeadlineMs();
     const spreadAtMs = (this.#primary && this.#spread?.deadlineMs) ?? Infinity;
     const isQuiet = this.#ownTerm !== undefined || this.isQuiescent;
     const heartbeatAtMs = Math.max(this.#heartbeatAtMs, isQuiet ? spreadAtMs : 0);
@@ -485,7 +488,7 @@ export class QueuePod {
     if (input.type === "memory") this.#isShortOfMemory = input.isShort;
     if (input.type === "message") this.#witnesses.heardWorker(nowMs);
     if (phase.name === "primary") phase.primary.take(input, nowMs);
-    else if (phase.name === "handingOver") phase.deferred.push(input);
+    else if (phase.name === "switchingOver") phase.deferred.push(input);
     else if (input.type === "channelOpened") this.#turnAway([input.channelId], []);
     else if ("call" in input) this.#turnAway([], [input.call]);
   }
@@ -516,7 +519,7 @@ export class QueuePod {
     else if (phase.name === "backup" && nodeId === this.#term?.primary.nodeId) {
       // The connection has borne the silence for longer, unless it was reset.
       if (phase.heardAtMs === Infinity) phase.heardAtMs = nowMs - probeAfterMs;
-    } else if (phase.name === "handingOver") phase.deferred.push(input);
+    } else if (phase.name === "switchingOver") phase.deferred.push(input);
     else this.#primary?.adds.forget(nodeId, nowMs);
   }
 
@@ -534,7 +537,7 @@ export class QueuePod {
     else if (kind.case === "probe") this.#send(from.nodeId, alive, nowMs);
     else if (kind.case !== "forward") return;
     else if (phase.name === "primary") phase.primary.adds.take(from, kind.value, nowMs);
-    else if (phase.name === "handingOver")
+    else if (phase.name === "switchingOver")
       phase.deferred.push({ type: "podMessage", from, message });
     else this.#send(from.nodeId, alive, nowMs);
   }
@@ -587,7 +590,7 @@ export class QueuePod {
     if ("primary" in phase && isSamePrimary) {
       phase.primary.setTerm(term);
       phase.primary.wake();
-      if (phase.name === "handingOver") this.#resume(nowMs);
+      if (phase.name === "switchingOver") this.#resume(nowMs);
       this.#phase = { name: "primary", primary: phase.primary, hasPaused: false };
       return;
     }
@@ -604,7 +607,7 @@ export class QueuePod {
       const isPair = pair.every((it) => it && !this.#witnesses.hasEnded(it));
       if (isPair && this.#log === undefined) this.#replica.drop();
     }
-    if (phase.name === "handingOver") for (const input of phase.deferred) this.take(input, nowMs);
+    if (phase.name === "switchingOver") for (const input of phase.deferred) this.take(input, nowMs);
   }
 
   #takeOver(term: Term, nowMs: number): void {
@@ -621,14 +624,14 @@ export class QueuePod {
   #stepDown({ name, primary }: Extract<Phase, { primary: Primary }>, last: Term, nowMs: number) {
     const { primarySince, tick } = primary.version;
     // A queue that is not paused is in the middle of its next tick.
-    const version = { primarySince, tick: name === "handingOver" ? tick : tick + 1 };
+    const version = { primarySince, tick: name === "switchingOver" ? tick : tick + 1 };
     primary.writeChanges(primary.queue.takeChanges(), version, nowMs);
     this.#replica.copy(primary.queue, { queueId: last.queueId, version }, nowMs);
     this.#turnAway(primary.open.channels, primary.open.calls);
   }
 
   #resume(nowMs: number): void {
-    if (this.#phase.name !== "handingOver") return;
+    if (this.#phase.name !== "switchingOver") return;
     const { primary, deferred } = this.#phase;
     this.#phase = { name: "primary", primary, hasPaused: true };
     primary.begin(nowMs);
@@ -649,25 +652,25 @@ export class QueuePod {
     const { primary } = phase;
     const { self } = this.#components;
     if (phase.name === "primary") primary.finish(nowMs);
-    // A hand-over that has paused the queue keeps its reason.
+    // A switchover that has paused the queue keeps its reason.
     if (phase.name === "primary" && isHeartbeat) primary.move = this.#spread?.plan(after, nowMs);
     const change = primary.reviewBackups(nowMs, this.#isFinished(nowMs));
     const heartbeat = isHeartbeat ? { isQuiescent: this.#mayQuiesce } : undefined;
     this.#perform(primary.flush(nowMs, heartbeat), nowMs);
     if (change !== undefined) this.#request({ after, primary: self, backup: change.backup });
-    const successor = this.#wantsToHandOver(after, nowMs) ? primary.successor(nowMs) : undefined;
+    const successor = this.#wantsSwitchover(after, nowMs) ? primary.successor(nowMs) : undefined;
     if (successor === undefined) return;
     const hasPaused = phase.name === "primary" && phase.hasPaused;
     if (phase.name === "primary" && !hasPaused) {
-      this.#phase = { name: "handingOver", primary, untilMs: nowMs + maxPauseMs, deferred: [] };
+      this.#phase = { name: "switchingOver", primary, untilMs: nowMs + maxPauseMs, deferred: [] };
     }
     if (hasPaused || primary.isCaughtUp) this.#request({ after, primary: successor, backup: self });
   }
 
-  #wantsToHandOver({ primary, backup = primary }: Term, nowMs: number): boolean {
+  #wantsSwitchover({ primary, backup = primary }: Term, nowMs: number): boolean {
     const isLastChoice = this.#witnesses.isOfJob(primary) && !this.#witnesses.isOfJob(backup);
     const move = this.#primary?.move;
-    const spreads = move?.handsOver === true && isSameMember(move.backup, backup);
+    const spreads = move?.switchesOver === true && isSameMember(move.backup, backup);
     return isLastChoice || spreads || this.isStopping || this.#log?.isFailing(nowMs) === true;
   }
 

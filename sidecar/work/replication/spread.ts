@@ -31,7 +31,7 @@ export interface SpreadComponents {
 export interface Move {
   readonly backup: Member;
   /** It should then change places with that backup. */
-  readonly handsOver: boolean;
+  readonly switchesOver: boolean;
 }
 
 export class Spread {
@@ -76,8 +76,8 @@ export class Spread {
     const others = apart.length > 0 ? apart : this.#pods.filter((it) => it !== self);
     const [best] = others.toSorted((one, other) => rankOf(other) - rankOf(one));
     if (best === undefined) return undefined;
-    const handsOver = isPrimaryCrowded && rankOf(best) > rankOf(self);
-    return handsOver || isBackupCrowded ? { backup: memberOf(best), handsOver } : undefined;
+    const switchesOver = isPrimaryCrowded && rankOf(best) > rankOf(self);
+    return switchesOver || isBackupCrowded ? { backup: memberOf(best), switchesOver } : undefined;
   }
 
   /** One queue more than the share is not worth a move. */

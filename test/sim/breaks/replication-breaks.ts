@@ -144,7 +144,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "primary: successor, backup: undefined",
   },
   {
-    name: "hand-over-waits-for-the-operator",
+    name: "switchover-waits-for-the-operator",
     checker: "wait",
     firstSeed: 276,
     file: `${folder}queue-pod.ts`,

@@ -4,7 +4,7 @@
 export const closeCodes = [
   /** The node is stopping. */
   "SHUTDOWN",
-  /** The node is shutting down. It takes no new work and hands over its items. */
+  /** The node is shutting down. It takes no new work, and finishes or passes on what it has. */
   "DRAINING",
   /** Neither side has used the connection for a while. */
   "IDLE",

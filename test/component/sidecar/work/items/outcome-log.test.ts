@@ -99,6 +99,6 @@ describe("cancelling", () => {
       worker.lost();
       rig.cancel(sequence);
     }
-    expect(rig.queue.peers()).toEqual([]);
+    expect(rig.queue.snapshot(rig.nowMs).providers).toEqual([]);
   });
 });

@@ -1,8 +1,12 @@
-import { create } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { PeerDirectory } from "../../../../../operator/control/config/peer-directory.ts";
-import { PeerAddressSchema } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
+import { controlLimits } from "../../../../../operator/control/control-limits.ts";
+import {
+  PeerAddressSchema,
+  PeersDeltaSchema,
+} from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { testDemand } from "../../../../support/control-rig.ts";
 
 const contract = { response: "x.X", schema: { descriptorSet: "aGk=" } };
@@ -89,6 +93,25 @@ test("3,000 hosts are limited to the same 2,048, in whatever order they were add
   });
   expect(told[0]?.parts.size).toBe(2_048);
   expect(told[0]?.digest).toBe(told[1]?.digest);
+});
+
+test.for([
+  { nameLength: 20, isComplete: true },
+  { nameLength: 63, isComplete: false },
+])("the list of 300 pods with 50 Demands fits into a message: %o", ({ nameLength, isComplete }) => {
+  const directory = new PeerDirectory();
+  const serves = Array.from({ length: 50 }, (_, index) =>
+    testDemand({ uid: `uid-${String(index)}`, name: String(index).padStart(nameLength, "d") }),
+  );
+  directory.setRoutes(podOf("p"), new Set(serves.map(({ route }) => route)));
+  for (let index = 0; index < 300; index += 1) {
+    const nodeId = String(index).padStart(36, "h");
+    directory.setServer(nodeId, { ...host(nodeId, []), serves });
+  }
+  const peers = [...(directory.peersOf("p")?.latest.parts.values() ?? [])].map((it) => it.value);
+  const { byteLength } = toBinary(PeersDeltaSchema, create(PeersDeltaSchema, { peers }));
+  expect(byteLength).toBeLessThan(controlLimits.maxMessageBytes);
+  expect(peers.length === 300).toBe(isComplete);
 });
 
 test("a namespace with many distinct peer sets is limited without affecting other namespaces", () => {

@@ -315,9 +315,9 @@ function longestResources() {
 }
 
 test("the largest configuration that the limits allow fits into one message", () => {
-  const { maxPeers, maxPeerDemands, maxMessageBytes, maxResourcesPerKind } = controlLimits;
-  // A peer: node id 63, 4 addresses of 45, port, incarnation; a summary: name 63, hash, counts.
-  expect(maxPeers * 270 + maxPeerDemands * 95).toBeLessThan(maxMessageBytes);
+  const { maxPeers, maxPeerBytes, maxMessageBytes, maxResourcesPerKind } = controlLimits;
+  // Each peer has a header of 4 bytes, and may replace one whose id takes 65.
+  expect(maxPeerBytes + maxPeers * (4 + 65)).toBeLessThan(maxMessageBytes);
   // Names and amounts as long as they can be, paths of deliveries short; the bundle has 64 KiB.
   const bytes = longestResources().map(({ part }) =>
     part.value.type === "resource" ? toBinary(ResourceSchema, part.value.resource).byteLength : 0,

@@ -315,7 +315,6 @@ describe("the queue's snapshot", () => {
       deficit: 2,
       providers: [{ id: "worker-0", rttMs: 0.4, leased: 1, credit: 0 }],
     });
-    expect(rig.queue.peers()).toEqual(["worker-0"]);
   });
 });
 

@@ -20,8 +20,8 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** These fields describe an item's place in one process, and are rebuilt by the next. */
 const localFields: readonly string[] = [
-  "isAdopted",
-  "adoptedTicket",
+  "hasForeignTicket",
+  "foreignTicket",
   "order",
   "lane",
   "readyIndex",

@@ -76,7 +76,7 @@ describe("the next primary", () => {
     expect(rig.queue.sequences()).toEqual([]);
     rig.set("ended", "a");
     const ticket = ticketOf(rig.add("b")());
-    expect(rig.queue.adoptedSequence(ticket)).toBeGreaterThan(Number(leases[0]?.sequence));
+    expect(rig.queue.sequenceOfForeign(ticket)).toBeGreaterThan(Number(leases[0]?.sequence));
     expect(rig.queue.lastOutcome()).toBe(1);
   });
 
@@ -137,7 +137,7 @@ describe("an expired lease", () => {
 });
 
 describe("backups", () => {
-  test("a hand-over copies no record, and the old primary stays until another is filled", () => {
+  test("a switchover copies no record, and the old primary stays until another is filled", () => {
     const rig = new PodsRig();
     rig.give("b", ...Array.from({ length: 2_000 }, () => rig.addInput()));
     rig.effects.length = 0;
@@ -291,7 +291,7 @@ describe("an add", () => {
 
 test("a call that was not confirmed is refused when its pod loses the queue", () => {
   const rig = new PodsRig();
-  const sequence = rig.queue.adoptedSequence(ticketOf(rig.add("b")())) ?? 0;
+  const sequence = rig.queue.sequenceOfForeign(ticketOf(rig.add("b")())) ?? 0;
   rig.isHeld = (from, to) => from === "a" || to === "a";
   rig.give("a", { type: "cancel", call: 900, sequence });
   rig.wait(6_000);
