@@ -2,11 +2,14 @@
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { formatItemLoss } from "../../../resources/index.ts";
-import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import { reportsWaitMs, type TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import type { RecordedProgram } from "./run-record.ts";
 
 /** The loss of one Demand's queue. */
 export type LostItems = NonNullable<RecordedProgram["losses"]>[number];
+
+/** An authority may wait this long for reports. Times are rounded to seconds. */
+const sameCrashMs = reportsWaitMs + 1_000;
 
 const itemsByDemand = z.record(z.string(), z.int().positive());
 
@@ -30,6 +33,20 @@ export function lostQueue(demand: string, decision: TermDecision, nowEpochMs: nu
   const cause = decision.cause === "oldReplica" ? "OldReplica" : "PairEnded";
   const numbers = deadItems === undefined ? {} : { items: 0, deadItems };
   return { demand, cause, ...numbers, time: formatTime(nowEpochMs) };
+}
+
+/**
+ * Adds a loss to those of a replica. The authority and the sidecar's file both report the crash of
+ * a primary without a backup, in either order, and only the file has the number.
+ */
+export function withLoss(losses: readonly LostItems[], loss: LostItems): readonly LostItems[] {
+  const twin = losses.find(
+    ({ demand, cause, time }) =>
+      demand === loss.demand &&
+      (cause === undefined) !== (loss.cause === undefined) &&
+      Date.parse(loss.time) - Date.parse(time) <= sameCrashMs,
+  );
+  return twin?.items === undefined ? [...losses.filter((it) => it !== twin), loss] : losses;
 }
 
 function formatTime(epochMs: number): string {

@@ -11,8 +11,14 @@ import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { maxLosses } from "../../../resources/index.ts";
-import type { Term, TermDecision } from "../../../sidecar/terms/queue-term.ts";
-import { formatLostItems, type LostItems, lostQueue, takeLostItems } from "../state/lost-items.ts";
+import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import {
+  formatLostItems,
+  type LostItems,
+  lostQueue,
+  takeLostItems,
+  withLoss,
+} from "../state/lost-items.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "../output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
@@ -195,13 +201,8 @@ export class Replica {
   }
 
   /** Records that a replicated queue was lost whose primary was this replica's sidecar. */
-  queueLost(demand: string, term: Term, decision: TermDecision): void {
-    const loss = lostQueue(demand, decision, Date.now());
-    // A primary without a backup leaves its number in a file, which is read when it has exited.
-    const isInFile = term.backup === undefined && decision.deadItems === undefined;
-    const text = `the Demand ${demand} lost its queue with ${this.plan.name}, which had no backup`;
-    if (isInFile) this.#components.output.event("warn", text);
-    else this.#recordLosses([loss]);
+  queueLost(demand: string, decision: TermDecision): void {
+    this.#recordLosses([lostQueue(demand, decision, Date.now())]);
     this.#components.onChanged();
   }
 
@@ -235,8 +236,11 @@ export class Replica {
 
   #recordLosses(lost: readonly LostItems[]): void {
     const { name } = this.plan;
-    for (const loss of lost) this.#components.output.event("warn", formatLostItems(name, loss));
-    this.#losses = [...this.#losses, ...lost].slice(-maxLosses);
+    for (const loss of lost) {
+      this.#losses = withLoss(this.#losses, loss).slice(-maxLosses);
+      if (!this.#losses.includes(loss)) continue;
+      this.#components.output.event("warn", formatLostItems(name, loss));
+    }
   }
 
   #recordExit(): void {

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { type LostItems, withLoss } from "../../../../../cli/up/state/lost-items.ts";
+
+const time = "2030-01-01T10:00:00Z";
+const ofAuthority: LostItems = { demand: "mails", cause: "PairEnded", time };
+const ofFile: LostItems = { demand: "mails", items: 3, time };
+
+const recorded = (...losses: LostItems[]) => losses.reduce(withLoss, []);
+
+test("the crash of a lone primary is one loss, with its number if that is known", () => {
+  expect(recorded(ofAuthority, ofFile)).toEqual([ofFile]);
+  expect(recorded(ofFile, ofAuthority)).toEqual([ofFile]);
+  expect(recorded(ofAuthority)).toEqual([ofAuthority]);
+});
+
+test("a later crash, and the loss of another Demand, are losses of their own", () => {
+  const later = { ...ofAuthority, time: "2030-01-01T10:01:00Z" };
+  expect(recorded(ofFile, later, { ...ofAuthority, demand: "bills" })).toHaveLength(3);
+});
