@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, relative } from "node:path";
 import type { StateRoots } from "./up/index.ts";
 
-/** What the command takes from its process. It is read once at the start and passed down. */
+/** The values that the command reads from its process, once at the start, and passes down. */
 export interface HostEnvironment {
   readonly environment: { readonly PATH: string; readonly HOME: string };
   readonly stateRoots: StateRoots;

@@ -30,13 +30,13 @@ export interface FieldRefusal {
   readonly field: string;
   /** Where in the source to point. `parent` is for a missing field. */
   readonly at: "value" | "key" | "parent";
-  /** What is wrong, as a clause that follows the field's name. */
+  /** The problem, as a clause that follows the field's name. */
   readonly problem: string;
   /** The value as JSON, at most 60 characters. Absent if there is none or if it may be secret. */
   readonly value?: string;
-  /** What is allowed. */
+  /** The allowed values. */
   readonly bound?: string;
-  /** What to do, as a sentence. */
+  /** The remedy, as a sentence. */
   readonly remedy: string;
 }
 

@@ -15,7 +15,7 @@ export interface SemaphoreOptions {
   };
 }
 
-/** What a task returned, or why it was never started. */
+/** A task's return value, or the reason why it was never started. */
 export type SemaphoreResult<T> =
   | { readonly type: "done"; readonly value: T }
   | { readonly type: "queueFull" | "timedOut" | "aborted" };

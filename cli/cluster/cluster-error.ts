@@ -44,9 +44,9 @@ const clusterWideCodes: ReadonlySet<ClusterErrorCode> = new Set([
 
 /** A failure caused by the user's permissions, kubeconfig or cluster, with its remedy. */
 export class ClusterError extends CodedError<ClusterErrorCode> {
-  /** What is wrong, as a clause without a full stop. */
+  /** The problem, as a clause without a full stop. */
   readonly text: string;
-  /** What to do, as a sentence. */
+  /** The remedy, as a sentence. */
   readonly remedy: string;
 
   constructor(

@@ -33,7 +33,7 @@ export interface NamespaceOptions {
   readonly kubeconfig: KubeconfigOptions;
 }
 
-/** What the API server says about a namespace. */
+/** The state of a namespace, as the API server reports it. */
 export interface ListedNamespace
   extends Omit<ObservedNamespace, "pods" | "queryError" | "nowEpochMs"> {
   readonly pods: readonly Pod[];

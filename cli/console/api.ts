@@ -55,7 +55,7 @@ export interface Failure {
     | "unreachable" // The cluster or the folder does not respond. It may recover.
     | "not-found"
     | "invalid";
-  /** What has happened and what to do, in full sentences. */
+  /** The problem and its remedy, in full sentences. */
   readonly message: string;
 }
 

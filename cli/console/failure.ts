@@ -20,7 +20,7 @@ const firstWord = /^(the|there|this|you|no|nothing|namespace) /;
 
 const errorFields = z.object({ code: z.string(), statusCode: z.number().optional() });
 
-/** What the page is told about an error of a route. It never has a stack or a cause. */
+/** The failure that the page receives for a route's error. It never has a stack or a cause. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof z.ZodError) {
     const issues = error.issues.map(({ path, message }) => [...path, message].join(": "));

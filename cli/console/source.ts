@@ -1,5 +1,5 @@
 /**
- * What the console reads from: a folder, a node or a namespace, for as long as it runs.
+ * The console's data source: a folder, a node or a namespace, for as long as the console runs.
  *
  * Nothing is read unless a request asks for it, and all requests share what was read. A request
  * waits only briefly for the sidecars. One that takes longer is represented by its previous report,

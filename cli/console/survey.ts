@@ -28,7 +28,7 @@ export interface Survey {
   readonly sidecars: readonly FoundSidecar[];
   /** By name. Only a cluster has resources to read them from. */
   readonly demands?: ReadonlyMap<string, DeclaredDemand>;
-  /** What `spillway status` makes of the reports, which are by the names of their pods. */
+  /** The status that `spillway status` derives from the reports, which are keyed by pod name. */
   status(
     reports: ReadonlyMap<string, SidecarReport>,
     queryError: ClusterError | undefined,

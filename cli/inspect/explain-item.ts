@@ -26,7 +26,7 @@ const explanation = z.object({
   ),
 });
 
-/** What is known about an item, with the names of pods in place of node ids. */
+/** The known facts about an item, with the names of pods in place of node ids. */
 interface FoundItem {
   readonly state: ReportedItemDetail["state"];
   /** The pod whose queue has it. */

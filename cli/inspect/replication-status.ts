@@ -1,4 +1,4 @@
-/** What the pods of a Demand with `durability: Replicated` report of their one queue. No I/O. */
+/** The status of a Demand's replicated queue, derived from the reports of its pods. No I/O. */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 

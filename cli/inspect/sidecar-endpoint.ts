@@ -7,7 +7,7 @@ export type OpsResult =
       readonly ok: false;
       readonly reason: string;
       /**
-       * What to do, as a sentence.
+       * The remedy, as a sentence.
        * @default a hint to run `spillway status`
        */
       readonly remedy?: string;

@@ -35,9 +35,9 @@ export interface Problem {
   readonly line?: number;
   /** Counts from 1. */
   readonly column?: number;
-  /** What is wrong: a clause with the field, the value and the limit, without a full stop. */
+  /** The problem: a clause with the field, the value and the limit, without a full stop. */
   readonly text: string;
-  /** What to do, as a sentence. */
+  /** The remedy, as a sentence. */
   readonly remedy: string;
 }
 

@@ -19,7 +19,7 @@ export interface LineSource {
 
 export type EventLevel = "info" | "warn" | "error";
 
-/** What is printed when everything runs. */
+/** The summary that is printed once everything runs. */
 export interface ReadySummary {
   readonly programs: readonly {
     readonly name: string;
@@ -28,7 +28,7 @@ export interface ReadySummary {
     readonly socketPath: string;
     /** The URL of its Redis listener, or the socket if that has no port. */
     readonly redis?: string;
-    /** What the program has not done yet, as a clause. */
+    /** The startup step that the program has not completed yet, as a clause. */
     readonly waitsFor?: string;
   }[];
   /** The address of the console, with its token. Only with `--console`. */

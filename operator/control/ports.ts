@@ -1,4 +1,4 @@
-/** What the control stream needs from Kubernetes. `operator/controller` implements it. */
+/** The control stream's dependencies on Kubernetes. `operator/controller` implements them. */
 
 /** The status of a TokenReview (authentication.k8s.io/v1). */
 export interface TokenReviewStatus {

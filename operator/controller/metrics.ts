@@ -15,7 +15,7 @@ export const controllerMetrics = declareMetrics("operator/controller", {
 /** The registered metrics of `controllerMetrics`. */
 export type ControllerHandles = Handles<(typeof controllerMetrics)["declarations"]>;
 
-/** What the statuses of Demands and SessionTiers say was lost. */
+/** The losses that the statuses of Demands and SessionTiers report. */
 export const lossMetrics = declareMetrics("operator/controller", {
   items: {
     kind: "gauge",

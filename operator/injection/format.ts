@@ -10,7 +10,7 @@ import {
 } from "../../resources/index.ts";
 
 export interface Format {
-  /** What is allowed, for error messages: a noun phrase with an example. */
+  /** The allowed values, for error messages: a noun phrase with an example. */
   readonly description: string;
   /** Returns CEL that tests a string, which is given as CEL too. */
   readonly cel: (text: string) => string;

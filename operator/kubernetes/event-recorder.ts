@@ -49,7 +49,7 @@ export interface RecordedEvent {
   readonly type: "Normal" | "Warning";
   /** Why it happened, in CamelCase. Truncated to 128 characters. */
   readonly reason: string;
-  /** What was done, in CamelCase. Truncated to 128 characters. */
+  /** The action that was taken, in CamelCase. Truncated to 128 characters. */
   readonly action: string;
   /** A sentence. Truncated to 1,024 bytes. */
   readonly note: string;

@@ -1,6 +1,6 @@
 /** The result of a reconcile, which is the only way in which this module affects anything. */
 
-/** What a reconcile can ask the controller to do. Every action is idempotent. */
+/** An action that a reconcile requests from the controller. Every action is idempotent. */
 export type Action =
   /** Send this spec to the selected sidecars. Without this action they retain the last one. */
   | { readonly type: "serve" }

@@ -56,7 +56,7 @@ const configMapRef = z
       "A ConfigMap with the compiled .proto files (a descriptor set). `spillway contract FOLDER` makes it. For `spillway up` write any name and key: it reads the .proto files of the folder.",
   });
 
-/** What to add to a protobuf contract if a field is missing. */
+/** The text that a remedy suggests for each missing field of a protobuf contract. */
 const examples = {
   request: "`request: words.v1.Text`, with the full name of your message",
   response: "`response: words.v1.Count`, with the full name of your message",

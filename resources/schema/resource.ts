@@ -1,4 +1,4 @@
-/** What all resources of the API group share: version, kind and metadata. */
+/** The fields that all resources of the API group share: version, kind and metadata. */
 import { z } from "zod";
 import { refusedWith, tooMany } from "./rule.ts";
 import { labelKeyFormat, labelMap } from "./selector.ts";

@@ -8,11 +8,11 @@
  */
 /** The parts of a refusal that do not depend on the field or its value. */
 export interface RuleMessage {
-  /** What is wrong, as a clause that follows the field's name. */
+  /** The problem, as a clause that follows the field's name. */
   readonly problem: string;
-  /** What is allowed. */
+  /** The allowed values. */
   readonly bound?: string;
-  /** What to do, as a sentence. */
+  /** The remedy, as a sentence. */
   readonly remedy: string;
 }
 

@@ -9,7 +9,7 @@ import { type CelRule, celRule, type RuleMessage } from "./rule.ts";
 export interface StringFormat {
   /** Anchored at both ends, without quotes, and in syntax that RE2 and JavaScript share. */
   readonly pattern: RegExp;
-  /** What is allowed, as a noun phrase with an example. */
+  /** The allowed values, as a noun phrase with an example. */
   readonly form: string;
   /** In characters. */
   readonly maxLength: number;
@@ -50,7 +50,7 @@ export interface FormattedFieldOptions {
   readonly rules?: readonly CelRule[];
   /** The range of a duration in milliseconds, or of a quantity in bytes. */
   readonly range?: readonly [min: number, max: number];
-  /** What to add if the field is missing. */
+  /** The text that the remedy suggests adding if the field is missing. */
   readonly example?: string;
 }
 

@@ -54,7 +54,7 @@ export interface RedisSpec {
   readonly relief?: { readonly valkey?: unknown; readonly gateway?: unknown } | undefined;
 }
 
-/** What `redis` and `indexes` need of the rest of the spec. */
+/** The requirements that `redis` and `indexes` place on the rest of the spec. */
 export const redisRules = [
   {
     holds: ({ redis, relief }: RedisSpec) => redis === undefined || relief !== undefined,

@@ -196,7 +196,7 @@ const oneBackend = {
   remedy: "Write only one of them.",
 };
 
-/** What the process of a relief pod needs under load, besides the sessions. */
+/** The memory that the process of a relief pod needs under load, besides the sessions. */
 const minProcessMemory = "128Mi";
 
 const limitTooLow = {

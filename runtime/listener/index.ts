@@ -34,7 +34,7 @@ import { limitHttp2Requests, limitPipelining } from "./request-limits.ts";
 export type { ConnectionAdmission, RemoteEnd } from "./admission.ts";
 export { maxRequests } from "./request-limits.ts";
 
-/** What a listener serves, and its limits. */
+/** The protocol and the limits of a listener. */
 export interface ListenerOptions extends AdmissionOptions {
   /**
    * For HTTP/1: the limit on one connection's requests in flight. One more closes the connection.

@@ -31,7 +31,7 @@ export interface ValueLimits {
   readonly maxMembers?: number;
 }
 
-/** What the walk over a message found. */
+/** The result of the walk over a message. */
 export interface ValueCount {
   readonly values: number;
   /** The rule that the message breaks, or undefined if it may be decoded. */

@@ -1,7 +1,7 @@
 /** A pull parser that reads JSON token by token, without building objects. Source: RFC 8259. */
 import { PayloadError } from "./payload-rules.ts";
 
-/** What the next value is, by its first character. */
+/** The type of the next value, judged by its first character. */
 export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "null";
 
 const literal = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)$/;

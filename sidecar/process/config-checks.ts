@@ -1,6 +1,6 @@
 /** Building blocks for validating a configuration. Each returns the first problem that it finds. */
 
-/** What is wrong with a configuration. */
+/** A problem in a configuration. */
 export interface ConfigFailure {
   /** The path of the field in JSON names. Empty for the whole configuration. */
   readonly fieldPath: string;

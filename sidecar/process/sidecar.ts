@@ -64,7 +64,7 @@ export interface ConfigSource {
   ready(): Promise<void>;
 }
 
-/** What a source adds to the components that every node gets. */
+/** The components that a `ConfigSource` adds to those that every node gets. */
 export type NodeExtras = Omit<StartNodeComponents, "logger" | "metrics" | "health" | "memory">;
 
 export class Sidecar {

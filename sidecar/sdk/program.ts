@@ -13,7 +13,7 @@ export interface BackendHold {
   release(): Promise<void>;
 }
 
-/** What a Demand or Capability needs of its program. */
+/** The services that a Demand or Capability needs from its program. */
 export interface Host {
   /** @throws {SdkError} `NOT_CONFIGURED`. */
   acquire(): BackendHold;

@@ -54,7 +54,7 @@ export interface QueueVersion {
   readonly tick: number;
 }
 
-/** What a pod reports to the authority. */
+/** A pod's report to the term authority. */
 export interface PodReport {
   readonly term: Term | undefined;
   /** The version of its complete replica. */
@@ -124,7 +124,7 @@ export function grantTerm(current: Term, request: TermRequest, from: Member): Te
   return following(current, primary, backup);
 }
 
-/** What the authority knows of a Demand. */
+/** The state of a Demand, as the term authority knows it. */
 export interface DemandReview {
   /** Undefined for a new Demand, and if the stored term is gone. */
   readonly current: Term | undefined;

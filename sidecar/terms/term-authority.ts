@@ -36,7 +36,7 @@ export interface TermNotice {
   readonly isPodStarting?: boolean;
 }
 
-/** What the list of a Demand's pods does not show. */
+/** The facts about a Demand that the list of its pods does not show. */
 export interface DemandFacts {
   /** An eligible pod exists, but its sidecar has not started yet. */
   readonly isPodPending?: boolean;

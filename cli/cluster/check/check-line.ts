@@ -5,9 +5,9 @@ export interface CheckLine {
    * `skipped`, a permission is missing, or the check does not apply.
    */
   readonly status: "ok" | "bad" | "warning" | "skipped";
-  /** What was checked. */
+  /** The name of the thing that was checked. */
   readonly subject: string;
-  /** What was found and, if it is bad, what to do. */
+  /** The finding and, if it is bad, the remedy. */
   readonly text: string;
 }
 

@@ -6,7 +6,7 @@ import { bad, type CheckLine, good } from "./check-line.ts";
 import { substitutedNamespace } from "./substituted-namespace.ts";
 import type { ConfigMap, InstalledWebhook } from "../resources.ts";
 
-/** What the injection ConfigMap says about the installation. */
+/** The settings of the installation, as the injection ConfigMap states them. */
 export interface InjectionConfig {
   /** Undefined if the ConfigMap names no mode or could not be read. */
   readonly mode: InjectionMode | undefined;

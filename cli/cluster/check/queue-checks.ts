@@ -7,7 +7,7 @@ import { selects } from "../../../resources/index.ts";
 import type { CheckLine } from "./check-line.ts";
 import { isRunning, type OwnResource, type Pod, type Workload } from "../resources.ts";
 
-/** What `spillway check` has read of the cluster, or of one namespace. */
+/** The objects that `spillway check` has read from the cluster, or from one namespace. */
 export interface QueueObjects {
   readonly demands: readonly OwnResource[];
   readonly capabilities: readonly OwnResource[];

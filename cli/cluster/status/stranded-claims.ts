@@ -18,7 +18,7 @@ const volumeClaims = resourceType({
   namespaced: true,
 });
 
-/** What the caller has already read. */
+/** The resources that the caller has already read. */
 interface NamespaceObjects {
   readonly namespace: string;
   readonly demands: readonly ReadStored<StoredDemand>[];

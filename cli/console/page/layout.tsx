@@ -7,7 +7,7 @@ import { countOf, formatRelative } from "./format.ts";
 
 interface PageProps<T> {
   readonly title: string;
-  /** What the title names, such as "Demand". */
+  /** The kind of object that the title names, such as "Demand". */
   readonly kind?: ComponentChildren;
   readonly reading: Reading<T>;
   /** It stays when the reading changes, and so keeps the focus. */

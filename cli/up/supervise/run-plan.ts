@@ -15,7 +15,7 @@ import type { ProcessIdentity, RunRecord } from "../state/run-record.ts";
 import { replicaPaths, type RunFolders } from "../state/state-folder.ts";
 import type { ProcessPlan } from "./supervised-process.ts";
 
-/** What all replicas of a run share. */
+/** The context that all replicas of a run share. */
 export interface RunContext extends RunFolders {
   readonly folder: FolderName;
   readonly runId: string;

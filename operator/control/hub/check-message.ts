@@ -158,7 +158,7 @@ export function checkQueueStatuses({ queues }: QueueStatuses): Problem {
   );
 }
 
-/** What a sidecar names here may be written into the Demand's status. */
+/** The values that a sidecar reports here may be written into the Demand's status. */
 function queueStatusProblem({ demandUid, term, replica, request }: QueueStatus): Problem {
   const members = [term?.primary, term?.backup, request?.primary, request?.backup];
   const numbers = [

@@ -53,7 +53,7 @@ export class Assignments {
   readonly capabilities: KindAssignments<Capability, DesiredCapability>;
   readonly tiers: KindAssignments<SessionTier, DesiredTier>;
   readonly #components: AssignmentsComponents;
-  /** What each pod's assignment is charged to its namespace's quota, by uid. */
+  /** The bytes that each pod's assignment is charged to its namespace's quota, by uid. */
   readonly #chargedBytes = new Map<string, number>();
 
   constructor(components: AssignmentsComponents) {

@@ -31,7 +31,7 @@ interface Named {
   readonly metadata: { readonly uid: string };
 }
 
-/** What is served to pods of the resources of one kind. */
+/** The resources of one kind, as they are served to pods. */
 export class KindAssignments<Resource extends AnyResource, Desired> {
   readonly #builders: MessageBuilders<Resource, Desired>;
   /** By uid. `invalid` means that this leader has never seen a valid spec of it. */

@@ -263,7 +263,7 @@ export class ClusterCache extends Caches {
     return this.capabilities.byIndex("scalesBy", route);
   }
 
-  /** What the Capabilities of a route offer. */
+  /** The supply that the Capabilities of a route offer. */
   supplyOf(route: string): Supply {
     const supply = this.#supplies.get(route) ?? this.#findSupply(route);
     this.#supplies.set(route, supply);

@@ -14,7 +14,7 @@ export function injectedPod(pod: Json, settings: InjectionSettings): Json {
   return wantsSidecar(pod) ? evaluate(injection, { pod, settings }).pod : pod;
 }
 
-/** What injection adds to a pod, in order. Empty if the pod already has everything. */
+/** The additions that injection makes to a pod, in order. Empty if the pod has them all. */
 export function injectionAdditions(pod: Json, settings: InjectionSettings): readonly Addition[] {
   return wantsSidecar(pod) ? evaluate(injection, { pod, settings }).additions : [];
 }

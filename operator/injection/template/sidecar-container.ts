@@ -79,7 +79,7 @@ export const sidecarContainer: Fields = {
     timeoutSeconds: 5,
     failureThreshold: 6,
   },
-  // What the Pod Security level `restricted` requires of each container.
+  // The Pod Security level `restricted` requires such a context of each container.
   securityContext: {
     runAsNonRoot: true,
     runAsUser: sidecarUser,

@@ -1,5 +1,5 @@
 /**
- * What the operator's workloads have in common. Their pods run a sidecar without an application:
+ * The common parts of the operator's workloads. Their pods run a sidecar without an application:
  * the relief pods and relay pods of a SessionTier, and the dedicated pods of a Demand.
  */
 import { annotations, labels, type Manifest, zoneLabel } from "../../manifests/index.ts";
@@ -114,7 +114,7 @@ export interface PodRole {
   readonly options: ReliefPodOptions | undefined;
   /** The memory for sessions or items, as a byte quantity. */
   readonly dataMemory: string;
-  /** What the default limit allows beyond that. */
+  /** The additional memory that the default limit allows beyond `dataMemory`. */
   readonly spareMemory?: string;
   /** The volume that stores queues beyond the pod's life. */
   readonly queueVolume?: string | undefined;

@@ -16,7 +16,7 @@ export interface Occurrence {
   readonly note: string;
 }
 
-/** What to write for an occurrence. */
+/** The write that an occurrence requires, if any. */
 export type EventWrite =
   /** Create an event for a new series. */
   | { readonly type: "create"; readonly series: number }

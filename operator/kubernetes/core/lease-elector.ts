@@ -55,7 +55,7 @@ export type ElectionInput =
   /** Releases the Lease. */
   | { readonly type: "release" };
 
-/** What the caller must do. At most one request is in flight. */
+/** An effect that the caller must carry out. At most one request is in flight. */
 export type ElectionEffect =
   | { readonly type: "read" }
   | {

@@ -66,7 +66,7 @@ export type ListWatchInput<T extends ApiObject> =
   | { readonly type: "failed"; readonly attempt: number; readonly failure: ListWatchFailure }
   | { readonly type: "stop" };
 
-/** What the caller must do. */
+/** An effect that the caller must carry out. */
 export type ListWatchEffect<T extends ApiObject> =
   | {
       readonly type: "list";
@@ -105,7 +105,7 @@ interface Page {
   readonly continueToken: string | undefined;
 }
 
-/** What follows a backoff. A `list` is streamed if possible, and `pages` never is. */
+/** The request that follows a backoff. A `list` is streamed if possible, and `pages` never is. */
 type Next = "list" | "pages" | "watch";
 
 type State =

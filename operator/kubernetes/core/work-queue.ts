@@ -59,7 +59,7 @@ export type QueueInput =
   /** No key is accepted or started any more, but running ones may finish. Final. */
   | { readonly type: "shutdown" };
 
-/** What the caller must do. */
+/** An effect that the caller must carry out. */
 export type QueueEffect =
   /** Reconcile a key, which has been ready for `waitedMs`. */
   | { readonly type: "run"; readonly key: string; readonly waitedMs: number }

@@ -1,4 +1,4 @@
-/** What the conditions of a Demand say about its dedicated pods. */
+/** The conditions of a Demand that describe its dedicated pods. */
 import { dedicatedPodCount } from "../../../resources/index.ts";
 import type { ConditionValue } from "../conditions.ts";
 

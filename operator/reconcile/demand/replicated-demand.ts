@@ -1,4 +1,4 @@
-/** What the status and the events of a Demand say about its replicated queue. */
+/** The status and the events of a Demand that describe its replicated queue. */
 import { formatItemLoss, type ItemLoss, type StoredTerm } from "../../../resources/index.ts";
 import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import { type ConditionValue, formatTime } from "../conditions.ts";
@@ -106,7 +106,7 @@ export function failoverEvents(before: StoredTerm, after: StoredTerm): Reconcile
   return [{ type: "Warning", reason: "Failover", note }];
 }
 
-/** What is known when the queue of a term is lost. */
+/** The facts that are known when the queue of a term is lost. */
 interface LostTerm {
   readonly demand: string;
   readonly term: StoredTerm;

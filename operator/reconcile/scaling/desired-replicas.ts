@@ -34,7 +34,7 @@ export interface DesiredReplicasInput {
 
 export interface DesiredReplicas {
   readonly state: StabilizationState;
-  /** What the target's `spec.replicas` should become. */
+  /** The desired value of the target's `spec.replicas`. */
   readonly desired: number;
   /** Fewer replicas would do for the known work, but some queues have not reported. */
   readonly heldByUnknown: boolean;

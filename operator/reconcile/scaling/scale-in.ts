@@ -30,7 +30,7 @@ export interface ScaleInInput {
   readonly existing: number;
   /** The target's `spec.replicas`. */
   readonly current: number;
-  /** What `spec.replicas` should become. */
+  /** The desired value of `spec.replicas`. */
   readonly desired: number;
 }
 

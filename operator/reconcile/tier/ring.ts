@@ -35,7 +35,7 @@ export const replicationFactor = 3;
 /** The expected ring of a tier whose relief pods have not been created yet. */
 export const initialRing: Ring = { epoch: 0, members: 3, next: 3, pods: 3 };
 
-/** What a relief pod reports about its sessions. */
+/** A relief pod's report about its sessions. */
 export type StoredSessions = Pick<FrontReport, "entries" | "capacity" | "syncedEpoch">;
 
 /** A pod that stores the sessions of a tier, or is about to. */

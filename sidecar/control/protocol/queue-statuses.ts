@@ -8,7 +8,7 @@ import { statusToMessage } from "../../terms/term-messages.ts";
 import { controlLimits } from "./control-limits.ts";
 
 /**
- * What the sidecar tells the operator of its replicated queues. A change is sent at once. Changes
+ * The replicated queues' statuses, as reported to the operator. A change is sent at once. Changes
  * that follow it closely share a message, so that they stay below the operator's rate limit.
  */
 export class QueueStatuses {

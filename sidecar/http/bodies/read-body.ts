@@ -110,7 +110,7 @@ export async function readRequestBody(
     throw refused({ code: "INVALID_ARGUMENT", detail });
   } finally {
     if (gunzip !== undefined) {
-      // What still arrives is discarded without being inflated.
+      // The rest of the body is discarded without being inflated.
       raw.unpipe(gunzip).resume();
       gunzip.destroy();
     }

@@ -1,5 +1,5 @@
 /**
- * What the handler of a bidirectional stream sees. A program sends commands, and the handler sends
+ * A bidirectional stream as its handler sees it. A program sends commands, and the handler sends
  * events. Handlers know nothing of HTTP/2, so the SDK also runs them in its own process.
  */
 import type { DescMethod } from "@bufbuild/protobuf";

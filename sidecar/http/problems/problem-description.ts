@@ -8,7 +8,7 @@ export interface ProblemDescription {
   readonly title: string;
   /** When the problem occurs, in one sentence. */
   readonly meaning: string;
-  /** What the caller can do, one sentence. */
+  /** The action that the caller can take, in one sentence. */
   readonly remedy: string;
 }
 

@@ -12,7 +12,7 @@ export interface AdminComponents extends ServerComponents {
   readonly isConfigured: () => boolean;
   /** See `NodeService.isSettled`. */
   readonly isSettled: () => boolean;
-  /** What `/metrics` exposes. */
+  /** The metrics that `/metrics` exposes. */
   readonly exposition: Pick<Metrics, "expose" | "contentType">;
 }
 

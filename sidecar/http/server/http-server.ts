@@ -1,4 +1,4 @@
-/** What all HTTP listeners share: connection limits, timeouts, and problem responses for errors. */
+/** The base of all HTTP listeners: connection limits, timeouts and problem responses for errors. */
 import type { Socket } from "node:net";
 import { fastify, type FastifyInstance } from "fastify";
 import type { Logger, Timers } from "../../../runtime/index.ts";

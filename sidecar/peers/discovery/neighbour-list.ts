@@ -247,7 +247,7 @@ export class NeighbourList {
     if (entry === undefined || !entry.connected) return [];
     entry.connected = false;
     entry.retained = undefined;
-    // What the peer reported over the connection ends with it.
+    // The peer's report over the connection is valid only while that is open.
     entry.seen.delete("session");
     return this.#publish(entry, "CONNECTION_CLOSED");
   }

@@ -1,4 +1,4 @@
-/** What a discovery source reports about a node. */
+/** A discovery source's report about a node. */
 import type { DemandSummary } from "../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 

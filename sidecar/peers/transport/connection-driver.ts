@@ -28,7 +28,7 @@ import type {
 import { TransportError } from "./transport-error.ts";
 import type { TickScheduler } from "./tick-scheduler.ts";
 
-/** What all connections of a node share. */
+/** The components that all connections of a node share. */
 export interface ConnectionComponents {
   readonly local: NodeName & { readonly incarnation: number };
   readonly offer: FeatureOffer;

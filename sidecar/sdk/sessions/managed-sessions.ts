@@ -40,7 +40,7 @@ export interface WrittenSession {
   readonly isNew: boolean;
 }
 
-/** What a SessionCacheManager needs from a local or shared tier. Errors are `SdkError`s. */
+/** The interface of a local or shared tier for a SessionCacheManager. Errors are `SdkError`s. */
 export interface ManagedSessions {
   /** @returns `busy` if the result is not available synchronously. Use `get` then. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy;

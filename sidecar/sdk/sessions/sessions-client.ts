@@ -24,7 +24,6 @@ import {
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import type { ClientStream, ClientStreamEnd, Endpoint } from "../client-stream.ts";
 
-/** What a call asks for. */
 type CommandKind = NonNullable<MessageInitShape<typeof SessionCommandSchema>["kind"]>;
 
 /** The sidecar's event, or why there is none. `isSent`: the command may have taken effect. */

@@ -10,7 +10,7 @@ import type { Optional } from "./demand-options.ts";
 export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> &
   Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">>;
 
-/** What the function of a Capability gets besides the request. */
+/** The context that the function of a Capability gets besides the request. */
 export interface WorkContext {
   /**
    * Aborts when nobody needs the result any more: the item was cancelled, its lease has ended, or

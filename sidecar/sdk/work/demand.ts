@@ -16,7 +16,7 @@ import { errorMessage } from "../../../runtime/error-message.ts";
 
 export type { WorkItemOptions } from "./producer.ts";
 
-/** What a handler gets besides the request and the outcome. */
+/** The context that a handler gets besides the request and the outcome. */
 export interface HandlerContext {
   /** Id of the item. Undefined if it was refused. */
   readonly ticket: string | undefined;

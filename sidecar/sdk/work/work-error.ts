@@ -1,6 +1,6 @@
 /**
- * What a capability function throws to say how an item ended. Any other error is a failed attempt
- * that may be tried again: a bug or a lost database should not lose the item.
+ * The errors that a capability function throws to say how an item ended. Any other error is a
+ * failed attempt that may be retried: a bug or a lost database should not lose the item.
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import type { ApplicationErrorInfo } from "../../work/service/work-service.ts";

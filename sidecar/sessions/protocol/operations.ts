@@ -85,7 +85,7 @@ export interface KeyValue {
   readonly isHash: boolean;
 }
 
-/** What an operation has found or done. Undefined: the key is missing. */
+/** The result of an operation. Undefined: the key is missing. */
 export type Outcome = number | KeyValue | (typeof failures)[number] | undefined;
 
 /** Operations on one key that take effect together. */

@@ -10,7 +10,7 @@
  */
 import { decodeHash, latin1Of } from "./hash-value.ts";
 
-/** What a record holds. */
+/** The value of a record. */
 export interface StoredValue {
   readonly value: Uint8Array;
   readonly isHash?: boolean | undefined;

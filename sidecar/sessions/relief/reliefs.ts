@@ -30,7 +30,7 @@ export interface TierNetwork {
   readonly random: Random;
 }
 
-/** What a node needs to store the sessions of shared tiers. */
+/** The components that a node needs to store the sessions of shared tiers. */
 export interface ReliefsComponents {
   readonly network: TierNetwork;
   readonly timers: Timers;

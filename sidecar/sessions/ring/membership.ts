@@ -1,4 +1,4 @@
-/** What a pod knows about the members of the ring. It never goes back to an older epoch. */
+/** A pod's knowledge of the members of the ring. It never goes back to an older epoch. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type Epoch, membersOf, type Owners, type Ring, ringOf } from "./owners.ts";
 

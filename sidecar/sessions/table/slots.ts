@@ -311,7 +311,7 @@ export class Slots {
     return this.#memory.bytes.subarray(this.#keyAt(at), this.valueAt(at));
   }
 
-  /** What `write` needs to make the same entry. The value is a view, as with `keyOf`. */
+  /** The content from which `write` makes the same entry. The value is a view, as with `keyOf`. */
   contentOf(at: number): SlotContent {
     const isRevoked = ((this.#memory.words[at / 4] ?? 0) & flag.revoked) !== 0;
     const valueAt = this.valueAt(at);

@@ -8,7 +8,7 @@
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 
-/** What a lane needs of an item. */
+/** The fields of an item that a lane needs. */
 interface Queued {
   readonly order: number;
   readyIndex: number;
@@ -31,7 +31,7 @@ const byFirstItem: HeapAccess<{ readonly order: number; ageIndex: number }> = {
   },
 };
 
-/** What a key, or a whole queue, uses of its limits. See limiter.ts. */
+/** The usage that counts against the limits of a key, or of a whole queue. See limiter.ts. */
 export interface Usage {
   /** The number of live leases. */
   running: number;

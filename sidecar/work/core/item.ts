@@ -65,7 +65,7 @@ export interface Attempt extends AttemptError {
   readonly end: "running" | "done" | "failed";
 }
 
-/** What lists and streams leave out of an item. */
+/** The fields of an item that lists and streams leave out. */
 export interface ItemDetails {
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
@@ -197,7 +197,7 @@ export interface ItemInit {
   readonly hasForeignTicket?: boolean;
 }
 
-/** What an add with a unique key changes in an existing item. */
+/** The fields that an add with a unique key replaces in an existing item. */
 export type Replacement = Pick<
   Item,
   "request" | "contractTag" | "traceparent" | "deadlineAtMs" | "lifetimeMs"
@@ -289,7 +289,7 @@ export function laneOf({ lane, sequence }: Item): Lane<Item> {
 export type FinalState = "done" | "cancelled" | "expired";
 
 /**
- * What is retained of an item in a final state. Ten thousand of these are alive at once and all
+ * The record of an item in a final state. Ten thousand of these are alive at once and all
  * outlive the young generation of the garbage collector, so one object replaces the item, its lease
  * and its log entry.
  */

@@ -40,7 +40,7 @@ export interface DemandSnapshot extends DemandReport {
   readonly totals: DemandTotals;
 }
 
-/** What a queue would lose. Reported ahead, so that a loss is known after the process is gone. */
+/** A queue's possible loss. Reported ahead, so that a loss is known after the process is gone. */
 export interface QueueExposure {
   /** Unfinished items that would be lost with the pod, because no volume claim has them. */
   readonly unsavedItems: number;

@@ -119,7 +119,7 @@ export class Tickets {
     this.#counter.last = Math.max(this.#counter.last, through);
   }
 
-  /** What `parseTicket` would return for the ticket with this sequence. */
+  /** The parts that `parseTicket` would return for the ticket with this sequence. */
   partsOf(sequence: number): TicketParts {
     const { nodeId, incarnation } = this.#self;
     return { demand: this.demand, nodeId, incarnation, sequence };

@@ -197,7 +197,7 @@ export class DemandHost implements ChannelHandler {
     return this.#removedUntilMs;
   }
 
-  /** What would be lost if this pod and its backup ended now. */
+  /** The loss that would occur if this pod and its backup terminated now. */
   get exposure(): QueueExposure {
     const isSaved = this.#isOnClaim && !this.isReplicated;
     const unsavedItems = isSaved ? 0 : (this.#pod.queue?.openItems ?? 0);

@@ -1,4 +1,4 @@
-/** What `DemandHost` and `CapabilityHost` have in common. */
+/** The parts that `DemandHost` and `CapabilityHost` have in common. */
 import type { MemoryAlarm } from "../../../runtime/process/memory-alarm.ts";
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
@@ -59,7 +59,7 @@ export interface ChangedItems {
   readonly isSnapshot: boolean;
 }
 
-/** What a host needs from its node. */
+/** The components that a host needs from its node. */
 export interface HostComponents {
   readonly self: { readonly nodeId: string; readonly incarnation: number };
   readonly tickets: Tickets;

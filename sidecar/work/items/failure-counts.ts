@@ -1,4 +1,4 @@
-/** What has failed in a queue, and where: dead items by code, and attempts by worker. */
+/** The failure counts of a queue: dead items by code, and attempts by worker. */
 import type { Item, ItemLease } from "../core/item.ts";
 import { failureOf } from "./item-attempts.ts";
 

@@ -33,7 +33,7 @@ export interface ScheduleStatus extends Omit<Schedule, "request"> {
   readonly ticket: string | undefined;
 }
 
-/** What schedules need of their queue. */
+/** The operations that schedules need from their queue. */
 export interface ScheduledQueue {
   isOpen(ticket: string): boolean;
   /** @returns the ticket of the new item. */

@@ -36,7 +36,7 @@ interface PrimaryComponents {
 export class Primary {
   readonly queue: DemandQueue;
   readonly adds: ForwardedAdds;
-  /** What would spread the queues of the pods better. */
+  /** The move that would spread the queues more evenly over the pods. */
   move: Move | undefined;
   readonly #witnesses: Witnesses;
   readonly #log: ReplicaLog | undefined;
@@ -256,7 +256,7 @@ export class Primary {
     return isFit && this.#streams.length === 1 && this.isRedundant(nowMs) ? backup : undefined;
   }
 
-  /** What is still open when this pod loses the queue. Its held effects are never released. */
+  /** The channels and calls to end if this pod loses the queue. Held effects are never released. */
   get open(): { readonly channels: Iterable<number>; readonly calls: Iterable<number> } {
     return { channels: this.#channels, calls: this.#calls };
   }

@@ -70,7 +70,7 @@ export interface ReplicaHeader {
   readonly state: ReplicaState | undefined;
 }
 
-/** What a pod finds on its disk when it starts. */
+/** The replica that a pod finds on its disk when it starts. */
 export interface StoredReplica extends ReplicaHeader {
   readonly items: Map<number, TimedRecord>;
   readonly space: DiskSpace;

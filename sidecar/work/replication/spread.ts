@@ -27,7 +27,7 @@ export interface SpreadComponents {
   readonly calmMs?: number;
 }
 
-/** What a primary should change. */
+/** A change of backup, and possibly a switchover, that a primary should make. */
 export interface Move {
   readonly backup: Member;
   /** It should then change places with that backup. */

@@ -17,7 +17,7 @@ export const patience = {
 /** Within this time, a pod that replaces a stopping one appears in the authority's notice. */
 export const replacementWaitMs = 3_000;
 
-/** What arrives this soon after a silence began may have been sent before its cause. */
+/** A message that arrives this soon after a silence began may have been sent before its cause. */
 const inFlightMs = 1_000;
 
 /** The pods of the Demand as the authority lists them, and whether this pod hears any of them. */

@@ -1,6 +1,6 @@
 /**
- * What the operations listener shows of this node's own queues. It never asks another pod: the
- * command line asks each pod and merges the responses. All times are Unix time.
+ * The operations listener's view of this node's own queues. It never queries another pod: the
+ * command line queries each pod and merges the responses. All times are Unix time.
  */
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { DeadGroup, WorkerCount } from "../items/failure-counts.ts";

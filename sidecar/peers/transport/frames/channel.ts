@@ -21,7 +21,7 @@ export interface ReceivedMessage {
   readonly message: Uint8Array;
   /** The credit that its delivery returns. 0 if its segments have already returned it. */
   readonly charge: number;
-  /** What it has reserved in the receive budget. */
+  /** The bytes that it has reserved in the receive budget. */
   readonly reservedBytes: number;
 }
 
@@ -50,7 +50,7 @@ export class Channel {
   readonly queue = new MessageQueue<OutgoingMessage>();
   /** How many bytes of the oldest queued message have been sent. */
   headOffset = 0;
-  /** What the queue counts for in the send budget. */
+  /** The bytes that the queue is charged in the send budget. */
   queuedBytes = 0;
   /** Whether the channel is in the list of channels that can send. */
   ready = false;

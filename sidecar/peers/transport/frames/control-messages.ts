@@ -15,7 +15,7 @@ export interface NodeName {
   readonly nodeId: string;
 }
 
-/** What a node says about itself in HELLO. */
+/** A node's description of itself in HELLO. */
 export interface HelloContent extends NodeName {
   readonly incarnation: number;
   /** The dialler only wants to know who listens here. @default false */

@@ -14,7 +14,7 @@ export interface PendingWrite {
   readonly written: ((error?: Error | null) => void) | undefined;
 }
 
-/** What a stream needs from its WebTransport session. */
+/** The operations that a stream needs from its WebTransport session. */
 export interface StreamSession {
   /**
    * Sends as much of `pending.bytes` as the flow-control windows and the HTTP/2 stream allow.
@@ -41,7 +41,7 @@ export class DirectStream implements ByteStream {
   #endListener: (() => void) | undefined;
   /** Copies of the chunks that arrived before there was a sink. The window limits them. */
   #inbox: Uint8Array[] = [];
-  /** What the windows or the HTTP/2 stream did not accept. The credit of the channels limits it. */
+  /** Writes that the windows or the HTTP/2 stream did not accept. Channel credit limits them. */
   #queue: PendingWrite[] = [];
   #queuedBytes = 0;
   /** The free bytes in the last block of the queue. */

@@ -17,7 +17,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
   }),
 );
 
-/** What to use in place of a command. The first pattern that matches its name counts. */
+/** The alternatives to unsupported commands. The first pattern that matches the name applies. */
 const alternatives: readonly (readonly [RegExp, string])[] = [
   [
     /^(?:SCAN|KEYS|RANDOMKEY|DBSIZE)$/,

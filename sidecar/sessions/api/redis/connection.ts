@@ -7,7 +7,7 @@ import { ReadFailure } from "./keyspace.ts";
 import { type ParseFailure, requestLimits, RequestParser } from "./request-parser.ts";
 import { encodeReply, type Reply } from "./resp.ts";
 
-/** What all connections of a listener share. */
+/** The state and the callbacks that all connections of a listener share. */
 export interface ConnectionOwner {
   /** The memory that the running commands of all connections may come to need. */
   reservedBytes: number;

@@ -153,7 +153,7 @@ export class Dispatcher {
       if (this.#lastOfKey.get(orderKey) === ended) this.#lastOfKey.delete(orderKey);
     };
     const ended: Promise<void> = outcomes.then(forget, (error: unknown) => {
-      // What follows a failed read on this connection gets no reply, so it must not start.
+      // A command that follows a failed read on this connection gets no reply, so must not start.
       if (error instanceof ReadFailure) this.cancel();
       forget();
     });

@@ -4,7 +4,7 @@ import { type KeyPlan, replyOf } from "./command.ts";
 import { CommandError } from "./command-error.ts";
 import type { ErrorReply, Reply } from "./resp.ts";
 
-/** What EXEC has to do. */
+/** The operations that EXEC runs, and its reply. */
 export interface TransactionPlan {
   /** Undefined if there is no operation. */
   readonly key: Buffer | undefined;

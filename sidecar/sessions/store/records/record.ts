@@ -31,7 +31,7 @@ export interface SessionRecord {
   readonly value?: Uint8Array | undefined;
   /** Whether the value is a Redis hash, as `encodeHash` writes it. @default false */
   readonly isHash?: boolean | undefined;
-  /** What `SessionKeys.prefixesOf` gives for its key. Only a tier with `redis` stores them. */
+  /** The key's prefixes, from `SessionKeys.prefixesOf`. Only a tier with `redis` stores them. */
   readonly prefixes?: readonly string[] | undefined;
   /** Nothing may be written under the key until this tombstone expires. */
   readonly isRevoked?: boolean | undefined;
