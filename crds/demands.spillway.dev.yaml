@@ -816,6 +816,12 @@ spec:
                       maximum: 9007199254740991
                       description: Changes only when another queue begins.
                       format: int64
+                    finishedSince:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                      description: The queues that have ended since this id had no items left.
+                      format: int64
                     closed:
                       description: The queue has ended, and any loss was reported. The next pod begins another.
                       type: boolean

@@ -85,7 +85,8 @@ export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): s
   const messages = {
     SidecarRestarted:
       `The Demand ${demand} ${lost} ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
-      "was only in memory. Add the items again. With durability Replicated they outlive a crash.",
+      "was only in its memory. Add the items again. With durability Replicated and a second pod, " +
+      "they outlive a crash.",
     PodEnded:
       `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and its queue ` +
       "with it. Add the items again. docs/queues.md says how to keep them.",

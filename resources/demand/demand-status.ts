@@ -42,6 +42,7 @@ const term = z
     backup: member("The pod that has its replica. Absent while the primary is alone.").optional(),
     primarySince: whole("The number of the term in which this pod became the primary."),
     queueId: whole("Changes only when another queue begins."),
+    finishedSince: whole("The queues that have ended since this id had no items left.").optional(),
     closed: z.boolean().optional().meta({
       description: "The queue has ended, and any loss was reported. The next pod begins another.",
     }),

@@ -24,6 +24,8 @@ export interface Term {
   readonly backup: Member | undefined;
   /** The queue has ended in this term, and any loss was reported. Only the authority knows it. */
   readonly isClosed?: boolean;
+  /** This queue and all later ones that have ended had finished their items. Absent: none had. */
+  readonly finishedSince?: number | undefined;
 }
 
 export type TermId = Pick<Term, "number" | "queueId">;
@@ -202,7 +204,9 @@ function nameFittest(
   if (current === undefined) return { term, cause: "first" };
   const loss = replica === undefined ? "empty" : "oldReplica";
   const cause = current.isClosed === true ? "first" : loss;
-  return { term: { ...term, queueId: Math.max(queueId, current.queueId + 1) }, cause };
+  const next = { ...term, queueId: Math.max(queueId, current.queueId + 1) };
+  const finishedSince = current.isClosed === true ? current.finishedSince : undefined;
+  return { term: { ...next, ...(finishedSince && { finishedSince }) }, cause };
 }
 
 /**
@@ -217,7 +221,9 @@ function asOf(term: Term, report: PodReport): PodReport {
 function following(current: Term, primary: Member, backup: Member | undefined): Term {
   const number = current.number + 1;
   const primarySince = isSameMember(primary, current.primary) ? current.primarySince : number;
-  return { number, queueId: current.queueId, primary, primarySince, backup };
+  const { queueId, finishedSince } = current;
+  const term = { number, queueId, primary, primarySince, backup };
+  return finishedSince === undefined ? term : { ...term, finishedSince };
 }
 
 function latestFirst(one: Term, other: Term): number {

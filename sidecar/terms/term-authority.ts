@@ -218,11 +218,12 @@ export class TermAuthority {
    */
   #close(current: Term, nowMs: number): TermDecision | undefined {
     if (current.isClosed === true) return undefined;
-    const term = { ...current, isClosed: true };
+    const { finishedSince = current.queueId, ...term } = { ...current, isClosed: true };
     const { from, deadItems = 0 } = this.#farewell ?? {};
     // With a backup, the pod may have left unaware that its partner had handed the queue to it.
     if (isSameMember(from, current.primary) && current.backup === undefined) {
-      return { term, cause: deadItems === 0 ? "finished" : "abandoned", deadItems };
+      if (deadItems > 0) return { term, cause: "abandoned", deadItems };
+      return { term: { ...term, finishedSince }, cause: "finished", deadItems };
     }
     const mayContinue =
       this.#facts.hasDisks === true ||

@@ -12,11 +12,12 @@ import type { PodStatus, TermNotice } from "./term-authority.ts";
 
 /** @returns undefined if the message is not a valid term. */
 export function termFromMessage(message: TermMessage): Term | undefined {
-  const { number, queueId, primary, primarySince, backup } = message;
+  const { number, queueId, primary, primarySince, backup, finishedSince } = message;
   const isValid = [number, queueId, primarySince].every((it) => Number.isSafeInteger(it) && it > 0);
   if (!isValid || primary === undefined) return undefined;
   const members = { primary: memberOf(primary), backup: backup && memberOf(backup) };
-  return { number, queueId, primarySince, ...members };
+  const hasFinished = Number.isSafeInteger(finishedSince) && finishedSince > 0;
+  return { number, queueId, primarySince, ...members, ...(hasFinished && { finishedSince }) };
 }
 
 export function memberOf({ nodeId, incarnation }: Member): Member {

@@ -46,7 +46,7 @@ export function withLoss(losses: readonly LostItems[], loss: LostItems): readonl
       (cause === undefined) !== (loss.cause === undefined) &&
       Date.parse(loss.time) - Date.parse(time) <= sameCrashMs,
   );
-  return twin?.items === undefined ? [...losses.filter((it) => it !== twin), loss] : losses;
+  return [...losses.filter((it) => it !== twin), { ...twin, ...loss }];
 }
 
 function formatTime(epochMs: number): string {

@@ -71,7 +71,7 @@ export interface ReplicaPaths {
 
 /**
  * The time for a drain. It is short because a person is waiting: Ctrl-C must finish within 10 s,
- * including 2 s for the programs and 2 s for the sidecars.
+ * including 2 s for the programs and at least 2 s for the sidecars.
  */
 export const drainGraceMs = 4_000;
 

@@ -238,8 +238,7 @@ export class Replica {
     const { name } = this.plan;
     for (const loss of lost) {
       this.#losses = withLoss(this.#losses, loss).slice(-maxLosses);
-      if (!this.#losses.includes(loss)) continue;
-      this.#components.output.event("warn", formatLostItems(name, loss));
+      this.#components.output.event("warn", formatLostItems(name, this.#losses.at(-1) ?? loss));
     }
   }
 

@@ -177,9 +177,10 @@ export class PodRecord {
     }
     if (attachment.queues !== undefined) {
       const { resources } = this.#assignment;
-      const queues = [...attachment.queues].filter(
-        ([uid]) => resources.get(uid)?.kind === "Demand",
-      );
+      const queues = [...attachment.queues].filter(([uid]) => {
+        const resource = resources.get(uid);
+        return resource?.kind === "Demand" && resource.isReplicated;
+      });
       this.#update({ queues: new Map(queues) });
     }
     return refused;

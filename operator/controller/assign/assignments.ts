@@ -46,6 +46,8 @@ const maxInvalid = 1_024;
 
 /** One list entry: 8 bytes, plus the spare capacity of the list and the heap. */
 const entryBytes = 16;
+/** The sidecar's report and acknowledgement of one resource, as measured. It may attach later. */
+const reportBytes = 700;
 
 /** Which version of each resource is served, and to which pods. */
 export class Assignments {
@@ -116,7 +118,8 @@ export class Assignments {
     // Such a pod gets a list of all pods of its tier. Measured: about 80 B for each.
     const fronts =
       servedTier === undefined ? 0 : this.#components.cluster.podsSelectedBy(servedTier).length;
-    return entryBytes * (entriesOf(lists) + 6 * fronts);
+    const listed = (lists.unreadUids?.length ?? 0) + 6 * fronts;
+    return entryBytes * listed + (entryBytes + reportBytes) * servedCount(lists);
   }
 
   /** Makes the control stream forget a pod. */
@@ -151,10 +154,10 @@ export class Assignments {
 type PodLists = Readonly<Record<"demands" | "capabilities" | "tiers", readonly unknown[]>> &
   Pick<PodAssignment, "unreadUids">;
 
-/** The number of list entries that the control stream retains. */
-function entriesOf({ demands, capabilities, tiers, unreadUids = [] }: PodLists): number {
+/** The number of resources that the pod's sidecar is sent. */
+function servedCount({ demands, capabilities, tiers }: PodLists): number {
   return [demands, capabilities, tiers].reduce(
     (sum, { length }) => sum + Math.min(length, controlLimits.maxResourcesPerKind),
-    unreadUids.length,
+    0,
   );
 }

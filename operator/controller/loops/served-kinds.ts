@@ -62,9 +62,9 @@ export function servedDemands(
         { ...observed, ...supply, removed, replication, dedicated },
         nowMs,
       );
-      // An unknown number counts as one, so that the alert fires.
+      // Each loss counts at least one item, so that the alert fires.
       const lost = (outcome.status.losses ?? []).reduce(
-        (sum, { items = 1, deadItems = 0 }) => sum + items + deadItems,
+        (sum, { items = 0, deadItems = 0 }) => sum + Math.max(1, items + deadItems),
         0,
       );
       gauges.set("items", metadata, lost);

@@ -36,6 +36,7 @@ export function readPodMessage(from: WireReader, end: number): pb.PodMessage {
 
 export function writeTerm(to: WireWriter, it: Init<pb.Term>): number {
   const end = to.size;
+  if (it.finishedSince !== undefined && it.finishedSince !== 0) to.double(49, it.finishedSince);
   if (it.backup !== undefined) to.uint32(42, writeMember(to, it.backup));
   if (it.primarySince !== undefined && it.primarySince !== 0) to.double(33, it.primarySince);
   if (it.primary !== undefined) to.uint32(26, writeMember(to, it.primary));
@@ -45,14 +46,15 @@ export function writeTerm(to: WireWriter, it: Init<pb.Term>): number {
 }
 
 export function readTerm(from: WireReader, end: number): pb.Term {
-  from.count(5);
-  const it: pb.Term = { $typeName: "spillway.queues.v1.Term", number: 0, queueId: 0, primary: undefined, primarySince: 0, backup: undefined };
+  from.count(6);
+  const it: pb.Term = { $typeName: "spillway.queues.v1.Term", number: 0, queueId: 0, primary: undefined, primarySince: 0, backup: undefined, finishedSince: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
     case 17: it.queueId = from.double(); break;
     case 26: it.primary = readMember(from, from.end()); break;
     case 33: it.primarySince = from.double(); break;
     case 42: it.backup = readMember(from, from.end()); break;
+    case 49: it.finishedSince = from.double(); break;
     default: from.skip(tag);
   }
   return it;

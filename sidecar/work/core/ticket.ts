@@ -42,8 +42,8 @@ export interface LeaseTokenParts {
 export const lostItem: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
-    "The item was lost with its queue, or in a power cut. Add it again if you still need it. It " +
-    "may then be done twice.",
+    "The item was lost with its queue, or in a power cut, and may have finished before that. Add " +
+    "it again if you still need it. It may then be done twice.",
 };
 
 /**

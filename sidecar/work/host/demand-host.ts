@@ -77,7 +77,7 @@ const warnAfterMs = 1_000;
 const lossRemedies = {
   memory: "To keep them, set spec.queue.durability to Replicated or Disk",
   disk: "To keep them, give the pod a volume claim with spillway.dev/state-volume",
-  replicated: "To keep them, run a second pod, or set spec.queue.dedicated.storage",
+  replicated: "To keep them, leave another pod running, or set spec.queue.dedicated.storage",
 } as const;
 
 export class DemandHost implements ChannelHandler {
@@ -299,6 +299,7 @@ export class DemandHost implements ChannelHandler {
     const { queue } = this.#pod;
     if (queue === undefined || this.#pod.hasLost(parts)) return lostItem;
     if (this.isReplicated) {
+      if (parts.incarnation < (this.term?.queueId ?? 0)) return endedWithQueue;
       const hasAllOutcomes = queue.lastOutcome() + queue.openItems === queue.itemCount;
       return hasAllOutcomes ? neverAdded : notInQueue;
     }
@@ -691,6 +692,13 @@ const notInQueue: Refusal = {
   detail:
     "The queue does not have the item. If its add was acknowledged, it has ended, and its " +
     "outcome is no longer kept. Raise `retention` of the Demand to keep outcomes longer.",
+};
+
+const endedWithQueue: Refusal = {
+  code: "OUTCOME_DROPPED",
+  detail:
+    "The item has ended, and its outcome went with the last pod of its queue. Set " +
+    "spec.queue.dedicated to keep outcomes while no producer runs.",
 };
 
 const neverAdded: Refusal = {

@@ -98,7 +98,7 @@ export class QueuePeers {
     this.#components.logger.warn(
       { demand },
       "another node has a queue of this Demand too. Each applies the limits and runs the " +
-        "schedules on its own. Give the Demand to one node, or use durability Replicated",
+        "schedules on its own. Give the Demand to one node",
     );
   }
 

@@ -58,7 +58,7 @@
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import { assertNever, type NodeId } from "../../../runtime/pure/ports.ts";
+import { assertNever } from "../../../runtime/pure/ports.ts";
 import {
   removeChannel,
   openChannel,

@@ -286,9 +286,9 @@ export class QueuePod {
     return nodeId === this.#components.self.nodeId || this.#log?.wasUsedBy(nodeId) === true;
   }
 
-  /** Whether the ticket is from before the queue began, or a power cut has lost its item. */
+  /** Whether the ticket is of an earlier queue that may have had items, or a power cut lost it. */
   hasLost(ticket: TicketParts): boolean {
-    if (ticket.incarnation < (this.#term?.queueId ?? 0)) return true;
+    if (ticket.incarnation < (this.#term?.finishedSince ?? this.#term?.queueId ?? 0)) return true;
     return this.#ownTerm !== undefined && this.#log?.hasLost(ticket) === true;
   }
 

@@ -276,8 +276,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "false-loss",
     firstSeed: 15,
     file: "sidecar/terms/term-authority.ts",
-    from: 'deadItems === 0 ? "finished" : "abandoned"',
-    to: '"abandoned"',
+    from: 'cause: "finished", deadItems',
+    to: 'cause: "abandoned", deadItems',
   },
   {
     name: "crash-is-a-clean-end",

@@ -8,7 +8,7 @@ import {
 } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import type { Cut } from "./partitioned-network.ts";
-import { operatorId, SimOperator } from "./sim-operator.ts";
+import { maxBackoffMs, operatorId, SimOperator } from "./sim-operator.ts";
 import { SimPod } from "./sim-pod.ts";
 import { SimWorker } from "./sim-worker.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -132,9 +132,17 @@ export class SimDemand {
       if (before.isClosed !== true) this.#checkEnd(before, decision);
       this.dependencies.promises.queueLost();
     }
+    // The status is gone, and so are all pods that knew the last term. Nobody can tell.
+    const isForgotten = cause === "recovered" && this.#isForgotten(before, term);
+    if (isForgotten) this.dependencies.promises.queueLost();
     if (term.isClosed === true) this.#lastPair = [];
     else if (backup !== undefined) this.#lastPair = [primary, backup];
     if (this.#isAimed) this.#fault();
+  }
+
+  #isForgotten(last: Term | undefined, recovered: Term): boolean {
+    if (last === undefined || isSameMember(last.primary, recovered.primary)) return false;
+    return recovered.number <= last.number && this.pods.get(last.primary.nodeId)?.isAlive !== true;
   }
 
   /** Every loss is reported once, and a clean end is not. */
@@ -211,11 +219,14 @@ export class SimDemand {
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.
     if (staying.length < 3) this.#allHurtUntilMs = untilMs;
-    const hurt = staying.length < 3 ? [...this.pods.values()] : [pod];
     const other = name === "one way" ? this.pods.get(backup.nodeId) : undefined;
-    for (const it of other === undefined ? hurt : [...hurt, other]) it.hurtUntilMs = untilMs;
+    this.#hurt(staying.length < 3 ? this.pods.values() : [pod, other ?? pod], untilMs);
     const isOne = this.weather === "one";
     this.#planFault(isOne ? forMs + random.integer(15_000, 25_000) : random.integer(1_000, 20_000));
+  }
+
+  #hurt(pods: Iterable<SimPod>, untilMs: number): void {
+    for (const it of pods) it.hurtUntilMs = Math.max(it.hurtUntilMs, untilMs);
   }
 
   #faults(pod: SimPod, backup: string, forMs: number): [string, () => Cut | void][] {
@@ -237,7 +248,10 @@ export class SimDemand {
     };
     const leave = (): void => {
       this.operator.leave(forMs);
-      if (random.chance(0.3)) this.operator.loseStatus();
+      if (!random.chance(0.3)) return;
+      this.operator.loseStatus();
+      // The term is recovered only from the reports of all pods, also of those that back off.
+      this.#hurt(this.pods.values(), world.nowMs + forMs + maxBackoffMs);
     };
     return [
       ["kill", () => lose(1_000, () => this.start())],

@@ -17,7 +17,7 @@ export const operatorId = "operator";
 /** How often what was lost on the way to or from the operator is sent again. */
 const retryMs = 500;
 /** The longest wait of a sidecar between two attempts to reach the operator. */
-const maxBackoffMs = 30_000;
+export const maxBackoffMs = 30_000;
 /** For this long a new leader waits for the reports of all pods. */
 const patienceMs = 40_000;
 

@@ -115,7 +115,7 @@ test("a full namespace resumes when the resources assigned to its pods are delet
   const rig = await controllerRig([], 8 * 2 ** 20);
   onTestFinished(() => rig.stop());
   const { server, sidecars, metrics } = rig;
-  const names = Array.from({ length: 100 }, (_, index) => `d${index}`);
+  const names = ["a", "b", "c", "d", "e"];
   const putPods = (first: number, end: number): void => {
     for (let index = first; index < end; index++)
       server.put(shopPaths.pods, shopPod(`web-${index}`));

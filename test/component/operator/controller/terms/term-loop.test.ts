@@ -271,7 +271,7 @@ test("a backup takes over while the namespace is full", async () => {
 
 test("the statuses of a queue's pods count against the namespace's quota", async () => {
   await rig.stop();
-  rig = await controllerRig([], 8 * 420_000);
+  rig = await controllerRig([], 8 * 490_000);
   const pods = Array.from({ length: 100 }, (_, index) => putPod(`p${index}`));
   putDemand();
   await rig.lead();

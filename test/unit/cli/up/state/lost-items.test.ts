@@ -8,8 +8,8 @@ const ofFile: LostItems = { demand: "mails", items: 3, time };
 const recorded = (...losses: LostItems[]) => losses.reduce(withLoss, []);
 
 test("the crash of a lone primary is one loss, with its number if that is known", () => {
-  expect(recorded(ofAuthority, ofFile)).toEqual([ofFile]);
-  expect(recorded(ofFile, ofAuthority)).toEqual([ofFile]);
+  expect(recorded(ofAuthority, ofFile)).toEqual([{ ...ofAuthority, items: 3 }]);
+  expect(recorded(ofFile, ofAuthority)).toEqual([{ ...ofAuthority, items: 3 }]);
   expect(recorded(ofAuthority)).toEqual([ofAuthority]);
 });
 

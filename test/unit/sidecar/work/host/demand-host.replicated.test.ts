@@ -223,6 +223,23 @@ describe("a pod that stops", () => {
     expect(last).toMatchObject({ cause: "abandoned", deadItems: 1 });
   });
 
+  test.for([
+    { end: "finished", code: "OUTCOME_DROPPED" },
+    { end: "crashed", code: "QUEUE_LOST" },
+  ])("as the last one, leaves tickets that get $code if it has $end", async ({ end, code }) => {
+    const pods = await ReplicatedPods.start(1);
+    const ticket = await pods.add(pods.role("primary"));
+    await pods.work();
+    await (end === "finished" ? pods.stop(pods.role("primary")) : pods.kill(pods.role("primary")));
+    // The answer outlasts further queues that end cleanly.
+    for (const name of ["web-1", "web-2"]) {
+      const next = await pods.startPod(name);
+      await pods.cluster.time.elapse(6_000);
+      expect(await pods.code(next.work.item(ticket))).toBe(code);
+      await pods.stop(next);
+    }
+  });
+
   test("after its Demand was removed, does not wait for a term", async () => {
     const pods = await ReplicatedPods.start(2);
     const backup = pods.role("backup");
