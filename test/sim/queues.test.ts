@@ -47,8 +47,10 @@ test("a backup that was proposed during an outage of the operator continues the 
   }
 });
 
-test("a switchover does not wait for a planned backup that has ended meanwhile", () => {
-  expect(runReplicationSimulation(700_385).violation).toBeUndefined();
+test("a switchover does not wait for a pod that has begun to stop meanwhile", () => {
+  for (const seed of [5_923, 700_385]) {
+    expect(runReplicationSimulation(seed).violation).toBeUndefined();
+  }
 });
 
 test("the same seed gives the same run", () => {

@@ -339,6 +339,8 @@ export class QueuePod {
         this.#primary?.wake();
         if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
+        // A switchover is pointless if the backup is stopping too.
+        if (this.#primary?.successor(nowMs) === undefined) this.#resume(nowMs);
         return;
       }
       case "podConnected":
