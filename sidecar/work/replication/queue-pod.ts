@@ -130,6 +130,7 @@ type Phase =
       readonly name: "switchingOver";
       readonly primary: Primary;
       readonly untilMs: number;
+      hasAsked?: boolean;
       /** Bounded by the senders' credit and their limits on pending adds. */
       readonly deferred: QueuePodInput[];
     };
@@ -339,8 +340,7 @@ export class QueuePod {
         this.#primary?.wake();
         if (this.#haveMembersEnded !== hadEnded) this.#effects.push({ type: "reportChanged" });
         this.#learn(input.term, nowMs);
-        // A switchover is pointless if the backup is stopping too.
-        if (this.#primary?.successor(nowMs) === undefined) this.#resume(nowMs);
+        this.#cancelSwitchover(nowMs);
         return;
       }
       case "podConnected":
@@ -632,6 +632,13 @@ export class QueuePod {
     this.#turnAway(primary.open.channels, primary.open.calls);
   }
 
+  /** The backup may be stopping too. Once the authority was asked, it may still agree. */
+  #cancelSwitchover(nowMs: number): void {
+    const phase = this.#phase;
+    if (phase.name !== "switchingOver" || phase.hasAsked) return;
+    if (phase.primary.successor(nowMs) === undefined) this.#resume(nowMs);
+  }
+
   #resume(nowMs: number): void {
     if (this.#phase.name !== "switchingOver") return;
     const { primary, deferred } = this.#phase;
@@ -666,7 +673,9 @@ export class QueuePod {
     if (phase.name === "primary" && !hasPaused) {
       this.#phase = { name: "switchingOver", primary, untilMs: nowMs + maxPauseMs, deferred: [] };
     }
-    if (hasPaused || primary.isCaughtUp) this.#request({ after, primary: successor, backup: self });
+    if (!hasPaused && !primary.isCaughtUp) return;
+    if (this.#phase.name === "switchingOver") this.#phase.hasAsked = true;
+    this.#request({ after, primary: successor, backup: self });
   }
 
   #wantsSwitchover({ primary, backup = primary }: Term, nowMs: number): boolean {

@@ -218,15 +218,19 @@ export class SimDemand {
     const cut = strike();
     if (cut) network.cut(cut, untilMs);
     // Two pods have no majority, so the worse side may go on, and all others wait.
-    if (staying.length < 3) this.#allHurtUntilMs = untilMs;
+    if (staying.length < 3) this.#hurtAll(untilMs);
     const other = name === "one way" ? this.pods.get(backup.nodeId) : undefined;
-    this.#hurt(staying.length < 3 ? this.pods.values() : [pod, other ?? pod], untilMs);
+    for (const it of [pod, other ?? pod]) it.hurtUntilMs = Math.max(it.hurtUntilMs, untilMs);
+    const overInMs = Math.max(untilMs, this.#allHurtUntilMs) - world.nowMs;
     const isOne = this.weather === "one";
-    this.#planFault(isOne ? forMs + random.integer(15_000, 25_000) : random.integer(1_000, 20_000));
+    this.#planFault(
+      isOne ? overInMs + random.integer(15_000, 25_000) : random.integer(1_000, 20_000),
+    );
   }
 
-  #hurt(pods: Iterable<SimPod>, untilMs: number): void {
-    for (const it of pods) it.hurtUntilMs = Math.max(it.hurtUntilMs, untilMs);
+  #hurtAll(untilMs: number): void {
+    this.#allHurtUntilMs = Math.max(this.#allHurtUntilMs, untilMs);
+    for (const it of this.pods.values()) it.hurtUntilMs = Math.max(it.hurtUntilMs, untilMs);
   }
 
   #faults(pod: SimPod, backup: string, forMs: number): [string, () => Cut | void][] {
@@ -251,7 +255,7 @@ export class SimDemand {
       if (!random.chance(0.3)) return;
       this.operator.loseStatus();
       // The term is recovered only from the reports of all pods, also of those that back off.
-      this.#hurt(this.pods.values(), world.nowMs + forMs + maxBackoffMs);
+      this.#hurtAll(world.nowMs + forMs + maxBackoffMs);
     };
     return [
       ["kill", () => lose(1_000, () => this.start())],
