@@ -53,6 +53,10 @@ test("a switchover does not wait for a pod that has begun to stop meanwhile", ()
   }
 });
 
+test("a stopping backup does not wait for the fill of a pod that has ended", () => {
+  expect(runReplicationSimulation(8_983).violation).toBeUndefined();
+});
+
 test("the same seed gives the same run", () => {
   expect(runReplicationSimulation(2)).toEqual(runReplicationSimulation(2));
 });

@@ -221,7 +221,9 @@ export class Primary {
     isFinished: boolean,
   ): { readonly backup: Member | undefined } | undefined {
     const isGood = (it: BackupStream): boolean =>
-      !isSilent(it, nowMs) && this.#witnesses.isStaying(it.peer);
+      !isSilent(it, nowMs) &&
+      this.#witnesses.isStaying(it.peer) &&
+      (it.isNeeded || this.#witnesses.isListed(it.peer));
     for (const stream of this.#streams) {
       if (isSilent(stream, nowMs))
         this.#cooldownsUntilMs.set(stream.peer.nodeId, nowMs + cooldownMs);

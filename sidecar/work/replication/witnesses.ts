@@ -60,6 +60,11 @@ export class Witnesses {
     return !hasEnded(member, pod) && pod?.state !== "stopping";
   }
 
+  /** A pod outside the term is no longer listed once it has ended. */
+  isListed({ nodeId }: Member): boolean {
+    return this.#pods.has(nodeId);
+  }
+
   /** Whether another eligible pod is running, and not stopping. */
   hasSuccessorTo({ nodeId }: Member): boolean {
     return [...this.pods].some(
