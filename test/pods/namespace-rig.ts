@@ -154,6 +154,10 @@ export class NamespaceRig implements Rig {
 
   joinNode(node: string): void {
     runProgram("ip", ["link", "set", linkOf(node), "up"]);
+    // An unanswered SYN pins its source port to its pod for two minutes. A later connection from
+    // that port would go there, even if the pod has ended. The exit code is 1 without such entries.
+    const forget = "conntrack --delete -p tcp --state SYN_SENT || true";
+    runProgram("nsenter", [netOf(this.controlNode), "sh", "-c", forget]);
   }
 
   /** Asks a node's containerd. */

@@ -88,8 +88,8 @@ async function sendOnce(url: string, upload: Upload, image: Buffer): Promise<Att
     });
     if (status !== 200) {
       const why = `${String(status)} ${body.toString("utf8").slice(0, 300)}`;
-      // A forced deletion stops the sidecar together with its program, which may still respond.
-      return { kind: why.includes('"code":"DRAINING"') ? "broken" : "refused", why };
+      // A pod that is cut off, or was deleted by force, may still respond, and asks for a repeat.
+      return { kind: /"code":"(DRAINING|QUEUE_AWAY)"/.test(why) ? "broken" : "refused", why };
     }
     const wrong = await differenceOf(upload, body);
     return wrong === undefined ? { kind: "right" } : { kind: "refused", why: wrong };
