@@ -59,7 +59,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "grants-are-no-records",
     checker: "overlap",
-    firstSeed: 341,
+    firstSeed: 369,
     file: "sidecar/work/queue/granting.ts",
     from: "state.store.markChanged(item);",
     to: "",
@@ -75,7 +75,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "positions-are-forgotten",
     checker: "order",
-    firstSeed: 11,
+    firstSeed: 14,
     file: "sidecar/work/queue/restore.ts",
     from: "(other.outcomeNumber ?? 0) || one.position - other.position",
     to: "(other.outcomeNumber ?? 0) || other.position - one.position",
@@ -290,7 +290,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "waiting-pod-backs-off",
     checker: "wait",
-    firstSeed: 186,
+    firstSeed: 276,
     file: `${folder}queue-pod.ts`,
     from: "if (this.#farewell !== undefined || this.#isRemoved || this.#ownTerm) return false;",
     to: "return false;",
