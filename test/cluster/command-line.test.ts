@@ -175,7 +175,8 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
   const status = await eventually(
     async () => {
       const ended = await spillway(ann, "status", "-n", namespace);
-      return /1 of 1 providers.*PrimaryAlone/s.test(ended.stdout) ? ended : undefined;
+      const isSettled = !ended.stdout.includes("NoPrimary");
+      return isSettled && /1 of 1 providers.*PrimaryAlone/s.test(ended.stdout) && ended;
     },
     { intervalMs: 500, what: "a demand with a provider" },
   );

@@ -37,12 +37,12 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-async function createDemand(namespace: string): Promise<void> {
+async function createDemand(namespace: string, durability = "Replicated"): Promise<void> {
   await cluster.addNamespace(namespace);
   await cluster.admin.api.create(`/api/v1/namespaces/${namespace}/configmaps`, contractConfigMap());
   const manifest = demandManifest((it) => {
     it.metadata.name = "jobs";
-    it.spec.queue = { durability: "Replicated" };
+    it.spec.queue = { durability };
   });
   await cluster.admin.api.create(collection(namespace, "demands"), manifest);
 }
@@ -61,7 +61,8 @@ function redundancyOf({ conditions }: DemandStatus): string | undefined {
 
 test("of two writers only one stores the next term, and no ordinary write touches it", async () => {
   const namespace = "writers";
-  await createDemand(namespace);
+  // The operator would close a term of a replicated queue whose pods do not exist.
+  await createDemand(namespace, "Memory");
   await statusWith(namespace, (it) => it.observedGeneration === 1);
   const credentials = await kubeconfigCredentials({ path: cluster.admin.kubeconfig });
   const components = { dependencies: realDependencies(), metrics: new RuntimeMetrics() };
