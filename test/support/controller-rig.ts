@@ -110,9 +110,10 @@ export async function controllerRig(
   const trust = { bundlePem: "" };
   const namespace = "spillway-system";
   const settings = new InjectionSettingsCache({ ...acting, namespace });
+  const ownMetrics = createMetrics();
   const loops = new OperatorLoops({
     ...acting,
-    ownMetrics: createMetrics(),
+    ownMetrics,
     sidecars,
     settings,
     recorder,
@@ -128,6 +129,7 @@ export async function controllerRig(
     sidecars,
     /** The operator's trust bundle. */
     trust,
+    ownMetrics,
     loops,
     /** Lets time pass until something holds. */
     until: (condition: () => boolean, what: string): Promise<unknown> =>

@@ -188,3 +188,9 @@ test("status shows the loss of primary and backup, and none of the earlier fault
   await Promise.all([restart(primary, "SIGKILL"), restart(backup, "SIGKILL")]);
   await eventually(() => running.status().problemCodes.includes("ITEMS_LOST"));
 });
+
+test("Ctrl-C reports the unfinished items that are lost", async () => {
+  await add(forwarder);
+  expect(await running.end("SIGINT")).toBe(0);
+  expect(running.output()).toMatch(/unfinished items are lost(?! unless)/);
+});

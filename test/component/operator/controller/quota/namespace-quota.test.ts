@@ -111,6 +111,21 @@ test("the lists of fronts that relief pods get count against the quota", async (
   );
 });
 
+test("the reports that sidecars will send of their Demands count against the quota", async () => {
+  // The objects alone take less than half of its 1 MiB.
+  const rig = await controllerRig([], 8 * 2 ** 20);
+  onTestFinished(() => rig.stop());
+  const names = Array.from({ length: 40 }, (_, index) => `n${index}`);
+  for (const name of names) {
+    rig.server.put(shopPaths.demands, shopDemand(name));
+    rig.server.put(shopPaths.pods, shopPod(name));
+  }
+  await expectFullUntilRemoved(
+    rig,
+    names.map((name) => `${shopPaths.pods}/${name}`),
+  );
+});
+
 test("a full namespace resumes when the resources assigned to its pods are deleted", async () => {
   const rig = await controllerRig([], 8 * 2 ** 20);
   onTestFinished(() => rig.stop());

@@ -59,10 +59,10 @@ function threePods() {
 
 function says(
   { uid }: { readonly uid: string },
-  said: { request?: TermRequest; primaryTerm?: bigint } & Partial<PodReport>,
+  said: { request?: TermRequest; primaryTerm?: bigint; items?: number } & Partial<PodReport>,
 ): void {
-  const { request, primaryTerm = 0n, ...report } = said;
-  const counts = { counts: { ready: 9 }, blockedItems: 5, unsavedItems: 9 };
+  const { request, primaryTerm = 0n, items = 9, ...report } = said;
+  const counts = { counts: { ready: 9 }, blockedItems: 5, unsavedItems: items };
   const demands = [{ resource: { uid: demandUid }, primaryTerm, ...counts }];
   const status = {
     report: { term: undefined, replica: undefined, isCurrent: false, ...report },
@@ -124,11 +124,13 @@ test("a primary that leaves an empty queue causes no warning, nor does the next 
 test.each([
   ["dead items", { hasLeft: true, deadItems: 3 }, '"PairEnded","items":0,"deadItems":3'],
   ["a crash", { primaryTerm: 7n }, '"PairEnded","items":9,"time"'],
+  ["a crash with an empty queue", { primaryTerm: 7n, items: 0 }, '"PairEnded","items":0,"time"'],
   ["no report", undefined, '"PairEnded","time"'],
 ])("the end of the last pod is a loss with what is known: %s", async (_name, said, record) => {
   await endAlone(said);
   await rig.until(() => written(record).length > 0, "the record");
   await rig.until(() => written("QueueLost").length > 0, "the event");
+  expect(await rig.ownMetrics.expose(), "the alert").toMatch(/items_lost\{.*"mails"\} [1-9]/);
 });
 
 test("a term is sent to pods only after it is stored, and a takeover emits an event", async () => {
