@@ -52,9 +52,9 @@
  *   A pod that has left stays in this phase.
  * - `backup`: it is named or proposed, and asks to take over if the primary is silent or has ended.
  * - `primary`: it asks for another backup, or for none, if its own is silent or is stopping.
- * - `switchingOver`: a stopping primary pauses, and asks to change places with its backup. Both then
- *   have the same version, so nothing is copied. It resumes if the authority is silent for 2 s.
- *   Afterwards it stays as the backup until there is another.
+ * - `switchingOver`: a stopping primary pauses, and asks to change places with its backup. Both
+ *   then have the same version, so nothing is copied. It resumes if the authority is silent for
+ *   2 s. Afterwards it stays as the backup until there is another.
  *
  * **Invariants.**
  * - Every pod that may take over has every committed change.
