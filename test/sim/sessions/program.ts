@@ -84,7 +84,7 @@ export class Program {
     const entry = this.#front.readCache(key.name);
     if (entry !== undefined) {
       this.#seen.hits += 1;
-      this.servedAtMs = world.nowMs;
+      this.#served();
       this.#record(key, found(entry), world.nowMs, world.nowMs);
       next();
     } else if (this.#habits.avoidsWaiting && this.#front.process.isPaused) this.#continue();
@@ -177,12 +177,18 @@ export class Program {
       const isFull = result.type === "refused" && result.reason === "full";
       if (!isFull) this.#record(key, actionOf(result), startMs, world.nowMs);
       if (call.type !== "read") this.#simulation.probe(key.name);
-      const waitedMs = world.nowMs - (this.#waitingSinceMs ?? startMs);
-      if (!this.#front.isHurt) seen.longestWaitMs = Math.max(seen.longestWaitMs, waitedMs);
-      this.#waitingSinceMs = undefined;
-      this.servedAtMs = world.nowMs;
+      this.#served(startMs);
       next();
     });
+  }
+
+  /** A hit of the cache also ends a wait, because the program may not need a call for seconds. */
+  #served(startMs = this.#simulation.world.nowMs): void {
+    const [seen, { nowMs }] = [this.#seen, this.#simulation.world];
+    const waitedMs = nowMs - (this.#waitingSinceMs ?? startMs);
+    if (!this.#front.isHurt) seen.longestWaitMs = Math.max(seen.longestWaitMs, waitedMs);
+    this.#waitingSinceMs = undefined;
+    this.servedAtMs = nowMs;
   }
 
   #changeFor(call: Call): Call | undefined {
