@@ -24,7 +24,7 @@ export interface Term {
   readonly backup: Member | undefined;
   /** The queue has ended in this term, and any loss was reported. Only the authority knows it. */
   readonly isClosed?: boolean;
-  /** This queue and all later ones that have ended had finished their items. Absent: none had. */
+  /** A queue id. No queue from it on has lost items. Absent if the last one may have. */
   readonly finishedSince?: number | undefined;
 }
 
