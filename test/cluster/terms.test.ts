@@ -84,7 +84,9 @@ test("of two writers only one stores the next term, and no ordinary write touche
   // Both have read the same version, which an ordinary write has replaced since.
   await writeOrdinarily(7);
   const known = versionOf(demand);
-  const rivals = ["a", "b"].map((pod) => ({ ...termOf(1, pod), backup: termOf(1, "c").primary }));
+  // The second term has none of these fields, and must not inherit them.
+  const optional = { backup: termOf(1, "c").primary, closed: true, finishedSince: 90 };
+  const rivals = ["a", "b"].map((pod) => ({ ...termOf(1, pod), ...optional }));
   const [first, other] = await Promise.all(
     rivals.map((term) => store.compareAndSet(demand, { known, term }, signal)),
   );

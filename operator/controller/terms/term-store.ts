@@ -30,6 +30,9 @@ const timeoutMs = 5_000;
 /** Only ordinary status writes compete, and there are at most two of them in a second. */
 const maxAttempts = 5;
 
+/** A field that a merge patch leaves out would keep the value of an earlier term. */
+type EveryField = Record<keyof StoredTerm, unknown>;
+
 export class TermStore {
   readonly #client: ApiClient;
 
@@ -52,7 +55,8 @@ export class TermStore {
     const locator = { namespace, name, subresource: "status" };
     const options = { type: "merge", fieldManager: fieldManagers.demandTerm, timeoutMs } as const;
     // In a merge patch, only null removes a field.
-    const status = { term: { ...term, backup: term.backup ?? null, closed: term.closed ?? null } };
+    const { backup = null, closed = null, finishedSince = null } = term;
+    const status = { term: { ...term, backup, closed, finishedSince } satisfies EveryField };
     let { resourceVersion } = known;
     for (let attempt = 1; ; attempt += 1) {
       try {
