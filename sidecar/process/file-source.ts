@@ -185,12 +185,13 @@ const unsavedFilePeriodMs = 250;
  */
 function maintainUnsavedFile(
   path: string,
-  node: Pick<RunningNode, "unsavedItems">,
+  node: Pick<RunningNode, "incarnation" | "unsavedItems">,
   { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
 ): () => void {
-  let written = "{}";
+  const textOf = (items: object) => JSON.stringify({ incarnation: node.incarnation, items });
+  let written = textOf({});
   const write = (): void => {
-    const text = JSON.stringify(Object.fromEntries(node.unsavedItems()));
+    const text = textOf(Object.fromEntries(node.unsavedItems()));
     if (text === written) return;
     written = text;
     try {

@@ -2,16 +2,16 @@
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { formatItemLoss } from "../../../resources/index.ts";
-import { reportsWaitMs, type TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import type { Member, TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import type { RecordedProgram } from "./run-record.ts";
 
 /** The loss of one Demand's queue. */
 export type LostItems = NonNullable<RecordedProgram["losses"]>[number];
 
-/** An authority may wait this long for reports. Times are rounded to seconds. */
-const sameCrashMs = reportsWaitMs + 1_000;
-
-const itemsByDemand = z.record(z.string(), z.int().positive());
+const unsavedFile = z.object({
+  incarnation: z.int(),
+  items: z.record(z.string(), z.int().positive()),
+});
 
 /** Reads the file of a sidecar that has exited, and removes it, so that each loss counts once. */
 export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
@@ -19,8 +19,8 @@ export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
   try {
     const text = readFileSync(path, "utf8");
     rmSync(path);
-    const unsaved = itemsByDemand.parse(JSON.parse(text));
-    return Object.entries(unsaved).map(([demand, items]) => ({ demand, items, time }));
+    const { incarnation, items: unsaved } = unsavedFile.parse(JSON.parse(text));
+    return Object.entries(unsaved).map(([demand, items]) => ({ demand, incarnation, items, time }));
   } catch {
     // A sidecar that never had an item writes no file.
     return [];
@@ -28,11 +28,16 @@ export function takeLostItems(path: string, nowEpochMs: number): LostItems[] {
 }
 
 /** The loss of a replicated queue. Its numbers are known only if the primary has closed it. */
-export function lostQueue(demand: string, decision: TermDecision, nowEpochMs: number): LostItems {
+export function lostQueue(
+  demand: string,
+  { incarnation }: Member,
+  decision: TermDecision,
+  nowEpochMs: number,
+): LostItems {
   const { deadItems } = decision;
   const cause = decision.cause === "oldReplica" ? "OldReplica" : "PairEnded";
   const numbers = deadItems === undefined ? {} : { items: 0, deadItems };
-  return { demand, cause, ...numbers, time: formatTime(nowEpochMs) };
+  return { demand, incarnation, cause, ...numbers, time: formatTime(nowEpochMs) };
 }
 
 /**
@@ -41,10 +46,7 @@ export function lostQueue(demand: string, decision: TermDecision, nowEpochMs: nu
  */
 export function withLoss(losses: readonly LostItems[], loss: LostItems): readonly LostItems[] {
   const twin = losses.find(
-    ({ demand, cause, time }) =>
-      demand === loss.demand &&
-      (cause === undefined) !== (loss.cause === undefined) &&
-      Date.parse(loss.time) - Date.parse(time) <= sameCrashMs,
+    ({ demand, incarnation }) => demand === loss.demand && incarnation === loss.incarnation,
   );
   return [...losses.filter((it) => it !== twin), { ...twin, ...loss }];
 }

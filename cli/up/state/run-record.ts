@@ -48,6 +48,8 @@ const programSchema = z.object({
     .array(
       z.object({
         demand: z.string(),
+        /** The start of the sidecar that had the queue. */
+        incarnation: z.int(),
         cause: z.enum(["PairEnded", "OldReplica"]).optional(),
         items: z.int().optional(),
         deadItems: z.int().optional(),

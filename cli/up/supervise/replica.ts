@@ -11,7 +11,7 @@ import { rmSync } from "node:fs";
 import type { Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { maxLosses } from "../../../resources/index.ts";
-import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
+import type { Member, TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import {
   formatLostItems,
   type LostItems,
@@ -201,8 +201,8 @@ export class Replica {
   }
 
   /** Records that a replicated queue was lost whose primary was this replica's sidecar. */
-  queueLost(demand: string, decision: TermDecision): void {
-    this.#recordLosses([lostQueue(demand, decision, Date.now())]);
+  queueLost(demand: string, primary: Member, decision: TermDecision): void {
+    this.#recordLosses([lostQueue(demand, primary, decision, Date.now())]);
     this.#components.onChanged();
   }
 

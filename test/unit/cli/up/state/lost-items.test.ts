@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { type LostItems, withLoss } from "../../../../../cli/up/state/lost-items.ts";
 
 const time = "2030-01-01T10:00:00Z";
-const ofAuthority: LostItems = { demand: "mails", cause: "PairEnded", time };
-const ofFile: LostItems = { demand: "mails", items: 3, time };
+const ofAuthority: LostItems = { demand: "mails", incarnation: 1, cause: "PairEnded", time };
+const ofFile: LostItems = { demand: "mails", incarnation: 1, items: 3, time };
 
 const recorded = (...losses: LostItems[]) => losses.reduce(withLoss, []);
 
@@ -13,7 +13,7 @@ test("the crash of a lone primary is one loss, with its number if that is known"
   expect(recorded(ofAuthority)).toEqual([ofAuthority]);
 });
 
-test("a later crash, and the loss of another Demand, are losses of their own", () => {
-  const later = { ...ofAuthority, time: "2030-01-01T10:01:00Z" };
+test("a second crash at once, and the loss of another Demand, are losses of their own", () => {
+  const later = { ...ofAuthority, incarnation: 2 };
   expect(recorded(ofFile, later, { ...ofAuthority, demand: "bills" })).toHaveLength(3);
 });
