@@ -93,17 +93,18 @@ test("served contracts count against the quota of their namespace", async () => 
 });
 
 test("the lists of fronts that relief pods get count against the quota", async () => {
-  // The objects alone take 2.5 of its 3 MiB.
-  const rig = await controllerRig([], 24 * 2 ** 20);
+  // Without the lists, the namespace takes less than 3 of its 4 MiB.
+  const rig = await controllerRig([], 32 * 2 ** 20);
   onTestFinished(() => rig.stop());
-  const pods = Array.from({ length: 400 }, (_, index) => shopPod(`web-${index}`));
-  for (let index = 0; index < 100; index += 1) {
-    rig.server.put(
-      shopPaths.tiers,
-      shopTier(`t${index}`, (it) => (it.spec.relief = {})),
-    );
-    pods.unshift(shopPod(`t${index}-relief-0`, { "spillway.dev/relief": `t${index}` }));
-  }
+  rig.server.put(
+    shopPaths.tiers,
+    shopTier("t", (it) => (it.spec.relief = {})),
+  );
+  const pods = Array.from({ length: 500 }, (_, index) =>
+    index < 100
+      ? shopPod(`t-relief-${index}`, { "spillway.dev/relief": "t" })
+      : shopPod(`web-${index}`),
+  );
   for (const pod of pods) rig.server.put(shopPaths.pods, pod);
   await expectFullUntilRemoved(
     rig,
