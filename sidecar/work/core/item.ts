@@ -285,6 +285,15 @@ export function laneOf({ lane, sequence }: Item): Lane<Item> {
   throw new WorkError("BROKEN_INVARIANT", `item ${String(sequence)} is not open`);
 }
 
+/**
+ * Whether the item is delayed because its last attempt has failed. A producer's delay and a release
+ * are no such wait. A unique key's replacement resets `failed`, and records have all three fields.
+ */
+export function waitsForRetry(item: KnownItem): boolean {
+  if (item.state !== "delayed" || item.failed === 0) return false;
+  return item.lease?.end === "fail" || item.lease?.end === "lapsed";
+}
+
 /** The states that an item never leaves. */
 export type FinalState = "done" | "cancelled" | "expired";
 
