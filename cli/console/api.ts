@@ -264,6 +264,8 @@ export interface Attempt {
   readonly end: "running" | "done" | "failed";
   readonly code?: string;
   readonly message?: string;
+  /** At most one attempt has it. */
+  readonly stack?: string;
 }
 
 /** Indented JSON or base64, ready to be shown as text. Absent if the queue does not have it. */

@@ -122,7 +122,7 @@ async function fetchDetails(
 }
 
 function formatFound(ticket: string, { state, pod, reasons, item, withheld }: FoundItem): string {
-  const attempts = item?.attempts.map(formatAttempt) ?? [];
+  const attempts = item?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
     `${ticket} is ${state}, in the queue of ${pod}`,
     ...reasons.map(({ text }) => `  ${text}`),
@@ -132,10 +132,18 @@ function formatFound(ticket: string, { state, pod, reasons, item, withheld }: Fo
   return `${lines.map(oneLine).join("\n")}\n`;
 }
 
-function formatAttempt({ worker, startAtMs, durationMs, end, ...error }: ReportedAttempt): string {
+function formatAttempt({
+  worker,
+  startAtMs,
+  durationMs,
+  end,
+  ...error
+}: ReportedAttempt): string[] {
   const time = `${end === "running" ? "for" : "after"} ${Math.round(durationMs)} ms`;
   const outcome = [`${end} ${time}`, error.code, error.message].filter(Boolean).join(": ");
-  return `  ${new Date(startAtMs).toISOString()}  ${worker}  ${outcome}`;
+  const stack = error.stack?.trimEnd().replaceAll("\t", "    ").split(/\r?\n/) ?? [];
+  const head = `  ${new Date(startAtMs).toISOString()}  ${worker}  ${outcome}`;
+  return [head, ...stack.map((line) => `    ${line}`)];
 }
 
 interface Reply {

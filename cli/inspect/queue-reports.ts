@@ -103,6 +103,8 @@ const attempt = z.object({
   end: z.enum(["running", "done", "failed"]),
   code: z.string().optional(),
   message: z.string().optional(),
+  /** Only the last attempt whose worker has sent a stack trace has it. */
+  stack: z.string().optional(),
 });
 
 /** The last 10 attempts of all runs, the oldest first. */

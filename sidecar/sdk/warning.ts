@@ -1,4 +1,5 @@
 /** Warnings: problems that a program should know of, although none of its calls has failed. */
+import { errorChain, formatStacks } from "./error-chain.ts";
 
 /** Kinds of warning. A closed list. */
 export type WarningCode =
@@ -42,10 +43,10 @@ export type WarningListener = (warning: SdkWarning) => void;
 
 /** The default listener. It prints through `process.emitWarning`. */
 export const emitNodeWarning: WarningListener = (warning) => {
-  const cause = warning.cause instanceof Error ? warning.cause : undefined;
+  const { cause } = warning;
   process.emitWarning(warning.message, {
     type: "SpillwayWarning",
     code: warning.code,
-    ...(cause?.stack === undefined ? {} : { detail: cause.stack }),
+    ...(cause === undefined ? {} : { detail: formatStacks(errorChain(cause)) }),
   });
 };

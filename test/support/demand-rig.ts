@@ -324,5 +324,6 @@ function replyIn(effects: readonly DemandEffect[], call: number): DemandReply | 
 }
 
 function rigError(retryable: boolean): ReturnType<typeof create<typeof ApplicationErrorSchema>> {
-  return create(ApplicationErrorSchema, { code: "BAD", message: "it did not work", retryable });
+  const error = { code: "BAD", message: "it did not work", stack: "at work (worker.ts:1)" };
+  return create(ApplicationErrorSchema, { ...error, retryable });
 }

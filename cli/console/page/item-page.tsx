@@ -84,7 +84,7 @@ const endWords = { running: "Running for", done: "Done after", failed: "Failed a
 
 function Timeline({ attempts, createdAtMs, demand }: Item) {
   const entry = (attempt: Attempt, index: number) => {
-    const { worker, startAtMs, durationMs, end, code, message } = attempt;
+    const { worker, startAtMs, durationMs, end, code, message, stack } = attempt;
     const before = attempts[index - 1];
     const sinceMs = before === undefined ? createdAtMs : before.startAtMs + before.durationMs;
     return (
@@ -101,6 +101,12 @@ function Timeline({ attempts, createdAtMs, demand }: Item) {
               {code !== undefined && <Link href={paths.items({ demand, code })}>{code}</Link>}{" "}
               {message}
             </p>
+          )}
+          {stack !== undefined && (
+            <details open class="stack">
+              <summary>Stack trace</summary>
+              <pre>{stack}</pre>
+            </details>
           )}
         </div>
       </li>

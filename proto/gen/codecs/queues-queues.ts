@@ -402,6 +402,7 @@ export function readSystemError(from: WireReader, end: number): pb.SystemError {
 
 export function writeAttemptError(to: WireWriter, it: Init<pb.AttemptError>): number {
   const end = to.size;
+  if (it.stack !== undefined) to.string(282, it.stack);
   if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
   if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
@@ -411,14 +412,15 @@ export function writeAttemptError(to: WireWriter, it: Init<pb.AttemptError>): nu
 }
 
 export function readAttemptError(from: WireReader, end: number): pb.AttemptError {
-  from.count(5);
-  const it: pb.AttemptError = { $typeName: "spillway.queues.v1.AttemptError", code: undefined, message: "", worker: "", startedMsAgo: 0, durationMs: 0 };
+  from.count(6);
+  const it: pb.AttemptError = { $typeName: "spillway.queues.v1.AttemptError", code: undefined, message: "", worker: "", startedMsAgo: 0, durationMs: 0, stack: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
     case 26: it.worker = from.string(); break;
     case 33: it.startedMsAgo = from.double(); break;
     case 41: it.durationMs = from.double(); break;
+    case 282: it.stack = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -316,6 +316,7 @@ export function readNotReady(from: WireReader, end: number): pb.NotReady {
 
 export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationError>): number {
   const end = to.size;
+  if (it.stack !== undefined) to.string(282, it.stack);
   if (it.details !== undefined && it.details !== "") to.string(34, it.details);
   if (it.retryable !== undefined && it.retryable !== false) to.bool(24, it.retryable);
   if (it.message !== undefined && it.message !== "") to.string(18, it.message);
@@ -324,13 +325,14 @@ export function writeApplicationError(to: WireWriter, it: Init<pb.ApplicationErr
 }
 
 export function readApplicationError(from: WireReader, end: number): pb.ApplicationError {
-  from.count(4);
-  const it: pb.ApplicationError = { $typeName: "spillway.work.v1.ApplicationError", code: "", message: "", retryable: false, details: "" };
+  from.count(5);
+  const it: pb.ApplicationError = { $typeName: "spillway.work.v1.ApplicationError", code: "", message: "", retryable: false, details: "", stack: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
     case 24: it.retryable = from.bool(); break;
     case 34: it.details = from.string(); break;
+    case 282: it.stack = from.string(); break;
     default: from.skip(tag);
   }
   return it;

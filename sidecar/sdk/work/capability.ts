@@ -10,10 +10,11 @@ import { resolveProgramContract } from "./contract-options.ts";
 import { resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../../resources/settings/index.ts";
 import { thisProgram, type BackendHold, type Host } from "../program.ts";
+import { truncate } from "../error-chain.ts";
 import { SdkError } from "../sdk-error.ts";
 import { startSpan } from "./tracing.ts";
 import { validatePayloadSize } from "./work-backend.ts";
-import { truncate, toApplicationError, RejectError, RetryableError } from "./work-error.ts";
+import { toApplicationError, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
 
 /** Does work for every Demand with the same contract. It starts at once. */
@@ -115,7 +116,7 @@ export class Capability<Req = unknown, Res = unknown> {
       if (sizeError !== undefined) throw new RejectError("PAYLOAD_TOO_LARGE", sizeError);
       return { case: "complete", value };
     } catch (error) {
-      return this.#failed(attempt, error);
+      return this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"));
     }
   }
 
@@ -163,6 +164,16 @@ function contextOf(attempt: Attempt): WorkContext {
     heartbeat: (progress) =>
       attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
   };
+}
+
+/** `instanceof` throws for a revoked proxy. */
+function isInspectable(thrown: unknown): boolean {
+  try {
+    void (thrown instanceof Error);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function errorCodeOf(settlement: Settlement): string | undefined {

@@ -4,6 +4,7 @@
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import type { ApplicationErrorInfo } from "../../work/service/work-service.ts";
+import { codeOfChain, errorChain, formatCauses, formatStacks, truncate } from "../error-chain.ts";
 
 /** Options of an error that a worker throws. */
 export interface WorkErrorOptions extends ErrorOptions {
@@ -69,40 +70,22 @@ export class RetryableError extends Error {
 const errorLimits = { code: 64, message: 4_096, detailsBytes: 16_384, detailsDepth: 100 } as const;
 
 /**
- * Converts a thrown value to the error that is sent to the producer, truncated to the limits and
- * without a stack trace. Never throws, whatever the value's fields contain.
+ * Converts a thrown value to the error that is sent to the queue, truncated to the limits. Only the
+ * stack has the causes of a RejectError, because programs show its message to their users.
  */
 export function toApplicationError(thrown: unknown): ApplicationErrorInfo {
-  const known = thrown instanceof RejectError || thrown instanceof RetryableError;
+  const isRejection = thrown instanceof RejectError;
+  const known = isRejection || thrown instanceof RetryableError;
   const details = known ? encodeDetails(thrown.details) : { text: "", note: "" };
-  const code = known ? thrown.code : codeOf(thrown);
-  const message = thrown instanceof Error ? thrown.message : thrown;
+  const chain = errorChain(thrown);
+  const end = (isRejection ? "" : formatCauses(chain)) + details.note;
   return {
-    code: truncate(code, errorLimits.code),
-    message: truncate(message, errorLimits.message - details.note.length) + details.note,
-    retryable: !(thrown instanceof RejectError),
+    code: truncate(known ? thrown.code : codeOfChain(chain), errorLimits.code),
+    message: truncate(chain[0].message, errorLimits.message - end.length) + end,
+    retryable: !isRejection,
     details: details.text,
+    stack: formatStacks(chain),
   };
-}
-
-/**
- * Converts any value to a string and truncates it, because untyped programs can throw anything. A
- * split surrogate pair is replaced here, as protobuf would do later.
- */
-export function truncate(value: unknown, maxLength: number): string {
-  try {
-    return String(value).slice(0, maxLength).toWellFormed();
-  } catch {
-    return "(no text)";
-  }
-}
-
-/** The error's own code where it has one (Node's do: `ECONNREFUSED`), else its class name. */
-function codeOf(thrown: unknown): string {
-  if (!(thrown instanceof Error)) {
-    return "Error";
-  }
-  return "code" in thrown && typeof thrown.code === "string" ? thrown.code : thrown.name;
 }
 
 /** Serializes details as JSON. If they cannot be sent, `note` says why, for the message. */

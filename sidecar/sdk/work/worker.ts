@@ -64,8 +64,8 @@ export class Attempt {
       delivery: this.item.delivery,
       kind,
     } as const;
-    // An error has at most 20,544 characters.
-    const payloadBytes = kind.case === "complete" ? kind.value.length : 65_536;
+    // An error has at most 24,640 characters, of up to 3 bytes each.
+    const payloadBytes = kind.case === "complete" ? kind.value.length : 73_920;
     this.#stream?.send(command({ case: "settle", value }), payloadBytes);
     this.#stream = undefined;
   }

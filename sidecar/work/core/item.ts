@@ -46,6 +46,8 @@ export interface ApplicationErrorInfo {
   readonly retryable: boolean;
   /** JSON of at most 16 KiB, or empty. */
   readonly details: string;
+  /** Only in a settlement. An outcome has none, because it goes to the producer. */
+  readonly stack?: string | undefined;
 }
 
 /** Why an attempt failed. */
@@ -53,6 +55,8 @@ export interface AttemptError {
   /** The application's error code. Undefined if the lease lapsed. */
   readonly code: string | undefined;
   readonly message: string;
+  /** The worker's stack trace. At most one attempt of an item retains it. */
+  readonly stack?: string | undefined;
 }
 
 /** One attempt at an item. Unless it has failed, it has no code and an empty message. */

@@ -11,4 +11,4 @@ export const maxLeaseMs = 3_600_000;
 export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
 /** The limit on the total characters in an item's attempts and its error outcome. */
-export const maxErrorChars = 32_768;
+export const maxErrorChars = 36_864;

@@ -4,6 +4,7 @@
  * succeeds at once allocates nothing here.
  */
 import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { maxStackLength } from "../../../runtime/pure/stack-trace.ts";
 import { type Attempt, type AttemptError, Item, type KnownItem } from "../core/item.ts";
 
 /** How many attempts an item retains, and the characters of each message (1,024 with the code). */
@@ -16,22 +17,31 @@ const maxNameLength = 64;
 /** The memory of one attempt, without the characters of its strings. */
 const attemptOverheadBytes = 160;
 
-/** Returns the latest attempts, with their strings truncated. */
+/** Returns the latest attempts, with their strings truncated, and only the latest stack trace. */
 export function truncateAttempts(attempts: readonly Attempt[], isBrief = false): Attempt[] {
   const { maxAttempts, maxLength } = isBrief ? briefLimits : normalLimits;
-  return attempts.slice(-maxAttempts).map(({ worker, code, message, ...rest }) => ({
+  const latest = attempts.slice(-maxAttempts);
+  const stackAt = latest.findLastIndex(({ stack }) => stack !== undefined);
+  return latest.map(({ worker, code, message, stack = "", ...rest }, index) => ({
     ...rest,
+    ...(index === stackAt && { stack: truncate(stack, maxStackLength) }),
     worker: truncate(worker, maxNameLength),
     code: code === undefined ? undefined : truncate(code, maxNameLength),
     message: truncate(message, maxLength),
   }));
 }
 
+/** Returns the attempts without their stack trace. */
+export function withoutStack(attempts: readonly Attempt[]): Attempt[] {
+  return attempts.map(({ stack: _stack, ...attempt }) => attempt);
+}
+
 /** An upper bound on the memory of an item's stored attempts. */
 export function attemptBytes({ attempts }: KnownItem): number {
   let bytes = 0;
-  for (const { worker, code = "", message } of attempts) {
-    bytes += attemptOverheadBytes + 2 * (worker.length + code.length + message.length);
+  for (const { worker, code = "", message, stack = "" } of attempts) {
+    const length = worker.length + code.length + message.length + stack.length;
+    bytes += attemptOverheadBytes + 2 * length;
   }
   return bytes;
 }
@@ -46,8 +56,8 @@ export function countErrorChars({
   if (kind?.case === "error" || kind?.case === "system") {
     length += kind.value.code.length + kind.value.message.length;
   }
-  for (const { worker, code = "", message } of errors) {
-    length += worker.length + code.length + message.length;
+  for (const { worker, code = "", message, stack = "" } of errors) {
+    length += worker.length + code.length + message.length + stack.length;
   }
   return length;
 }

@@ -18,7 +18,7 @@ import {
   type Outcome,
   type Replacement,
 } from "../core/item.ts";
-import { attemptBytes, truncateAttempts } from "./item-attempts.ts";
+import { attemptBytes, truncateAttempts, withoutStack } from "./item-attempts.ts";
 import { ticketOf } from "./item-snapshot.ts";
 import { Limiter } from "./limiter.ts";
 import { OutcomeLog } from "./outcome-log.ts";
@@ -35,6 +35,9 @@ export type EndState = FinalState | "dead";
 
 /** Once the attempts of all pending items exceed this, an item retains only its last attempt. */
 const maxAttemptBytes = 16 * 1_048_576;
+
+/** Stack traces are dropped earlier, so that they never displace attempts. */
+const maxBytesWithStacks = maxAttemptBytes / 2;
 
 const noChanges: ReadonlySet<number> = new Set();
 
@@ -105,6 +108,11 @@ export class ItemStore {
 
   get pendingBytes(): number {
     return this.#pendingBytes;
+  }
+
+  /** The memory of the failed attempts of pending items, with their stack traces. */
+  get attemptBytes(): number {
+    return this.#attemptBytes;
   }
 
   get endedBytes(): number {
@@ -266,11 +274,11 @@ export class ItemStore {
   }
 
   /** Records that the attempt at a leased item has failed. */
-  recordFailure(item: Item, { code, message }: AttemptError, nowMs: number): void {
+  recordFailure(item: Item, { code, message, stack }: AttemptError, nowMs: number): void {
     const { provider, startedAtMs = nowMs } = item.lease ?? {};
     const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
     const durationMs = nowMs - startedAtMs;
-    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message }]);
+    this.#setAttempts(item, [...item.attempts, { ...attempt, durationMs, code, message, stack }]);
   }
 
   /** Takes back the last failure of a pending item, because its result has come after all. */
@@ -309,6 +317,8 @@ export class ItemStore {
       this.#deadCounts.add(item);
       this.#byState.dead.add(item);
     } else {
+      // A stack trace would displace outcomes, and nobody mends an item that is done.
+      if (state === "done" && item.attempts.length > 0) item.attempts = withoutStack(item.attempts);
       const ended = new EndedItem(item, nowMs);
       this.#items.set(item.sequence, ended);
       if (this.#ownsKey(item)) this.#keys.set(ended.idempotencyKey ?? "", ended);
@@ -444,7 +454,9 @@ export class ItemStore {
   }
 
   #truncate(attempts: readonly Attempt[]): Attempt[] {
-    return truncateAttempts(attempts, this.isShortOfMemory || this.#attemptBytes > maxAttemptBytes);
+    const usedBytes = this.isShortOfMemory ? Infinity : this.#attemptBytes;
+    const retained = usedBytes > maxBytesWithStacks ? withoutStack(attempts) : attempts;
+    return truncateAttempts(retained, usedBytes > maxAttemptBytes);
   }
 
   /**

@@ -13,6 +13,7 @@ import type { CapabilityInput, Settlement } from "./capability-events.ts";
 import { closeIfIdle } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
+import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
 import { type ApplicationErrorInfo, type ItemState, itemStates } from "../core/item.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { renewMessage } from "./lease-renewal.ts";
@@ -268,6 +269,7 @@ function errorMessage(error: ApplicationErrorInfo): ApplicationError {
     message: error.message.slice(0, 4_096),
     retryable: error.retryable,
     details: error.details.length <= 16_384 ? error.details : "",
+    stack: error.stack ? shortenStack(error.stack) : undefined,
   };
 }
 

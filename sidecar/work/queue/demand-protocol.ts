@@ -354,5 +354,6 @@ function errorInfoOf(
     message: error.message.slice(0, 4_096),
     retryable: retryable && error.retryable,
     details: error.details.length <= 16_384 ? error.details : "",
+    stack: error.stack,
   };
 }

@@ -279,11 +279,11 @@ export class DemandQueue {
     return isRefused || (store.isShortOfMemory && this.#calls.waiters > 0);
   }
 
-  /** The memory of open requests and their keys, and of ended items and retained keys. */
+  /** The memory of open requests, their keys and errors, and of ended items and retained keys. */
   get bytes(): { readonly open: number; readonly ended: number } {
-    const { pendingBytes, endedBytes, limiter, ready } = this.#state.store;
+    const { pendingBytes, attemptBytes, endedBytes, limiter, ready } = this.#state.store;
     const keyBytes = limiter.sizeBytes + ready.uniqueKeys.sizeBytes;
-    return { open: pendingBytes + keyBytes, ended: endedBytes };
+    return { open: pendingBytes + attemptBytes + keyBytes, ended: endedBytes };
   }
 
   /** The sequence of the item with this foreign ticket, while it is retained. */

@@ -131,10 +131,11 @@ type AttemptFields = Pick<ItemRecord, "errors" | "worker" | "startedMsAgo" | "du
 /** @param nowMs is on the same clock as the attempts. */
 function attemptsToRecord(attempts: readonly Attempt[], nowMs: number): AttemptFields {
   const fields: AttemptFields = { errors: [], worker: "", startedMsAgo: 0, durationMs: 0 };
-  for (const { worker, startedAtMs, durationMs, end, code, message } of attempts) {
+  for (const { worker, startedAtMs, durationMs, end, code, message, stack } of attempts) {
     const attempt = { worker, startedMsAgo: nowMs - startedAtMs, durationMs };
     if (end !== "failed") return { errors: fields.errors, ...attempt };
-    fields.errors.push({ $typeName: "spillway.queues.v1.AttemptError", code, message, ...attempt });
+    const error = { code, message, stack, ...attempt };
+    fields.errors.push({ $typeName: "spillway.queues.v1.AttemptError", ...error });
   }
   return fields;
 }
@@ -153,6 +154,7 @@ function attemptsFromRecord(
     end,
     code: from.code,
     message: from.message ?? "",
+    stack: from.stack,
   });
   const failed = record.errors.map((error) => attemptOf(error, "failed"));
   if (record.worker === "") return failed;

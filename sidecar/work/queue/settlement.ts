@@ -55,7 +55,7 @@ export class Settler {
     item.failed += 1;
     this.#store.recordFailure(item, error, nowMs);
     this.#listener.attemptFailed(false);
-    this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
+    this.#endWithError(item, error, nowMs);
   }
 
   /** Requeues the item without counting an attempt. */
@@ -89,7 +89,7 @@ export class Settler {
     }
     // The application's last error is more useful than ATTEMPTS_EXHAUSTED.
     if (attempt.error !== undefined) {
-      this.#end(item, "dead", { run: item.run, kind: "error", error: attempt.error }, at.nowMs);
+      this.#endWithError(item, attempt.error, at.nowMs);
     } else {
       const message = `${String(item.failed)} of ${String(retry.maxAttempts)} attempts failed; the last: ${attempt.reason}`;
       this.#endWithSystemError(item, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
@@ -132,6 +132,15 @@ export class Settler {
     if (lease !== undefined) lease.end = "withdrawn";
     if (lease?.startedAtMs !== undefined) this.#store.recordFailure(item, system, nowMs);
     this.#endWithSystemError(item, state, system, nowMs);
+  }
+
+  /** The stack trace stays with the attempt, because an outcome goes to the producer. */
+  #endWithError(
+    item: Item,
+    { stack: _stack, ...error }: ApplicationErrorInfo,
+    nowMs: number,
+  ): void {
+    this.#end(item, "dead", { run: item.run, kind: "error", error }, nowMs);
   }
 
   #endWithSystemError(

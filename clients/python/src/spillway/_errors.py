@@ -3,6 +3,7 @@
 import json
 from typing import Any
 
+from spillway._causes import chain_of, code_of, stack_of
 from spillway._contract import encode_json
 from spillway.app.v1 import work_pb2 as pb
 
@@ -112,10 +113,19 @@ def cut(value: object, max_length: int) -> str:
 
 
 def encode_error(error: BaseException) -> pb.ApplicationError:
-    """Converts what a worker raised. The traceback is not sent."""
-    code, message, details, note = type(error).__name__, cut(error, 4096), b"", ""
-    if isinstance(error, _CodedError):
-        code, message = error.code, error.message
+    """Converts what a worker raised.
+
+    Only the stack has the causes of a `RejectError`, because programs show its message to users.
+    """
+    explicit = chain_of(error, with_context=False)
+    coded = next((it for it in explicit if isinstance(it, _CodedError)), None)
+    code = code_of(explicit) if coded is None else coded.code
+    message = error.message if isinstance(error, _CodedError) else cut(error, 4096)
+    chain = [] if isinstance(error, RejectError) else chain_of(error, with_context=True)
+    causes = "".join(
+        "; caused by " + cut(f"{type(it).__name__}: {cut(it, 300)}", 300) for it in chain[1:]
+    )
+    details, note = b"", ""
     if isinstance(error, RejectError | RetryableError) and error.details is not None:
         try:
             details = encode_json(error.details)
@@ -128,9 +138,10 @@ def encode_error(error: BaseException) -> pb.ApplicationError:
             )
     return pb.ApplicationError(
         code=cut(code, 64),
-        message=cut(message, 4096 - len(note)) + note,
+        message=cut(message, 4096 - len((causes + note).encode("utf-16-le")) // 2) + causes + note,
         retryable=not isinstance(error, RejectError),
         details="" if note else details.decode(),
+        stack=stack_of(error),
     )
 
 

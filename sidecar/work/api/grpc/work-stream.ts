@@ -321,6 +321,6 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
 }
 
 function errorOf(error: ApplicationError | undefined, retryable = true): ApplicationErrorInfo {
-  const { code = "", message = "", details = "" } = error ?? {};
-  return { code, message, retryable, details };
+  const { code = "", message = "", details = "", stack } = error ?? {};
+  return { code, message, retryable, details, stack };
 }

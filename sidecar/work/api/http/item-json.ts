@@ -45,8 +45,8 @@ export interface ItemJson {
   readonly lastAttempts?: readonly AttemptJson[];
 }
 
-/** Only a failed attempt has a message. */
-interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message"> {
+/** Only a failed attempt has a message. A producer never gets a stack trace. */
+interface AttemptJson extends Omit<Attempt, "startedAtMs" | "message" | "stack"> {
   /** RFC 3339. */
   readonly startedAt: string;
   readonly message?: string;
@@ -127,7 +127,7 @@ function dateOf(atMs: number, { nowMs, nowEpochMs }: ClockReadings): string {
 }
 
 function attemptJson(
-  { startedAtMs, message, ...attempt }: Attempt,
+  { startedAtMs, message, stack: _stack, ...attempt }: Attempt,
   clocks: ClockReadings,
 ): AttemptJson {
   return {

@@ -17,6 +17,12 @@ export const applicationErrorSchema = {
     code: { type: "string", maxLength: 64 },
     message: { type: "string", maxLength: 4_096 },
     details: { description: "Any JSON, at most 16 KiB." },
+    stack: {
+      type: "string",
+      description:
+        "The stack trace, for the console and `spillway explain`. The producer does not get it. " +
+        "The middle of one with more than 4,096 characters is left out.",
+    },
   },
 } as const;
 

@@ -6,7 +6,7 @@
  * takes. All three ways come through `Settler`, so they check and refuse alike.
  *
  * Entries are independent. One that is refused, even by its schema, gets a problem in its place of
- * the response, and the others take effect. So a stack trace that is too long for `fail` does not
+ * the response, and the others take effect. So a message that is too long for `fail` does not
  * lose the results that travel with it. The whole call is refused only if its body cannot be read.
  * An entry that is repeated gets the same response and changes nothing.
  */
@@ -81,6 +81,7 @@ export interface SettlementBody {
     readonly code?: string;
     readonly message?: string;
     readonly details?: unknown;
+    readonly stack?: string;
   };
   readonly reason?: string;
   readonly progress?: string;
@@ -256,7 +257,7 @@ function errorOf(
   retryable: boolean,
   at: string,
 ): Result<ApplicationErrorInfo> {
-  const { code = "", message = "", details } = error ?? {};
+  const { code = "", message = "", details, stack } = error ?? {};
   const text = details === undefined ? "" : formatExactJson(details);
   if (text.length > maxDetailsLength) {
     const fieldPath = `${at}error.details`;
@@ -264,5 +265,5 @@ function errorOf(
     const facts = { fieldPath, bound: maxDetailsLength, value: text.length };
     return { ok: false, refusal: { code: "INVALID_ARGUMENT", detail, ...facts } };
   }
-  return { ok: true, value: { code, message, retryable, details: text } };
+  return { ok: true, value: { code, message, retryable, details: text, stack } };
 }

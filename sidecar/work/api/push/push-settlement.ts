@@ -110,7 +110,7 @@ function errorOf(code: string, message: string, retryable: boolean): Application
   };
 }
 
-/** Reads `{code, message, details}`, the same inside `error`, problem+json, or plain text. */
+/** Reads `{code, message, details, stack}`, the same in `error`, problem+json, or plain text. */
 function errorOfBody(
   { status, contentType, body }: HttpResponse,
   retryable: boolean,
@@ -127,14 +127,16 @@ function errorOfBody(
   const source = typeof inner === "object" && inner !== null ? inner : json;
   const code = stringField(source, "code") ?? `HTTP_${String(status)}`;
   const message = stringField(source, "message") ?? stringField(source, "detail") ?? fallback;
+  const stack = stringField(source, "stack");
   const details = field(source, "details");
   const detailsText = details === undefined ? "" : formatExactJson(details);
   if (detailsText.length <= maxDetailsLength) {
-    return { ...errorOf(code, message, retryable), details: detailsText };
+    return { ...errorOf(code, message, retryable), details: detailsText, stack };
   }
   const sizes = `${String(detailsText.length)} characters, at most ${String(maxDetailsLength)}`;
   const note = ` (Details were left out: ${sizes}.)`;
-  return errorOf(code, message.slice(0, maxMessageLength - note.length) + note, retryable);
+  const noted = message.slice(0, maxMessageLength - note.length) + note;
+  return { ...errorOf(code, noted, retryable), stack };
 }
 
 function tryParseJson(text: string): unknown {

@@ -69,6 +69,13 @@ describe("explain", () => {
     expect(body).toMatchObject({ pod: "b", attempts: [{ worker: "a", ...error }] });
   });
 
+  test("shows a stack trace line by line, below its attempt", async () => {
+    const attempts = [{ worker: "a", startAtMs: 0, durationMs: 1, end: "failed", stack: "x\n y" }];
+    const details = () => ({ ...explained, body: { ...item, attempts } });
+    const { text } = await explainItem(places({ a: explained }, [], "t-1", details), "t-1");
+    expect(text.split("\n").slice(-3)).toEqual(["    x", "     y", ""]);
+  });
+
   test("works without permission to exec, and reports what is missing", async () => {
     const forbidden = (): never => {
       throw new ClusterError("FORBIDDEN", { text: "you lack pods/exec", remedy: "Ask for it." });

@@ -13,12 +13,50 @@ describe("toApplicationError", () => {
     ["text", { code: "Error", message: "text", retryable: true }],
     [undefined, { code: "Error", message: "undefined", retryable: true }],
   ])("converts a thrown %s", (thrown, expected) => {
-    expect(toApplicationError(thrown)).toEqual({ ...expected, details: "" });
+    expect(toApplicationError(thrown)).toMatchObject({ ...expected, details: "" });
   });
 
   test("keeps the code of Node's errors", () => {
     const error = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
     expect(toApplicationError(error).code).toBe("ECONNREFUSED");
+  });
+
+  const refused = Object.assign(new Error("nobody listens"), { code: "ECONNREFUSED" });
+  const cause = { cause: refused };
+  test.each([
+    [new TypeError("fetch failed", cause), "ECONNREFUSED"],
+    [new TypeError("t", { cause: new AggregateError([new Error("a"), refused]) }), "ECONNREFUSED"],
+    [new Error("e", { cause: new RangeError("r", { cause: "nobody listens" }) }), "RangeError"],
+    [Object.assign(new Error("e", cause), { code: "OWN" }), "OWN"],
+    [new RetryableError("CRM_DOWN", "m".repeat(5_000), cause), "CRM_DOWN"],
+  ])("names the causes, and groups by the outermost useful code (%#)", (thrown, code) => {
+    const named = expect.stringContaining("nobody listens");
+    expect(toApplicationError(thrown)).toMatchObject({ code, message: named, stack: named });
+  });
+
+  test("puts the causes of a rejection only into the stack", () => {
+    const { message, stack } = toApplicationError(new RejectError("NO", "Never.", cause));
+    expect(message).toBe("Never.");
+    expect(stack).toMatch(/Never.*work-error\.test.*nobody listens.*work-error\.test/s);
+  });
+
+  test("stays within the limits for cycles, endless chains and getters that throw", () => {
+    const loop = new Error("loop");
+    loop.cause = loop;
+    const endless = (): object => ({
+      message: "e".repeat(9_000),
+      get cause() {
+        return endless();
+      },
+    });
+    const { proxy, revoke } = Proxy.revocable({}, {});
+    revoke();
+    expect(toApplicationError(loop).message).toBe("loop");
+    for (const hostile of [endless(), proxy]) {
+      const { message, stack = "" } = toApplicationError(new Error("outer", { cause: hostile }));
+      expect(message).toMatch(/^outer/);
+      expect(Math.max(message.length, stack.length)).toBeLessThanOrEqual(4_096);
+    }
   });
 
   test("truncates without splitting a surrogate pair, and replaces lone surrogates", () => {

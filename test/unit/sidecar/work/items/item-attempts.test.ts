@@ -108,3 +108,32 @@ test("a redrive while memory is short retains only the last attempt", () => {
   demand.redrive(sequence);
   expect(attemptsOf(demand, sequence)).toMatchObject([{ worker: "last" }]);
 });
+
+/** Fails the next attempt with a stack trace. */
+function failWith(demand: DemandRig, stack: string, delayMs = 0): void {
+  demand.effects.length = 0;
+  const provider = demand.provider("worker", 1);
+  const value = { lease: provider.lease(), error: { code: "E", retryable: true, stack }, delayMs };
+  provider.send({ case: "fail", value });
+}
+
+test("an item retains its last stack trace, which counts in the queue's bytes, until it is done", () => {
+  const demand = new DemandRig();
+  const sequence = demand.add();
+  const stacks = () => attemptsOf(demand, sequence)?.map(({ stack }) => stack?.length);
+  failWith(demand, "first");
+  failWith(demand, "s".repeat(9_000));
+  expect(stacks()).toEqual([undefined, 4_096]);
+  expect(demand.queue.bytes.open).toBeGreaterThan(2 * 4_096);
+  demand.provider("last", 1).complete();
+  expect(stacks()).toEqual([undefined, undefined, undefined]);
+  expect(demand.queue.bytes.open).toBe(0);
+});
+
+test("while memory is short, an item retains no stack trace", () => {
+  const demand = new DemandRig();
+  const sequence = demand.add();
+  demand.handle({ type: "memory", isShort: true, dropBytes: 0 });
+  failWith(demand, "at work");
+  expect(attemptsOf(demand, sequence)?.[0]).not.toHaveProperty("stack");
+});

@@ -20,16 +20,18 @@ class Contract(_message.Message):
     def __init__(self, request: _Optional[str] = ..., response: _Optional[str] = ..., descriptor_set: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class ApplicationError(_message.Message):
-    __slots__ = ("code", "message", "retryable", "details")
+    __slots__ = ("code", "message", "retryable", "details", "stack")
     CODE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     RETRYABLE_FIELD_NUMBER: _ClassVar[int]
     DETAILS_FIELD_NUMBER: _ClassVar[int]
+    STACK_FIELD_NUMBER: _ClassVar[int]
     code: str
     message: str
     retryable: bool
     details: str
-    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., details: _Optional[str] = ...) -> None: ...
+    stack: str
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., details: _Optional[str] = ..., stack: _Optional[str] = ...) -> None: ...
 
 class ProduceRequest(_message.Message):
     __slots__ = ("commands",)

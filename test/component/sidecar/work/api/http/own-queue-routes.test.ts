@@ -118,6 +118,21 @@ describe("without a token", () => {
     expect(web.node.demands.item(dead).ok).toBe(true);
   });
 
+  test("nothing shows a stack trace, which the token opens, and neither does an outcome", async () => {
+    const { cluster, web, ops, settle, ready } = await rig();
+    await settle({ kind: "reject", error: { ...error, stack: `top${"-".repeat(9_000)}bottom` } });
+    const [{ stack = "" } = {}] = (await valueOf(fetchItem(ops, ready))).attempts;
+    expect(stack).toMatch(/^top.{4000,4087}bottom$/s);
+    const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 0 } as const;
+    const explained = await endpointOf(cluster, web, false).request(call);
+    const found = web.node.demands.item(ready);
+    const json = found.ok && encodeItemJson(found.value, createWorkService(web.node)).toString();
+    expect(json).toContain("not a question");
+    expect(JSON.stringify([explained, json, found.ok && found.value.outcome])).not.toContain(
+      "top-",
+    );
+  });
+
   test("an add that waits for its outcome returns the item without its attempts", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
     await web.node.demands.cancel(ready);

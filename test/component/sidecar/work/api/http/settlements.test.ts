@@ -157,3 +157,10 @@ describe("a pull that settles", () => {
     expect(fixture.node.settled).toEqual([]);
   });
 });
+
+test("a stack trace travels with a failure, and a long one is not refused", async () => {
+  const fixture = await apiFixture();
+  const error = { code: "BUG", stack: "s".repeat(20_000) };
+  await post(fixture, `/v1/leases/${await leased(fixture)}/fail`, { error });
+  expect(fixture.node.settled).toMatchObject([{ verb: { kind: "fail", error } }]);
+});

@@ -170,3 +170,10 @@ test("only a duration in Spillway-Hold-Key holds the key, and Retry-After does n
   expect(verbOf({ status: 429, holdKey: "30s" })).toMatchObject({ holdKeyMs: 30_000 });
   expect(verbOf({ status: 429, holdKey: "soon", retryAfter: "5" })).not.toHaveProperty("holdKeyMs");
 });
+
+test("the stack trace in an error response travels with the failure", () => {
+  const body = '{"error":{"code":"BUG","stack":"at work"}}';
+  expect(verbOf({ status: 500, contentType: "application/json", body })).toMatchObject({
+    error: { code: "BUG", stack: "at work" },
+  });
+});
