@@ -3,11 +3,12 @@ import uPlot from "uplot";
 import type { HistoryPoint } from "../api.ts";
 import { formatClock, formatNumber } from "./format.ts";
 import { Table } from "./table.tsx";
+import type { Quantity } from "./ticks.ts";
 import { Value } from "./values.tsx";
 
 export interface ChartSpec {
   readonly title: string;
-  readonly format: (value: number) => string;
+  readonly quantity: Quantity;
   readonly series: readonly {
     readonly label: string;
     readonly field: Exclude<keyof HistoryPoint, "isPartial">;
@@ -26,7 +27,8 @@ const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 /** A chart, with the values under the pointer as its legend, and the same data as a table. */
 export function Chart(props: { readonly spec: ChartSpec; readonly of: readonly HistoryPoint[] }) {
   const { spec, of: points } = props;
-  const { title, series, format } = spec;
+  const { title, series } = spec;
+  const { format } = spec.quantity;
   const [pointedIndex, setPointedIndex] = useState<number>();
   const [isTableOpen, setTableOpen] = useState(false);
   const frame = usePlot(spec, points, setPointedIndex);
@@ -106,13 +108,18 @@ function usePlot(
 }
 
 function plotOptions(
-  { series, format }: ChartSpec,
+  { series, quantity }: ChartSpec,
   element: HTMLElement,
   onPoint: (index: number | undefined) => void,
 ): uPlot.Options {
   const style = getComputedStyle(element);
   const paint = (name: string) => () => style.getPropertyValue(`--${name}`);
   const axis = { stroke: paint("muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
+  let yTicks = quantity.ticks(0);
+  const yRange = (highest: number | null): [number, number] => {
+    yTicks = quantity.ticks(highest ?? 0);
+    return [0, yTicks.at(-1)?.value ?? 1];
+  };
   return {
     width: element.clientWidth,
     height: heightPx,
@@ -123,7 +130,7 @@ function plotOptions(
     scales: {
       partial: { range: [0, 1] },
       x: { range: (_, first, last) => [Math.min(first, last - minSpanSeconds), last] },
-      y: { range: (_, __, highest) => [0, highest > 0 ? highest * 1.15 : 1] },
+      y: { range: (_, __, highest) => yRange(highest) },
     },
     axes: [
       {
@@ -137,9 +144,9 @@ function plotOptions(
       {
         ...axis,
         size: 58,
-        space: 34,
         grid: { stroke: paint("line"), width: 1 },
-        values: (_, ticks) => ticks.map(format),
+        splits: () => yTicks.map(({ value }) => value),
+        values: () => yTicks.map(({ label }) => label),
       },
     ],
     series: [

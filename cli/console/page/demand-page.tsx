@@ -4,18 +4,18 @@ import { Link, paths } from "./address.tsx";
 import { Chart, type ChartSpec } from "./charts.tsx";
 import { change, useRead } from "./client.ts";
 import { demandNumbers, OldestWait } from "./demand-numbers.tsx";
-import { formatDuration, formatNumber, formatRate } from "./format.ts";
 import { Empty, Facts, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
 import { Limited, ReplicatedQueue, Schedules } from "./replicated-queue.tsx";
 import { type Column, Table } from "./table.tsx";
+import { counts, durations, rates } from "./ticks.ts";
 import { Meter, Time, Value } from "./values.tsx";
 import { WorkerTable } from "./workers-page.tsx";
 
 const charts: readonly ChartSpec[] = [
   {
     title: "Items in the queue",
-    format: formatNumber,
+    quantity: counts,
     series: [
       { label: "Waiting", field: "waiting", colour: "amber" },
       { label: "Running", field: "running", colour: "blue" },
@@ -23,7 +23,7 @@ const charts: readonly ChartSpec[] = [
   },
   {
     title: "Rates",
-    format: formatRate,
+    quantity: rates,
     series: [
       { label: "Added", field: "addedPerSecond", colour: "blue" },
       { label: "Done", field: "donePerSecond", colour: "green" },
@@ -32,7 +32,7 @@ const charts: readonly ChartSpec[] = [
   },
   {
     title: "Waiting time",
-    format: formatDuration,
+    quantity: durations,
     series: [
       { label: "p50", field: "waitP50Ms", colour: "blue" },
       { label: "p99", field: "waitP99Ms", colour: "violet" },
@@ -40,7 +40,7 @@ const charts: readonly ChartSpec[] = [
   },
   {
     title: "Running time",
-    format: formatDuration,
+    quantity: durations,
     series: [
       { label: "p50", field: "runP50Ms", colour: "blue" },
       { label: "p99", field: "runP99Ms", colour: "violet" },

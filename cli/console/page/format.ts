@@ -3,13 +3,27 @@
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const twoDigits = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 });
 
-/** Small numbers keep two digits, so that a rate of 0.03 does not look like none. */
+/** Small numbers keep two digits, so that a share of 0.03 % does not look like none. */
 export function formatNumber(value: number): string {
   return (value < 10 ? twoDigits : whole).format(value);
 }
 
+const rateUnits = [
+  ["/s", 1],
+  ["/min", 60],
+  ["/h", 3_600],
+] as const;
+
+/** The shortest unit in which something happens at least once. */
+function rateUnitOf(perSecond: number): (typeof rateUnits)[number] {
+  if (perSecond === 0) return rateUnits[1];
+  return rateUnits.find(([, seconds]) => perSecond * seconds >= 0.995) ?? rateUnits[2];
+}
+
+/** Such as "12/s" or "1.6/min". */
 export function formatRate(perSecond: number): string {
-  return `${formatNumber(perSecond)}/s`;
+  const [unit, seconds] = rateUnitOf(perSecond);
+  return perSecond === 0 ? "0" : formatNumber(perSecond * seconds) + unit;
 }
 
 export function formatShare(share: number): string {
@@ -18,23 +32,46 @@ export function formatShare(share: number): string {
 }
 
 const units = [
-  ["d", 86_400_000, 2],
-  ["h", 3_600_000, 2],
-  ["min", 60_000, 2],
-  ["s", 1_000, 1],
+  ["d", 86_400_000],
+  ["h", 3_600_000],
+  ["min", 60_000],
+  ["s", 1_000],
+  ["ms", 1],
 ] as const;
 
+function unitOf(durationMs: number): (typeof units)[number] {
+  return units.find(([, unitMs]) => durationMs >= unitMs) ?? units[4];
+}
+
+/** Such as "1.5 s", "4 min 12 s" or "25 min". Nobody reads minutes and hours as decimals. */
 export function formatDuration(durationMs: number): string {
-  const [unit, unitMs] = units.find(([, ms, from]) => durationMs >= ms * from) ?? ["ms", 1];
-  return `${formatNumber(Math.max(0, durationMs) / unitMs)} ${unit}`;
+  const [unit, unitMs] = unitOf(durationMs);
+  if (unitMs <= 1_000) return `${formatNumber(Math.max(0, durationMs) / unitMs)} ${unit}`;
+  const count = Math.floor(durationMs / unitMs);
+  const [smaller, smallerMs] = unitOf(unitMs - 1);
+  const rest = count < 10 ? Math.floor((durationMs % unitMs) / smallerMs) : 0;
+  return rest === 0 ? `${count} ${unit}` : `${count} ${unit} ${rest} ${smaller}`;
 }
 
 /** Such as "3 min ago" or "in 2 h". */
 export function formatRelative(atMs: number, nowMs: number): string {
-  const seconds = Math.floor(Math.abs(nowMs - atMs) / 1_000);
-  if (seconds < 2) return "just now";
-  const text = formatDuration(seconds * 1_000).replace(/\.\d/, "");
+  const distanceMs = Math.abs(nowMs - atMs);
+  if (distanceMs < 2_000) return "just now";
+  // "1 h" would be too vague for 110 minutes.
+  const [unit, unitMs] = unitOf(distanceMs / 2);
+  const text = `${Math.floor(distanceMs / unitMs)} ${unit}`;
   return atMs < nowMs ? `${text} ago` : `in ${text}`;
+}
+
+/** Replaces the UTC times in a sidecar's sentence with local ones: "14:05:09 (in 4 min)". */
+export function withLocalTimes(text: string, nowMs: number): string {
+  return text.replaceAll(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (utc) => {
+    const atMs = Date.parse(utc);
+    if (Number.isNaN(atMs)) return utc;
+    const dayOf = (ms: number) => new Date(ms).toLocaleDateString("en-GB", { dateStyle: "medium" });
+    const day = dayOf(atMs) === dayOf(nowMs) ? "" : `${dayOf(atMs)}, `;
+    return `${day}${formatClock(atMs)} (${formatRelative(atMs, nowMs)})`;
+  });
 }
 
 /** The time of day in the person's time zone. */

@@ -3,7 +3,7 @@ import type { Attempt, ItemDetail } from "../api.ts";
 import { ItemButtons } from "./actions.tsx";
 import { Link, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { formatClock, formatDuration } from "./format.ts";
+import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
 import { shortTicket } from "./items-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
 import { None, State, Time } from "./values.tsx";
@@ -20,7 +20,7 @@ export function ItemPage({ ticket }: { readonly ticket: string }) {
             <State state={detail.state} />
             <div>
               {detail.reasons.map(({ code, text }) => (
-                <p title={code}>{text}</p>
+                <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
               ))}
             </div>
             <ItemButtons items={detail.item === undefined ? [] : [detail]} onEnd={reading.reload} />

@@ -1,5 +1,6 @@
 import type { ProblemView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
+import { withLocalTimes } from "./format.ts";
 
 const shownAtFirst = 5;
 
@@ -29,7 +30,7 @@ export function Problems(props: {
   readonly demands?: ReadonlySet<string>;
 }) {
   const rows = props.of.map(({ code, text }) => {
-    const [first, rest] = splitProblem({ code, text });
+    const [first, rest] = splitProblem({ code, text: withLocalTimes(text, Date.now()) });
     const demand = /\bDemand ([a-z0-9.-]*[a-z0-9])/.exec(text)?.[1];
     return (
       <li>

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { formatNumber } from "./format.ts";
 
 export interface Column<Row> {
@@ -11,6 +11,34 @@ export interface Column<Row> {
 
 const pageRows = 100;
 
+/** page.css has the same width. */
+const phone = matchMedia("(max-width: 600px)");
+
+/** The titles of the columns that a phone shows first, after the one that names the row. */
+const urgentTitles: readonly ComponentChildren[] = [
+  "Ticket",
+  "State",
+  "Last error",
+  "Dead",
+  "Failed",
+  "Share failed",
+  "Waiting",
+  "Next",
+];
+
+/** The columns in the order that suits the width of the screen. */
+function useOrder<Row>(columns: readonly Column<Row>[]): readonly Column<Row>[] {
+  const [isPhone, setPhone] = useState(phone.matches);
+  useEffect(() => {
+    const update = (): void => setPhone(phone.matches);
+    phone.addEventListener("change", update);
+    return () => phone.removeEventListener("change", update);
+  }, []);
+  if (!isPhone) return columns;
+  const urgent = urgentTitles.flatMap((title) => columns.filter((it) => it.title === title));
+  return [...new Set([...columns.slice(0, 1), ...urgent, ...columns])];
+}
+
 /** A table in pages of 100 rows. On a narrow screen it scrolls sideways, also by keyboard. */
 export function Table<Row>(props: {
   readonly label: string;
@@ -18,7 +46,8 @@ export function Table<Row>(props: {
   readonly rows: readonly Row[];
   readonly keyOf: (row: Row) => string;
 }) {
-  const { label, columns, rows, keyOf } = props;
+  const { label, rows, keyOf } = props;
+  const columns = useOrder(props.columns);
   const [wantedPage, setPage] = useState(0);
   const lastPage = Math.max(0, Math.ceil(rows.length / pageRows) - 1);
   const page = Math.min(wantedPage, lastPage);

@@ -187,6 +187,16 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
   }
 
+  test("a phone shows Dead and Failed without scrolling", async () => {
+    const page = await shop.open();
+    await page.setViewportSize({ width: 360, height: 800 });
+    await show(page, "/");
+    for (const name of ["Dead", "Failed"]) {
+      const box = await page.getByRole("columnheader", { name, exact: true }).boundingBox();
+      expect(box && box.x + box.width).toBeLessThan(344);
+    }
+  });
+
   test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
     const pages = await fillPages("order-4710");
     const page = await shop.open();
