@@ -83,7 +83,8 @@ export const schedulesField = z
   .meta({
     description:
       "Each adds an item at the times of a cron expression. A time is skipped while the item " +
-      `before it is unfinished. Of missed times only the last one is added. ${needs}`,
+      "before it waits for its first attempt or runs, and replaces one that waits for a retry. " +
+      `Of missed times only the last one is added. ${needs}`,
     "x-kubernetes-validations": [uniqueNames],
   });
 

@@ -251,7 +251,8 @@ function pushSection(): string {
   return `## Push
 
 If a Capability has \`deliver\`, the sidecar sends each item as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
-JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and \`traceparent\`. Your response decides what happens to the item:
+JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Attempt\` and, if the item has them, \`Spillway-Holds\`,
+\`Spillway-Scheduled-At\` and \`traceparent\`. Your response decides what happens to the item:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 

@@ -80,6 +80,8 @@ function wordTable(path: string, name: string): string {
 
 const systemOutcomes: Readonly<Record<SystemCode, string>> = {
   CANCELLED: "The producer cancelled the item.",
+  SUPERSEDED:
+    "The item waited for a retry, and a newer item of its unique key or its schedule took its place. Its state is `cancelled`.",
   DEADLINE_EXCEEDED: "The item's deadline passed before it had a result.",
   ATTEMPTS_EXHAUSTED:
     "All attempts failed without an error from the application: the leases expired, or the workers were lost.",

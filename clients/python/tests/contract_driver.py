@@ -8,6 +8,7 @@ import functools
 import json
 import sys
 import threading
+from datetime import datetime
 from typing import Any
 
 import spillway
@@ -32,7 +33,15 @@ def report(kind: str, ticket: str, **more: Any) -> None:
 )
 def work(task: Any) -> Any:
     attempt = spillway.current_attempt()
-    report("started", attempt.ticket, attempt=attempt.number, traceparent=attempt.traceparent)
+    at = attempt.scheduled_at
+    report(
+        "started",
+        attempt.ticket,
+        attempt=attempt.number,
+        holds=attempt.holds,
+        scheduledAt=at and at.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
+        traceparent=attempt.traceparent,
+    )
     if attempt.number <= task.get("failures", 0):
         raise spillway.RetryableError("NOT_YET", "Try again.")
     if "holdKeyMs" in task:
@@ -67,6 +76,7 @@ async def add(name: str, task: Any, options: dict[str, Any]) -> Any:
             unique_key=options.get("uniqueKey"),
             priority=options.get("priority"),
             delay_seconds=options["delayMs"] / 1000 if "delayMs" in options else None,
+            run_at=datetime.fromisoformat(options["runAt"]) if "runAt" in options else None,
             deadline_seconds=options["deadlineMs"] / 1000 if "deadlineMs" in options else None,
             traceparent=options.get("traceparent"),
         )

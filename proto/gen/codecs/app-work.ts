@@ -119,11 +119,12 @@ export function readOpenProducer(from: WireReader, end: number): pb.OpenProducer
 
 export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
   const end = to.size;
+  if (it.runAtEpochMs !== undefined) to.uint64(104, it.runAtEpochMs);
   if (it.uniqueKey !== undefined) to.string(98, it.uniqueKey);
   if (it.fairnessKey !== undefined) to.string(90, it.fairnessKey);
   if (it.traceparent !== undefined) to.string(82, it.traceparent);
-  if (it.deadlineMs !== undefined) to.uint32(72, it.deadlineMs);
-  if (it.delayMs !== undefined) to.uint32(64, it.delayMs);
+  if (it.deadlineMs !== undefined) to.uint64(72, it.deadlineMs);
+  if (it.delayMs !== undefined) to.uint64(64, it.delayMs);
   if (it.priority !== undefined) to.uint32(56, it.priority);
   if (it.orderingKey !== undefined) to.string(50, it.orderingKey);
   if (it.idempotencyKey !== undefined) to.string(42, it.idempotencyKey);
@@ -135,8 +136,8 @@ export function writeAdd(to: WireWriter, it: Init<pb.Add>): number {
 }
 
 export function readAdd(from: WireReader, end: number): pb.Add {
-  from.count(12);
-  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined };
+  from.count(13);
+  const it: pb.Add = { $typeName: "spillway.app.v1.Add", number: 0n, request: noBytes, repeat: false, confirmedThrough: 0n, idempotencyKey: undefined, orderingKey: undefined, priority: undefined, delayMs: undefined, deadlineMs: undefined, traceparent: undefined, fairnessKey: undefined, uniqueKey: undefined, runAtEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.request = from.bytes(); break;
@@ -145,11 +146,12 @@ export function readAdd(from: WireReader, end: number): pb.Add {
     case 42: it.idempotencyKey = from.string(); break;
     case 50: it.orderingKey = from.string(); break;
     case 56: it.priority = from.uint32(); break;
-    case 64: it.delayMs = from.uint32(); break;
-    case 72: it.deadlineMs = from.uint32(); break;
+    case 64: it.delayMs = from.uint64(); break;
+    case 72: it.deadlineMs = from.uint64(); break;
     case 82: it.traceparent = from.string(); break;
     case 90: it.fairnessKey = from.string(); break;
     case 98: it.uniqueKey = from.string(); break;
+    case 104: it.runAtEpochMs = from.uint64(); break;
     default: from.skip(tag);
   }
   return it;
@@ -487,6 +489,8 @@ export function readWorkerOpened(from: WireReader, end: number): pb.WorkerOpened
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.scheduledEpochMs !== undefined) to.uint64(64, it.scheduledEpochMs);
+  if (it.holds !== undefined && it.holds !== 0) to.uint32(56, it.holds);
   if (it.traceparent !== undefined) to.string(50, it.traceparent);
   if (it.deadlineMs !== undefined) to.uint32(40, it.deadlineMs);
   if (it.request?.length) to.bytes(34, it.request);
@@ -497,8 +501,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(6);
-  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined };
+  from.count(8);
+  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
@@ -506,6 +510,8 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 34: it.request = from.bytes(); break;
     case 40: it.deadlineMs = from.uint32(); break;
     case 50: it.traceparent = from.string(); break;
+    case 56: it.holds = from.uint32(); break;
+    case 64: it.scheduledEpochMs = from.uint64(); break;
     default: from.skip(tag);
   }
   return it;

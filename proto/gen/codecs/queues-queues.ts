@@ -232,6 +232,11 @@ export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
 
 export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   const end = to.size;
+  if (it.debounce !== undefined) to.uint32(482, writeDebounce(to, it.debounce));
+  if (it.isSuperseded !== undefined) to.bool(472, it.isSuperseded);
+  if (it.holds !== undefined) to.uint32(464, it.holds);
+  if (it.isRetryDelay !== undefined) to.bool(456, it.isRetryDelay);
+  if (it.rewoundFromEpochMs !== undefined) to.double(449, it.rewoundFromEpochMs);
   if (it.addedTimes !== undefined) to.double(441, it.addedTimes);
   if (it.skippedTimes !== undefined) to.double(433, it.skippedTimes);
   if (it.scheduleEpochMs !== undefined) to.double(425, it.scheduleEpochMs);
@@ -274,8 +279,8 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
 }
 
 export function readItem(from: WireReader, end: number): pb.Item {
-  from.count(38);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined };
+  from.count(43);
+  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", priority: 0, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, submitter: undefined, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, orderingKey: undefined, idempotencyKey: undefined, digest: "", traceparent: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, fairnessKey: undefined, uniqueKey: undefined, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -315,6 +320,33 @@ export function readItem(from: WireReader, end: number): pb.Item {
     case 425: it.scheduleEpochMs = from.double(); break;
     case 433: it.skippedTimes = from.double(); break;
     case 441: it.addedTimes = from.double(); break;
+    case 449: it.rewoundFromEpochMs = from.double(); break;
+    case 456: it.isRetryDelay = from.bool(); break;
+    case 464: it.holds = from.uint32(); break;
+    case 472: it.isSuperseded = from.bool(); break;
+    case 482: it.debounce = readDebounce(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeDebounce(to: WireWriter, it: Init<pb.Debounce>): number {
+  const end = to.size;
+  if (it.changedMsAgo !== undefined && it.changedMsAgo !== 0) to.double(33, it.changedMsAgo);
+  if (it.delayMs !== undefined && it.delayMs !== 0) to.double(25, it.delayMs);
+  if (it.firstMsAgo !== undefined && it.firstMsAgo !== 0) to.double(17, it.firstMsAgo);
+  if (it.longestMs !== undefined && it.longestMs !== 0) to.double(9, it.longestMs);
+  return to.size - end;
+}
+
+export function readDebounce(from: WireReader, end: number): pb.Debounce {
+  from.count(4);
+  const it: pb.Debounce = { $typeName: "spillway.queues.v1.Debounce", longestMs: 0, firstMsAgo: 0, delayMs: 0, changedMsAgo: 0 };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 9: it.longestMs = from.double(); break;
+    case 17: it.firstMsAgo = from.double(); break;
+    case 25: it.delayMs = from.double(); break;
+    case 33: it.changedMsAgo = from.double(); break;
     default: from.skip(tag);
   }
   return it;

@@ -432,6 +432,8 @@ export function readDeliver(from: WireReader, end: number): pb.Deliver {
 
 export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
   const end = to.size;
+  if (it.scheduledEpochMs !== undefined) to.double(73, it.scheduledEpochMs);
+  if (it.holds !== undefined) to.uint32(64, it.holds);
   if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(56, it.contractTag);
   if (it.traceparent !== undefined && it.traceparent !== "") to.string(50, it.traceparent);
   if (it.deadlineMs !== undefined) to.uint32(40, it.deadlineMs);
@@ -443,8 +445,8 @@ export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
 }
 
 export function readDelivery(from: WireReader, end: number): pb.Delivery {
-  from.count(7);
-  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0 };
+  from.count(9);
+  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
     case 18: it.ticket = from.string(); break;
@@ -453,6 +455,8 @@ export function readDelivery(from: WireReader, end: number): pb.Delivery {
     case 40: it.deadlineMs = from.uint32(); break;
     case 50: it.traceparent = from.string(); break;
     case 56: it.contractTag = from.uint32(); break;
+    case 64: it.holds = from.uint32(); break;
+    case 73: it.scheduledEpochMs = from.double(); break;
     default: from.skip(tag);
   }
   return it;

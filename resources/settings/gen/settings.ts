@@ -97,7 +97,7 @@ export interface DemandSettings {
       readonly burst: number;
     };
   };
-  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
+  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`. */
   readonly schedules: readonly {
     /** Its name in status and metrics. */
     readonly name: string;

@@ -19,6 +19,10 @@ export interface WorkContext {
   readonly signal: AbortSignal;
   /** 1 for the first attempt. Above 1, an earlier attempt may have done a part of the work. */
   readonly attempt: number;
+  /** How often the item was failed with `holdKeyMs`. `attempt` does not count those. */
+  readonly holds: number;
+  /** The time of the item's schedule, or its `runAt`. It is the same in every attempt. */
+  readonly scheduledAt: Date | undefined;
   /** Id of the item, as the producer knows it. */
   readonly ticket: string;
   /** Time until the deadline when the work began, in ms. Undefined if there is no deadline. */

@@ -152,12 +152,21 @@ export class Capability<Req = unknown, Res = unknown> {
 }
 
 function contextOf(attempt: Attempt): WorkContext {
-  const { ticket, attempt: number, deadlineMs, traceparent } = attempt.item;
+  const {
+    ticket,
+    attempt: number,
+    holds,
+    scheduledEpochMs,
+    deadlineMs,
+    traceparent,
+  } = attempt.item;
   return {
     get signal() {
       return attempt.signal;
     },
     attempt: number,
+    holds,
+    scheduledAt: scheduledEpochMs === undefined ? undefined : new Date(Number(scheduledEpochMs)),
     ticket,
     deadlineMs,
     traceparent,

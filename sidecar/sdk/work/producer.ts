@@ -25,6 +25,7 @@
  *   items again (worker.ts). So an item is added at most once, but may be attempted more than once.
  */
 import { randomUUID } from "node:crypto";
+import { types } from "node:util";
 import type {
   Outcome,
   ProduceCommand,
@@ -39,7 +40,10 @@ import type { WarningListener } from "../warning.ts";
 import { contractMessage, type DemandSpec, validatePayloadSize } from "./work-backend.ts";
 
 /** Options of an item. All durations are in ms from now. */
-export type WorkItemOptions = Omit<AddOptions, "submitter" | "origin">;
+export interface WorkItemOptions extends Omit<AddOptions, "submitter" | "origin" | "runAtEpochMs"> {
+  /** Instead of `delayMs`: when the item starts, within 366 days. A past time means at once. */
+  readonly runAt?: Date;
+}
 
 /** Receives the progress of each add. `Item` is the caller's own state for it. */
 export interface ProducerListener<Item> {
@@ -122,7 +126,8 @@ export class Producer<Item> {
     const add: Add<Item> = {
       number: this.#lastNumber,
       item,
-      options,
+      // The caller may change its Date before the add is sent.
+      options: options.runAt ? { ...options, runAt: new Date(options.runAt) } : options,
       addedAtMs: performance.now(),
       request,
       ticket: undefined,
@@ -207,8 +212,9 @@ export class Producer<Item> {
       fairnessKey: options.fairnessKey,
       uniqueKey: options.uniqueKey,
       priority: options.priority,
-      delayMs: ceilMs(options.delayMs),
-      deadlineMs: ceilMs(options.deadlineMs),
+      delayMs: uint64Of(options.delayMs),
+      runAtEpochMs: uint64Of(options.runAt?.getTime()),
+      deadlineMs: uint64Of(options.deadlineMs),
       traceparent: options.traceparent?.slice(0, 512),
     } as const;
     add.wasSent = true;
@@ -310,8 +316,8 @@ function command(kind: ProduceCommand["kind"]): ProduceCommand {
   return { $typeName: "spillway.app.v1.ProduceCommand", kind };
 }
 
-function ceilMs(valueMs: number | undefined): number | undefined {
-  return valueMs === undefined ? undefined : Math.ceil(valueMs);
+function uint64Of(valueMs: number | undefined): bigint | undefined {
+  return valueMs === undefined ? undefined : BigInt(Math.ceil(valueMs));
 }
 
 /** Refuses what the protobuf message cannot represent. The queue validates the rest. */
@@ -324,9 +330,20 @@ function validateAdd(request: Uint8Array, options: WorkItemOptions): SystemError
     validateKey("fairnessKey", options.fairnessKey) ??
     validateKey("uniqueKey", options.uniqueKey) ??
     validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
-    validateUint32("delayMs", ceilMs(options.delayMs), "0 to 7 days") ??
-    validateUint32("deadlineMs", ceilMs(options.deadlineMs), "1 ms to 7 days");
+    validateMs("delayMs", options.delayMs, "0 to 366 days") ??
+    validateRunAt(options.runAt) ??
+    validateMs("deadlineMs", options.deadlineMs, "1 ms to 7 days more than the delay");
   return message === undefined ? undefined : { code: "INVALID_ARGUMENT", message };
+}
+
+function validateMs(name: string, ms: number | undefined, allowed: string): string | undefined {
+  const fits = ms === undefined || (ms >= 0 && ms <= Number.MAX_SAFE_INTEGER);
+  return fits ? undefined : `${name} is ${ms}. It must be ${allowed}.`;
+}
+
+function validateRunAt(runAt: Date | undefined): string | undefined {
+  if (runAt === undefined || (types.isDate(runAt) && runAt.getTime() >= 0)) return undefined;
+  return `runAt is ${String(runAt)}. It must be a valid Date, from 1970 on.`;
 }
 
 function validateUint32(

@@ -53,6 +53,8 @@ export class FairnessKey<T extends Queued> implements Usage {
   queuedItems = 0;
   /** A limit keeps its lanes out of the round. */
   isBlocked = false;
+  /** An item has held the key, so its next grant goes to its oldest item of any priority. */
+  owesTurn = false;
   running = 0;
   unsent = 0;
   fullAtMs = -Infinity;
@@ -90,6 +92,8 @@ export class Lane<T extends Queued> {
 /** The lanes of one priority that have an item to grant. */
 export class Level<T extends Queued> {
   readonly priority: number;
+  /** The grants that higher priorities got by their rank while this one waited (ready-queue.ts). */
+  passedOver = 0;
   /** The lane whose turn it is. */
   #current: Lane<T> | undefined;
   readonly #byAge = new IndexedHeap<Lane<T>>(byFirstItem);

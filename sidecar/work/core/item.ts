@@ -32,6 +32,7 @@ export type ItemState = (typeof itemStates)[number];
 /** The codes of outcomes that the queue produces itself. */
 export type SystemCode =
   | "CANCELLED"
+  | "SUPERSEDED"
   | "DEADLINE_EXCEEDED"
   | "ATTEMPTS_EXHAUSTED"
   | "DEMAND_REMOVED"
@@ -174,6 +175,16 @@ export interface DemandProvider {
   notReady: NotReadyReason | undefined;
 }
 
+/** The delays of the adds that an item with a unique key has merged. See unique-keys.ts. */
+export interface Debounce {
+  /** The longest delay, and the time of the first add. */
+  readonly longestMs: number;
+  readonly firstAtMs: number;
+  /** The delay of the last add, and the time of the first of the adds in a row that had it. */
+  readonly delayMs: number;
+  readonly changedAtMs: number;
+}
+
 /** The properties that are fixed when an item is accepted. */
 export interface ItemInit {
   readonly sequence: number;
@@ -188,6 +199,9 @@ export interface ItemInit {
   readonly orderingKey: string | undefined;
   readonly fairnessKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
+  /** The time of its schedule, or its `runAt`. Only the worker uses it. */
+  readonly scheduledEpochMs?: number | undefined;
+  readonly debounce?: Debounce | undefined;
   readonly idempotencyKey: string | undefined;
   /**
    * The digest of the request, to compare adds with the same idempotency key. Empty without a key.
@@ -204,7 +218,13 @@ export interface ItemInit {
 /** The fields that an add with a unique key replaces in an existing item. */
 export type Replacement = Pick<
   Item,
-  "request" | "contractTag" | "traceparent" | "deadlineAtMs" | "lifetimeMs"
+  | "request"
+  | "contractTag"
+  | "traceparent"
+  | "deadlineAtMs"
+  | "lifetimeMs"
+  | "scheduledEpochMs"
+  | "debounce"
 >;
 
 const noAttempts: readonly Attempt[] = [];
@@ -228,6 +248,8 @@ export class Item implements ItemInit {
   submitter: string | undefined;
   request: Uint8Array;
   lifetimeMs: number;
+  scheduledEpochMs: number | undefined;
+  debounce: Debounce | undefined;
   readonly hasForeignTicket: boolean;
   state: ItemState = "ready";
   acquired = 0;
@@ -237,6 +259,12 @@ export class Item implements ItemInit {
    * the attempt number, but does not count towards `maxAttempts`: the item was not at fault.
    */
   interrupted = 0;
+  /** Deliveries of this run that ended with a hold of the fairness key. They are no attempts. */
+  holds = 0;
+  /** See `waitsForRetry`. The lease cannot tell, because a restart from a disk drops it. */
+  isRetryDelay = false;
+  /** The item is dead, and a newer request of its unique key has been granted since. */
+  isSuperseded = false;
   run = 1;
   /** The number of the latest delivery. */
   delivery = 0;
@@ -244,7 +272,7 @@ export class Item implements ItemInit {
   lease: ItemLease | undefined;
   /** The item's rank by when it was added or last redriven. Ordering keys follow this rank. */
   position = 0;
-  /** The item's rank within its priority. Assigned when it first becomes ready in a run. */
+  /** The item's rank within its priority. Assigned when it is first ready, and after a hold. */
   order = 0;
   readySinceMs = 0;
   /** Meaningful while `delayed`. */
@@ -279,6 +307,8 @@ export class Item implements ItemInit {
     this.submitter = init.submitter;
     this.request = request;
     this.lifetimeMs = init.lifetimeMs;
+    this.scheduledEpochMs = init.scheduledEpochMs;
+    this.debounce = init.debounce;
     this.hasForeignTicket = init.hasForeignTicket ?? false;
   }
 }
@@ -289,13 +319,14 @@ export function laneOf({ lane, sequence }: Item): Lane<Item> {
   throw new WorkError("BROKEN_INVARIANT", `item ${String(sequence)} is not open`);
 }
 
-/**
- * Whether the item is delayed because its last attempt has failed. A producer's delay and a release
- * are no such wait. A unique key's replacement resets `failed`, and records have all three fields.
- */
+/** Whether the item is delayed because its last attempt has failed, and not by its producer. */
 export function waitsForRetry(item: KnownItem): boolean {
-  if (item.state !== "delayed" || item.failed === 0) return false;
-  return item.lease?.end === "fail" || item.lease?.end === "lapsed";
+  return item.state === "delayed" && item.isRetryDelay;
+}
+
+/** Whether an open item has had its chance and is not running, so that newer work may end it. */
+export function hasFailedAndWaits({ state, failed, holds }: Item): boolean {
+  return (state === "ready" || state === "delayed") && failed + holds > 0;
 }
 
 /** The states that an item never leaves. */

@@ -1,5 +1,11 @@
-/** The longest duration that an option or an item may specify: 7 days. */
+/** The longest duration that an option or a settlement may specify: 7 days. */
 export const maxDurationMs = 7 * 24 * 3_600_000;
+
+/** The longest delay of an add: a year, even a leap year. */
+export const maxDelayMs = 366 * 24 * 3_600_000;
+
+/** The latest date that an item may be scheduled for, in 2286. */
+export const maxEpochMs = 1e13 - 1;
 
 /** The longest time that a lease can last without a renewal. */
 export const maxLeaseMs = 3_600_000;

@@ -222,16 +222,22 @@ export class ItemStore {
     else this.#makeReady(item, nowMs);
   }
 
-  /** Changes an item that was never granted. It is ready at once, or delayed until `readyAtMs`. */
+  /** Gives a waiting item a new request. It is ready at once, or delayed until `readyAtMs`. */
   replace(item: Item, replacement: Replacement, readyAtMs: number, nowMs: number): void {
     expectState(item, item.state === "ready" || item.state === "delayed");
     this.#changed?.add(item.sequence);
     this.#countPending(item, -1);
     Object.assign(item, replacement);
+    if (item.acquired > 0) {
+      resetAttempts(item);
+      item.attempts = [];
+      if (item.state === "delayed") item.order = 0;
+      if (item.lease?.end === "lapsed") item.lease.end = "withdrawn";
+    }
     this.#countPending(item, 1);
     if (readyAtMs > nowMs) {
       if (item.state === "ready") this.ready.remove(item, false);
-      // The producer's delay is not waiting time, so it must not age the item.
+      // The producer's delay is not waiting time.
       item.order = 0;
       this.#delay(item, readyAtMs);
     } else if (item.state === "delayed") this.#makeReady(item, nowMs);
@@ -253,6 +259,8 @@ export class ItemStore {
     lease.provider.leased.set(item.sequence, item);
     lease.provider.unstartedBytes += item.request.length;
     this.reschedule(item);
+    const superseded = this.ready.uniqueKeys.supersedeDead(item);
+    if (superseded !== undefined) this.markChanged(superseded);
   }
 
   /** The ready item is about to be granted. Only the first grant of a run ends its waiting time. */
@@ -295,6 +303,15 @@ export class ItemStore {
     else this.#makeReady(item, nowMs);
   }
 
+  /** Puts a ready item behind the others of its fairness key and priority. */
+  moveToBack(item: Item): void {
+    expectState(item, item.state === "ready");
+    this.ready.remove(item, false);
+    this.#lastOrder += 1;
+    item.order = this.#lastOrder;
+    this.ready.add(item);
+  }
+
   /** delayed → ready. */
   wake(item: Item, nowMs: number): void {
     expectState(item, item.state === "delayed");
@@ -315,6 +332,7 @@ export class ItemStore {
     if (state === "dead") {
       this.#dead.add(item, nowMs);
       this.#deadCounts.add(item);
+      this.ready.uniqueKeys.addDead(item);
       this.#byState.dead.add(item);
     } else {
       // A stack trace would displace outcomes, and nobody mends an item that is done.
@@ -359,12 +377,11 @@ export class ItemStore {
     this.#changed?.add(item.sequence);
     this.#dead.remove(item);
     this.#deadCounts.remove(item);
+    this.ready.uniqueKeys.removeDead(item);
     item.outcome = undefined;
     item.attempts = this.#truncate(item.attempts);
     item.run += 1;
-    item.acquired = 0;
-    item.failed = 0;
-    item.interrupted = 0;
+    resetAttempts(item);
     item.order = 0;
     item.deadlineAtMs = nowMs + item.lifetimeMs;
     this.#countPending(item, 1);
@@ -493,13 +510,16 @@ export class ItemStore {
       item.readySinceMs = nowMs;
     }
     this.#setState(item, "ready");
+    item.isRetryDelay = false;
     this.ready.add(item);
+    this.ready.uniqueKeys.review(item);
     this.reschedule(item);
   }
 
   #delay(item: Item, untilMs: number): void {
     item.delayedUntilMs = untilMs;
     this.#setState(item, "delayed");
+    this.ready.uniqueKeys.review(item);
     this.reschedule(item);
   }
 
@@ -512,6 +532,7 @@ export class ItemStore {
     if (ticket !== undefined) this.#foreign.delete(ticket);
     this.#byState[known.state].remove(known);
     if (known.state === "dead") this.#deadCounts.remove(known);
+    if (known.state === "dead") this.ready.uniqueKeys.removeDead(known);
   }
 
   #releaseKey(known: KnownItem): void {
@@ -548,6 +569,14 @@ function dueTimeOf(item: Item): number {
     default:
       return Infinity;
   }
+}
+
+function resetAttempts(item: Item): void {
+  item.acquired = 0;
+  item.failed = 0;
+  item.interrupted = 0;
+  item.holds = 0;
+  item.isRetryDelay = false;
 }
 
 function takeFromProvider({ lease, sequence, request }: Item): void {

@@ -1,8 +1,12 @@
 /**
- * The ready items of a queue in grant order: highest priority first. Within a priority the fairness
- * keys take turns (fairness.ts), and each key is first in, first out. A priority gains one point
- * for each 30 s that its oldest item has waited. The item whose turn it is does not decide that,
- * or a new item would hold up the older ones of its priority.
+ * The ready items of a queue in grant order. The highest priority that has a grantable item goes
+ * first. A lower one that it has passed over `maxPassedOver` times gets the next grant. This is
+ * weighted round robin: while k lower priorities wait, each gets one of 9 + k grants. Time plays no
+ * part, so a backlog of any age never delays an urgent item. A new primary counts from 0.
+ *
+ * Within a priority the fairness keys take turns (fairness.ts), and each key is first in, first
+ * out. An item that holds its key goes to the back. That does not help the key's items of lower
+ * priorities, so the first grant after a hold goes to the key's oldest item.
  *
  * An ordering key lists all its open items by position, whether they are ready, delayed or leased.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
@@ -14,8 +18,8 @@ import { type FairnessKey, Lane, Level } from "../core/fairness.ts";
 import { type Item, laneOf } from "../core/item.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 
-/** Waiting this long raises an item's priority by one. */
-export const agingStepMs = 30_000;
+/** A waiting priority gets a grant for every so many that go to the highest one. */
+const maxPassedOver = 9;
 
 const byPosition: HeapAccess<Item> = {
   before: (left, right) => left.position < right.position,
@@ -28,7 +32,7 @@ const byPosition: HeapAccess<Item> = {
 /** Each change costs O(log n). */
 export class ReadyQueue {
   readonly uniqueKeys = new UniqueKeys();
-  /** The priorities that have been used. Most queues have one. */
+  /** The priorities that have been used, the highest first. Most queues have one. */
   readonly #levels: Level<Item>[] = [];
   /** The open items of each ordering key. No heap is empty. */
   readonly #keys = new Map<string, IndexedHeap<Item>>();
@@ -85,26 +89,26 @@ export class ReadyQueue {
     for (const lane of key.lanes) lane.level.update(lane);
   }
 
-  /** The next item to grant, without removing it. Takes at most ten comparisons. */
-  next(nowMs: number): Item | undefined {
-    if (this.#grantable === 0) return undefined;
+  /** Chooses the next item, which the caller must grant. It looks at no more than ten levels. */
+  choose(): Item | undefined {
     if (this.#levels.length === 1) return this.#levels[0]?.next();
-    let best: Item | undefined;
-    let bestPriority = -1;
-    for (const level of this.#levels) {
-      const item = level.oldest();
-      if (item === undefined) continue;
-      const priority = agedPriority(item, nowMs);
-      if (
-        best === undefined ||
-        priority > bestPriority ||
-        (priority === bestPriority && item.order < best.order)
-      ) {
-        best = item;
-        bestPriority = priority;
-      }
-    }
-    return best?.lane?.level.next();
+    const due = this.#levels.find(isDue);
+    const chosen = due ?? this.#levels.find(isWaiting);
+    if (chosen === undefined) return undefined;
+    if (due === undefined) for (const it of this.#levels) if (isWaiting(it)) it.passedOver += 1;
+    chosen.passedOver = 0;
+    const item = chosen.next();
+    const key = item?.lane?.key;
+    if (key?.owesTurn !== true) return item;
+    key.owesTurn = false;
+    const firsts = key.lanes.flatMap(({ items }) => items.peek() ?? []);
+    return firsts.sort((one, other) => one.order - other.order)[0];
+  }
+
+  /** @returns n if this priority gets one of n grants, or undefined if no higher one waits. */
+  shareOf(priority: number): number | undefined {
+    const [highest, ...lower] = this.#levels.filter(isWaiting);
+    return (highest?.priority ?? 0) > priority ? maxPassedOver + lower.length : undefined;
   }
 
   /** When the oldest grantable item became ready. Undefined if there is none. */
@@ -146,7 +150,10 @@ export class ReadyQueue {
   #lane(key: FairnessKey<Item>, priority: number): Lane<Item> {
     for (const lane of key.lanes) if (lane.level.priority === priority) return lane;
     const level = this.#levels.find((it) => it.priority === priority) ?? new Level<Item>(priority);
-    if (!this.#levels.includes(level)) this.#levels.push(level);
+    if (!this.#levels.includes(level)) {
+      this.#levels.push(level);
+      this.#levels.sort((one, other) => other.priority - one.priority);
+    }
     const lane = new Lane(key, level);
     // `push` would reserve room for 16 more lanes in every key.
     key.lanes = key.lanes.concat(lane);
@@ -154,7 +161,10 @@ export class ReadyQueue {
   }
 }
 
-/** The item's priority plus aging, which counts from when it first became ready. */
-function agedPriority(item: Item, nowMs: number): number {
-  return item.priority + Math.floor((nowMs - item.readySinceMs) / agingStepMs);
+function isWaiting(level: Level<Item>): boolean {
+  return level.size > 0;
+}
+
+function isDue(level: Level<Item>): boolean {
+  return level.passedOver >= maxPassedOver && isWaiting(level);
 }

@@ -7,7 +7,14 @@
  *
  * A time adds no item, and is counted as skipped, if the schedule's previous item is still open, or
  * if a later time is already due too. A schedule that is new, or whose expression or time zone has
- * changed, has no missed times. A queue that is ending leaves its times to the next one.
+ * changed, has no missed times. A queue that is ending leaves its times to the next one. A previous
+ * item that only waits for a retry is no obstacle: it ends, and the new one takes its place.
+ *
+ * **Wrong clocks.** A clock that is a little behind the last time is waited for. One that is far
+ * behind was wrong then or is wrong now, and nobody can tell which. So the schedule rewinds to it,
+ * and records where it was. If the clock then jumps back there, or the next primary's is there, the
+ * schedule returns too, and repeats no time. If the clock gets there by running, the earlier date
+ * was the wrong one, and the time is due. The two limits are those of Vixie cron.
  */
 import type { Schedule } from "./demand-options.ts";
 import type { Calendar } from "../core/ports.ts";
@@ -15,6 +22,10 @@ import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts"
 
 /** The wall clock may jump, so it is read at least this often. */
 const maxSleepMs = 60_000;
+
+/** No schedule rewinds by less than this, and for a single time only beyond `largeStepMs`. */
+const smallStepMs = 5 * 60_000;
+const largeStepMs = 3 * 3_600_000;
 
 /** Finding a time takes about 0.3 ms, so no more missed times than these are counted at once. */
 const maxCountedTimes = 100;
@@ -35,9 +46,10 @@ export interface ScheduleStatus extends Omit<Schedule, "request"> {
 
 /** The operations that schedules need from their queue. */
 export interface ScheduledQueue {
-  isOpen(ticket: string): boolean;
+  /** Ends the item if it waits for a retry. @returns false if it is still open. */
+  makeWay(ticket: string): boolean;
   /** @returns the ticket of the new item. */
-  add(schedule: Schedule, nowMs: number): string;
+  add(schedule: Schedule, timeEpochMs: number): string;
 }
 
 class Progress implements Recorded {
@@ -47,6 +59,10 @@ class Progress implements Recorded {
   lastEpochMs = -Infinity;
   /** NaN until it is computed. */
   nextEpochMs = NaN;
+  /** What `lastEpochMs` was before the schedule last rewound. */
+  rewoundFromEpochMs: number | undefined;
+  /** The previous reading of this process's wall clock. */
+  readEpochMs = -Infinity;
   added = 0;
   skipped = 0;
   ticket: string | undefined;
@@ -62,6 +78,7 @@ class Progress implements Recorded {
       schedule: this.name,
       digest: this.rule,
       scheduleEpochMs: this.lastEpochMs,
+      rewoundFromEpochMs: this.rewoundFromEpochMs,
       addedTimes: this.added,
       skippedTimes: this.skipped,
       receiptFor: this.ticket ?? "",
@@ -111,6 +128,7 @@ export class Schedules {
     const progress = new Progress(name);
     progress.rule = record.digest;
     progress.lastEpochMs = scheduleEpochMs;
+    progress.rewoundFromEpochMs = record.rewoundFromEpochMs;
     progress.added = record.addedTimes ?? 0;
     progress.skipped = skippedTimes;
     progress.ticket = record.receiptFor || undefined;
@@ -133,11 +151,15 @@ export class Schedules {
     for (const schedule of this.#schedules) {
       const next = (afterEpochMs: number): number => calendar.nextEpochMs(schedule, afterEpochMs);
       const progress = this.#progressOf(schedule, nowEpochMs);
+      if (followClock(progress, next, nowEpochMs)) {
+        progress.nextEpochMs = NaN;
+        this.#records.put(progress, progress.sequence);
+      }
       if (Number.isNaN(progress.nextEpochMs)) progress.nextEpochMs = next(progress.lastEpochMs);
       if (progress.nextEpochMs <= nowEpochMs) {
         passDueTimes(progress, next, nowEpochMs);
-        const isOpen = progress.ticket !== undefined && queue.isOpen(progress.ticket);
-        if (!isOpen) progress.ticket = queue.add(schedule, nowMs);
+        const isOpen = progress.ticket !== undefined && !queue.makeWay(progress.ticket);
+        if (!isOpen) progress.ticket = queue.add(schedule, progress.lastEpochMs);
         progress[isOpen ? "skipped" : "added"] += 1;
         this.#records.put(progress, progress.sequence);
       }
@@ -157,6 +179,27 @@ export class Schedules {
     this.#byName.set(name, progress);
     return progress;
   }
+}
+
+/** Rewinds the schedule, or undoes that. @returns whether its last time has changed. */
+function followClock(
+  progress: Progress,
+  next: (afterEpochMs: number) => number,
+  nowEpochMs: number,
+): boolean {
+  const { lastEpochMs, rewoundFromEpochMs = -Infinity } = progress;
+  const hasJumped = nowEpochMs - progress.readEpochMs > smallStepMs;
+  progress.readEpochMs = nowEpochMs;
+  const isFarBehind = (epochMs: number): boolean =>
+    epochMs - nowEpochMs > smallStepMs &&
+    (epochMs - nowEpochMs > largeStepMs || next(next(nowEpochMs)) <= epochMs);
+  if (isFarBehind(lastEpochMs)) {
+    progress.rewoundFromEpochMs = lastEpochMs;
+    progress.lastEpochMs = nowEpochMs;
+  } else if (hasJumped && rewoundFromEpochMs > lastEpochMs) {
+    if (rewoundFromEpochMs - nowEpochMs <= smallStepMs) progress.lastEpochMs = rewoundFromEpochMs;
+  }
+  return progress.lastEpochMs !== lastEpochMs;
 }
 
 /** Moves on to the last time that is due, and counts those before it as skipped. */

@@ -1,14 +1,22 @@
 /**
- * Unique keys merge adds that have not run yet. The open items of a key stand in a line, of which
- * only the first can be granted. An add replaces the request of the last one, if no worker has ever
- * seen that item, and otherwise stands behind it. So a line has at most two items, unless the
- * queues of several pods were merged.
+ * Unique keys merge adds that have not run yet. They promise that one item of a key has a lease at
+ * a time, that no request is granted after a newer one, and that the newest one is not lost.
  *
- * An item that waits for a retry is not replaced. A late result of its old request would complete
- * it, and the new request would never run.
+ * The open items of a key stand in a line, of which only the first can be granted. An add replaces
+ * the request of the last one, unless that is leased or was redriven, and otherwise stands behind
+ * it. So a line has at most two items.
+ * - **Retries.** A replaced item starts afresh: its attempts and errors were those of another
+ *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
+ * - **Two in a line.** Once the first has failed and the second is ready, the first ends as
+ *   SUPERSEDED. It is retried until then, so a job that has added its next run loses no retry.
+ * - **Redrive.** A grant marks the key's dead item as superseded. The mark is in the dead item's
+ *   record, so it outlives the newer item. If that is cancelled before a grant, there is no mark.
+ * - **Debounce.** Each add moves the start to the end of its own delay. Ten delays after the first
+ *   of several adds with one delay, it moves no further. Adds whose delays keep changing end at ten
+ *   times the longest. A limit from the shortest would start an item that was postponed too early.
  */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import type { Item } from "../core/item.ts";
+import { type Debounce, hasFailedAndWaits, type Item } from "../core/item.ts";
 
 /** However often an item is replaced, it is ready after this many delays. */
 const maxDelays = 10;
@@ -19,6 +27,10 @@ const entryOverheadBytes = 128;
 export class UniqueKeys {
   /** No line is empty. */
   readonly #lines = new ChurnMap<string, readonly Item[]>();
+  /** The dead item of each key that is not superseded. */
+  readonly #dead = new ChurnMap<string, Item>();
+  /** The keys whose first item may have been overtaken since the last `takeOvertaken`. */
+  readonly #changed: string[] = [];
   #sizeBytes = 0;
 
   get sizeBytes(): number {
@@ -33,7 +45,44 @@ export class UniqueKeys {
   /** The item whose request an add with this key replaces. */
   replaceable(key: string | undefined): Item | undefined {
     const last = key === undefined ? undefined : this.#lines.get(key)?.at(-1);
-    return last?.acquired === 0 && last.run === 1 ? last : undefined;
+    return last?.run === 1 && last.state !== "leased" ? last : undefined;
+  }
+
+  /** Notes that the item has begun to wait, or has become ready. */
+  review({ uniqueKey: key }: Item): void {
+    if (key !== undefined && (this.#lines.get(key)?.length ?? 0) > 1) this.#changed.push(key);
+  }
+
+  /** @returns an item that has failed and holds up a ready one. The caller must end it. */
+  takeOvertaken(): Item | undefined {
+    for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
+      const [first, second] = this.#lines.get(key) ?? [];
+      if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
+        return first;
+    }
+    return undefined;
+  }
+
+  /** Whether a newer request of the dead item's key has been granted, or is open. */
+  hasNewer(dead: Item): boolean {
+    return dead.isSuperseded || this.first(dead.uniqueKey) !== undefined;
+  }
+
+  addDead(item: Item): void {
+    if (item.uniqueKey !== undefined && !item.isSuperseded) this.#dead.set(item.uniqueKey, item);
+  }
+
+  removeDead({ uniqueKey, isSuperseded }: Item): void {
+    if (uniqueKey !== undefined && !isSuperseded) this.#dead.delete(uniqueKey);
+  }
+
+  /** Marks the dead item of a key that is being granted. @returns that item, if there is one. */
+  supersedeDead({ uniqueKey }: Item): Item | undefined {
+    const dead = uniqueKey === undefined ? undefined : this.#dead.get(uniqueKey);
+    if (dead === undefined) return undefined;
+    this.removeDead(dead);
+    dead.isSuperseded = true;
+    return dead;
   }
 
   join(item: Item): void {
@@ -53,7 +102,20 @@ export class UniqueKeys {
   }
 }
 
-/** When an item is ready after an add with this delay has replaced its request. */
-export function debouncedUntilMs(item: Item, delayMs: number, addedAtMs: number): number {
-  return Math.min(addedAtMs + delayMs, item.createdAtMs + maxDelays * delayMs);
+/** The delays of an item after an add with this one. Undefined until an add has a delay. */
+export function debounceAfter(
+  before: Debounce | undefined,
+  delayMs: number,
+  addedAtMs: number,
+): Debounce | undefined {
+  if (delayMs === (before?.delayMs ?? 0)) return before;
+  const { longestMs = 0, firstAtMs = addedAtMs } = before ?? {};
+  return { longestMs: Math.max(longestMs, delayMs), firstAtMs, delayMs, changedAtMs: addedAtMs };
+}
+
+/** The time beyond which no add postpones the item. */
+export function latestStartMs(debounce: Debounce | undefined): number {
+  if (debounce === undefined) return Infinity;
+  const { longestMs, firstAtMs, delayMs, changedAtMs } = debounce;
+  return Math.min(changedAtMs + maxDelays * delayMs, firstAtMs + maxDelays * longestMs);
 }

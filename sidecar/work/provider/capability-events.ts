@@ -41,6 +41,10 @@ export interface PulledItem {
   /** The time that remained until the item's deadline when it arrived. */
   readonly deadlineMs?: number;
   readonly traceparent?: string;
+  /** How often the item has held its fairness key. Absent if it never has. */
+  readonly holds?: number;
+  /** The time of its schedule, or its `runAt`. A whole number. */
+  readonly scheduledEpochMs?: number;
 }
 
 /** A settlement or a heartbeat. The pool retains its bytes, so the caller must not modify them. */

@@ -4,6 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { maxEpochMs } from "../core/limits.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import type { CapabilityInput, PulledItem } from "./capability-events.ts";
 import { abandonChannel } from "./capability-channels.ts";
@@ -111,6 +112,8 @@ function park(
   if (rejectIfInvalid(state, channel, delivery)) return true;
   // The value becomes an HTTP header. An invalid one would make the item undeliverable.
   const traceparent = validTraceparent(delivery.traceparent);
+  const { holds, scheduledEpochMs = NaN } = delivery;
+  const isDate = scheduledEpochMs >= 0 && scheduledEpochMs <= maxEpochMs;
   const item: PulledItem = {
     ticket: delivery.ticket,
     lease: token,
@@ -118,6 +121,8 @@ function park(
     request: delivery.request,
     ...(delivery.deadlineMs !== undefined && { deadlineMs: delivery.deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
+    ...(holds !== undefined && { holds }),
+    ...(isDate && { scheduledEpochMs: Math.round(scheduledEpochMs) }),
   };
   const { term, leaseDurationMs } = channel.target;
   const lease: HeldLease = {

@@ -1,16 +1,22 @@
 import { WaitingAdds, type WaitingAdd } from "./waiting-adds.ts";
-import type { AddOrigin, DeadSelection, DemandInput, DemandReply } from "./demand-events.ts";
+import type {
+  AddOptions,
+  AddOrigin,
+  DeadSelection,
+  DemandInput,
+  DemandReply,
+} from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { formatUsage, fullRetryMs, keyFullRefusal, memoryAdvice } from "./queue-full.ts";
-import { defaultPriority, validateItem } from "./item-validation.ts";
-import { EndedItem, type KnownItem, Item, type ItemInit } from "../core/item.ts";
+import { defaultPriority, validateItem, validateTimes } from "./item-validation.ts";
+import { EndedItem, hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
 import { failureOf } from "../items/item-attempts.ts";
 import { ticketOf } from "../items/item-snapshot.ts";
 import type { AddId } from "../items/receipts.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { ScheduledQueue } from "../items/schedules.ts";
 import { droppedOutcome } from "../core/ticket.ts";
-import { debouncedUntilMs } from "../items/unique-keys.ts";
+import { debounceAfter, latestStartMs } from "../items/unique-keys.ts";
 
 /**
  * A queue's limits while memory is short. Not zero, so that one full queue does not stop the
@@ -34,10 +40,15 @@ export class DemandCalls {
   }
 
   add(input: Call<"add">, nowMs: number): void {
-    const { call, request, options, ticket, contractTag = 0 } = input;
+    const { call, request, ticket, contractTag = 0 } = input;
+    const options = this.#withDelay(input.options);
     if (options.origin !== undefined && this.#replyToRepeat(call, options.origin)) return;
     const { queue } = this.#state.options;
-    const refusal = input.refusal ?? this.#closedRefusal() ?? validateItem(request, options, queue);
+    const refusal =
+      input.refusal ??
+      this.#closedRefusal() ??
+      validateItem(request, input.options, queue) ??
+      (options === input.options ? undefined : validateTimes(options));
     if (refusal !== undefined) {
       this.#refuse(call, refusal);
       return;
@@ -77,6 +88,7 @@ export class DemandCalls {
       if (!this.#canAdd(add)) return;
       this.#waiting.remove(add);
       this.#accept(add, nowMs);
+      this.endOvertaken(nowMs);
     }
   }
 
@@ -87,15 +99,27 @@ export class DemandCalls {
   addScheduled(nowMs: number): void {
     const { schedules, store, isEnding } = this.#state;
     if (isEnding || nowMs < schedules.nextDeadlineMs) return;
-    const add = { calls: [], options: {}, contractTag: 0, ticket: undefined, receivedAtMs: nowMs };
+    const add = { calls: [], contractTag: 0, ticket: undefined, receivedAtMs: nowMs };
     const queue: ScheduledQueue = {
-      isOpen: (ticket) => {
+      makeWay: (ticket) => {
         const item = store.byTicket(ticket);
-        return item !== undefined && item.outcome === undefined;
+        if (!(item instanceof Item) || item.outcome !== undefined) return true;
+        if (!hasFailedAndWaits(item)) return false;
+        this.#supersede(item, "the next time of its schedule", nowMs);
+        return true;
       },
-      add: ({ request }) => this.#accept({ ...add, request }, nowMs).ticket,
+      add: ({ request }, runAtEpochMs) =>
+        this.#accept({ ...add, request, options: { runAtEpochMs } }, nowMs).ticket,
     };
     schedules.run(queue, nowMs);
+  }
+
+  /** Ends the items that have failed and hold up a newer request of their unique key. */
+  endOvertaken(nowMs: number): void {
+    const { uniqueKeys } = this.#state.store.ready;
+    for (let it = uniqueKeys.takeOvertaken(); it !== undefined; it = uniqueKeys.takeOvertaken()) {
+      this.#supersede(it, "a newer request of its unique key", nowMs);
+    }
   }
 
   /** Refuses all waiting adds, because the queue is draining, removed or closed. */
@@ -173,6 +197,18 @@ export class DemandCalls {
     this.#reply(call, { kind: "deadItems", action, sequences, left });
   }
 
+  /** Adds the delay that `runAt` means now. */
+  #withDelay(options: AddOptions): AddOptions {
+    if (options.runAtEpochMs === undefined) return options;
+    const nowEpochMs = this.#state.components.calendar?.nowEpochMs() ?? 0;
+    return { ...options, delayMs: Math.max(0, Math.ceil(options.runAtEpochMs - nowEpochMs)) };
+  }
+
+  #supersede(item: Item, by: string, nowMs: number): void {
+    const message = `the item waited for a retry, and ${by} has taken its place`;
+    this.#state.settler.withdraw(item, "cancelled", { code: "SUPERSEDED", message }, nowMs);
+  }
+
   /** Stores the receipt of an add that has created no item. */
   #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
     const { store, tickets } = this.#state;
@@ -186,13 +222,17 @@ export class DemandCalls {
   }
 
   /** Why the keys of a dead item forbid its redrive, if they do. */
-  #redriveRefusal({ uniqueKey, fairnessKey }: Item): WorkRefusal | undefined {
-    const open = this.#state.store.ready.uniqueKeys.first(uniqueKey);
-    if (open === undefined) return keyFullRefusal(this.#state, fairnessKey);
+  #redriveRefusal(item: Item): WorkRefusal | undefined {
+    const { uniqueKeys } = this.#state.store.ready;
+    if (!uniqueKeys.hasNewer(item)) return keyFullRefusal(this.#state, item.fairnessKey);
+    const open = item.isSuperseded ? undefined : uniqueKeys.first(item.uniqueKey);
     const detail =
-      `The item ${open.ticket} has the same unique key and has not ended. Wait for it, or ` +
-      "cancel it first.";
-    return { code: "INVALID_ARGUMENT", detail, value: uniqueKey ?? "" };
+      open === undefined
+        ? "A newer request with the same unique key has started since, and this one would undo " +
+          "it. Discard the item, or add its request again."
+        : `The item ${open.ticket} has the same unique key and a newer request. Let it run, or ` +
+          "cancel it first.";
+    return { code: "INVALID_ARGUMENT", detail, value: item.uniqueKey ?? "" };
   }
 
   #replaceable({ options }: WaitingAdd): Item | undefined {
@@ -203,8 +243,10 @@ export class DemandCalls {
     const { request, contractTag, receivedAtMs, options } = add;
     const { traceparent = "", delayMs = 0, origin, idempotencyKey: key } = options;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
-    const replacement = { request, contractTag, traceparent, deadlineAtMs, lifetimeMs };
-    const readyAtMs = debouncedUntilMs(item, delayMs, receivedAtMs);
+    const debounce = debounceOf(add, item.acquired === 0 ? item : undefined);
+    const times = { deadlineAtMs, lifetimeMs, debounce, scheduledEpochMs: options.runAtEpochMs };
+    const replacement = { request, contractTag, traceparent, ...times };
+    const readyAtMs = Math.min(receivedAtMs + delayMs, latestStartMs(debounce));
     this.#state.store.replace(item, replacement, readyAtMs, nowMs);
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
@@ -236,6 +278,8 @@ export class DemandCalls {
       orderingKey: options.orderingKey,
       fairnessKey: options.fairnessKey,
       uniqueKey: options.uniqueKey,
+      scheduledEpochMs: options.runAtEpochMs,
+      debounce: debounceOf(add, undefined),
       idempotencyKey: options.idempotencyKey,
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       traceparent: options.traceparent ?? "",
@@ -390,6 +434,12 @@ export class DemandCalls {
   #reply(call: number, reply: DemandReply): void {
     this.#state.emit({ type: "reply", call, reply });
   }
+}
+
+/** `runAt` names a time and debounces nothing, so no limit applies to it. */
+function debounceOf({ options, receivedAtMs }: WaitingAdd, replaced: Item | undefined) {
+  if (options.uniqueKey === undefined || options.runAtEpochMs !== undefined) return undefined;
+  return debounceAfter(replaced?.debounce, options.delayMs ?? 0, receivedAtMs);
 }
 
 function matches({ sequences, code }: DeadSelection): (item: Item) => boolean {

@@ -35,16 +35,18 @@ export interface AddOptions {
   readonly idempotencyKey?: string;
   /** 0 … 9, where 9 is the most urgent. The default is 4. */
   readonly priority?: number;
-  /** The item is not granted before this delay has passed. 0 … 7 days. */
+  /** The item is not granted before this delay has passed. 0 … 366 days. */
   readonly delayMs?: number;
-  /** The item ends as `expired` after this time. 1 ms … 7 days. */
+  /** Instead of `delayMs`: the queue turns it into a delay when the add arrives. */
+  readonly runAtEpochMs?: number;
+  /** The item ends as `expired` after this time. 1 ms … 7 days more than its delay. */
   readonly deadlineMs?: number;
   /** Items with the same key run one at a time, in the order of adding. 1 … 256 characters. */
   readonly orderingKey?: string;
   /** Within a priority, keys take turns. Items without one share a key. 1 … 256 characters. */
   readonly fairnessKey?: string;
   /**
-   * If an item with this key has never been granted, the add gets its ticket, and replaces its
+   * If an item with this key waits, also for a retry, the add gets its ticket, and replaces its
    * request, delay, deadline and trace context. Its priority and other keys stay. 1 … 256
    * characters.
    */

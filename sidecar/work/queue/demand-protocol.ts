@@ -268,9 +268,7 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
       const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
       if (holdMs > 0) state.store.limiter.hold(laneOf(item).key, nowMs + holdMs);
       if (holdMs > 0 && error.retryable) {
-        state.settler.release(item, lease, { nowMs, delayMs: delayMs ?? 0 });
-        // A duplicate of this message is recognized by the way in which the lease ended.
-        lease.end = "fail";
+        state.settler.hold(item, lease, nowMs + (delayMs ?? 0), nowMs);
         return SettledStatus.ACCEPTED;
       }
       const attempt = { error, reason: error.message, delayMs };

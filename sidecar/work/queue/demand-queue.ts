@@ -230,6 +230,7 @@ export class DemandQueue {
   /** Ends a tick. Admits waiting adds, grants items and announces changes, once for all inputs. */
   finish(nowMs: number): DemandEffect[] {
     const state = this.#state;
+    this.#calls.endOvertaken(nowMs);
     if (this.#calls.waiters > 0) this.#calls.admitWaiting(nowMs);
     this.#calls.addScheduled(nowMs);
     state.flushSettled();

@@ -94,8 +94,9 @@ export function explainItem(state: DemandState, item: KnownItem, nowMs: number):
   const reasons = reasonsOf(state, item, nowMs);
   const isOpen = item instanceof Item && item.outcome === undefined;
   const limits = isOpen ? limitReasons(state, item, nowMs) : [];
-  // These two describe the item and do not stop it, so they come last.
-  const isNote = ({ code }: Reason): boolean => code === "TAKING_TURNS" || code === "SCHEDULED";
+  // These describe the item and do not stop it, so they come last.
+  const isNote = ({ code }: Reason): boolean =>
+    code === "LOWER_PRIORITY" || code === "TAKING_TURNS" || code === "SCHEDULED";
   const stopping = limits.filter((reason) => !isNote(reason));
   return { state: item.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
 }

@@ -9,6 +9,9 @@ import { deliver, leaseOf, toProvider } from "../core/messages.ts";
 const maxBatchItems = 256;
 const maxBatchBytes = 1_048_576;
 
+/** An item whose delay was cut short may have a year left, which fits no uint32 and no timer. */
+const maxDeliveredDeadlineMs = 2 ** 31 - 1;
+
 /**
  * Grants items round-robin while there are ready items and credit. Then notifies the channels
  * without credit that items are waiting. Each item costs O(log n), and a channel without credit is
@@ -23,7 +26,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
     while (store.limiter.allowsGrant) {
       const channel = channels.nextWithCredit();
       if (channel === undefined) break;
-      const item = store.ready.next(nowMs);
+      const item = store.ready.choose();
       if (item === undefined) break;
       if (channel.outbox.length === 0) touched.push(channel);
       channels.countDelivery(channel, grant(state, { item, channel, nowMs }));
@@ -73,8 +76,11 @@ function grant(
     contractTag: item.contractTag,
   };
   if (item.deadlineAtMs !== Infinity) {
-    delivery.deadlineMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
+    const remainingMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
+    delivery.deadlineMs = Math.min(remainingMs, maxDeliveredDeadlineMs);
   }
+  if (item.holds > 0) delivery.holds = item.holds;
+  if (item.scheduledEpochMs !== undefined) delivery.scheduledEpochMs = item.scheduledEpochMs;
   return delivery;
 }
 

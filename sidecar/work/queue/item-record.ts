@@ -67,6 +67,17 @@ export function toRecord(
     addNumber: receipt?.number ?? 0,
     receiptFor: "",
     contractTag: pending?.contractTag ?? 0,
+    holds: pending?.holds || undefined,
+    isRetryDelay: pending?.isRetryDelay || undefined,
+    isSuperseded: pending?.isSuperseded || undefined,
+    scheduleEpochMs: pending?.scheduledEpochMs,
+    debounce: pending?.debounce && {
+      $typeName: "spillway.queues.v1.Debounce",
+      longestMs: pending.debounce.longestMs,
+      firstMsAgo: nowMs - pending.debounce.firstAtMs,
+      delayMs: pending.debounce.delayMs,
+      changedMsAgo: nowMs - pending.debounce.changedAtMs,
+    },
   };
 }
 
@@ -112,6 +123,13 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
       traceparent: record.traceparent,
       contractTag: record.contractTag,
       submitter: record.submitter,
+      scheduledEpochMs: record.scheduleEpochMs,
+      debounce: record.debounce && {
+        longestMs: record.debounce.longestMs,
+        firstAtMs: nowMs - clampMs(record.debounce.firstMsAgo),
+        delayMs: record.debounce.delayMs,
+        changedAtMs: nowMs - clampMs(record.debounce.changedMsAgo),
+      },
     },
     record.request,
   );
@@ -121,6 +139,9 @@ export function itemFromRecord(record: ItemRecord, sequence: number, nowMs: numb
   item.failed = clampCount(record.failed);
   item.interrupted = clampCount(record.interrupted);
   item.delivery = clampCount(record.delivery);
+  item.holds = clampCount(record.holds ?? 0);
+  item.isRetryDelay = record.isRetryDelay ?? false;
+  item.isSuperseded = record.isSuperseded ?? false;
   const ended = attemptsFromRecord(record, nowMs).filter(({ end }) => end !== "running");
   if (ended.length > 0) item.attempts = truncateAttempts(ended);
   return item;

@@ -3,7 +3,7 @@ import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import { validateKey, maxKeyLength } from "../../../runtime/pure/item-key.ts";
 import type { AddOptions, AddOrigin } from "./demand-events.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
-import { maxDurationMs } from "../core/limits.ts";
+import { maxDelayMs, maxDurationMs, maxEpochMs } from "../core/limits.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 
 export const defaultPriority = 4;
@@ -27,9 +27,7 @@ export function validateItem(
   }
   return (
     validateNumber("priority", options.priority, 0, 9) ??
-    validateDuration("delay", options.delayMs, 0) ??
-    validateDuration("deadline", options.deadlineMs, 1) ??
-    validateDelay(options) ??
+    (options.runAtEpochMs === undefined ? validateTimes(options) : validateRunAt(options)) ??
     validateString("idempotencyKey", options.idempotencyKey) ??
     validateString("orderingKey", options.orderingKey) ??
     validateString("fairnessKey", options.fairnessKey) ??
@@ -39,6 +37,25 @@ export function validateItem(
     validateString("submitter", options.submitter) ??
     (options.origin && validateOrigin(options.origin))
   );
+}
+
+/** `validateItem` leaves this out for an add with `runAt`, whose delay only the queue knows. */
+export function validateTimes(options: AddOptions): WorkRefusal | undefined {
+  const { delayMs, deadlineMs, runAtEpochMs } = options;
+  const name = runAtEpochMs === undefined ? "delay" : "the time until runAt";
+  return (
+    validateDuration(name, delayMs, 0, maxDelayMs) ??
+    validateDuration("deadline", deadlineMs, 1, (delayMs ?? 0) + maxDurationMs) ??
+    validateDelay(name, options)
+  );
+}
+
+function validateRunAt({ runAtEpochMs, delayMs }: AddOptions): WorkRefusal | undefined {
+  if (delayMs === undefined) {
+    return validateNumber("runAt in ms since 1970", runAtEpochMs, 0, maxEpochMs);
+  }
+  const detail = "An item cannot have both runAt and delay. Leave one out.";
+  return { code: "INVALID_ARGUMENT", detail };
 }
 
 /** @returns why no receipt can be stored for the add, or undefined. */
@@ -71,21 +88,25 @@ function validateDuration(
   field: string,
   valueMs: number | undefined,
   minMs: number,
+  maxMs: number,
 ): WorkRefusal | undefined {
-  if (valueMs === undefined || !(valueMs > maxDurationMs)) {
-    return validateNumber(`${field} in ms`, valueMs, minMs, maxDurationMs);
+  if (valueMs === undefined || !(valueMs > maxMs)) {
+    return validateNumber(`${field} in ms`, valueMs, minMs, maxMs);
   }
-  const [value, bound] = [formatDurationMs(valueMs), formatDurationMs(maxDurationMs)];
+  const [value, bound] = [formatDurationMs(valueMs), formatDurationMs(maxMs)];
   const detail = `${field} is ${value}. It may be ${bound} at most.`;
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }
 
 /** An item whose delay is not shorter than its deadline could only expire. */
-function validateDelay({ delayMs = 0, deadlineMs }: AddOptions): WorkRefusal | undefined {
+function validateDelay(
+  name: string,
+  { delayMs = 0, deadlineMs }: AddOptions,
+): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
   const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];
   const detail =
-    `delay is ${value} and deadline is ${bound}, so the item would expire before it could ` +
+    `${name} is ${value} and deadline is ${bound}, so the item would expire before it could ` +
     "start. Both count from now. Use a deadline that is longer than the delay.";
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }

@@ -5,10 +5,12 @@ import type { ReachedLimit } from "../items/limiter.ts";
 
 export type LimitReason =
   | ReachedLimit
-  /** A schedule has added the item, and skips its times until the item has ended. */
+  /** A schedule has added the item, and skips its times until the item has ended or failed. */
   | { readonly code: "SCHEDULED"; readonly schedule: string; readonly skipped: number }
   /** An earlier item with the same unique key has not ended. */
   | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly ticket: string }
+  /** Items of a higher priority wait too, so the item's priority gets one of `oneIn` grants. */
+  | { readonly code: "LOWER_PRIORITY"; readonly priority: number; readonly oneIn: number }
   /** Other fairness keys have items of the same priority, and each gets one grant in a round. */
   | { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
 
@@ -19,8 +21,11 @@ export function limitReasons(state: DemandState, item: Item, nowMs: number): Lim
   const reasons: LimitReason[] = item.state === "ready" ? store.limiter.reached(key, nowMs) : [];
   const first = store.ready.uniqueKeys.first(item.uniqueKey) ?? item;
   if (first !== item) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", ticket: first.ticket });
-  if (item.readyIndex >= 0 && !key.isBlocked && level.size > 1) {
-    reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
+  if (item.readyIndex >= 0 && !key.isBlocked) {
+    const { priority } = item;
+    const oneIn = store.ready.shareOf(priority);
+    if (oneIn !== undefined) reasons.push({ code: "LOWER_PRIORITY", priority, oneIn });
+    if (level.size > 1) reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
   }
   for (const { name: schedule, skipped, ticket } of schedules.statuses()) {
     if (ticket === item.ticket) reasons.push({ code: "SCHEDULED", schedule, skipped });

@@ -13,7 +13,7 @@ import {
 } from "../core/item.ts";
 import { itemFromRecord, outcomeFromRecord, readySinceOf } from "./item-record.ts";
 import type { EndState } from "../items/item-store.ts";
-import { maxDurationMs } from "../core/limits.ts";
+import { maxDelayMs } from "../core/limits.ts";
 import { leaseOf } from "../core/messages.ts";
 import { isReceipt } from "../items/receipts.ts";
 import type { RestoredRecord } from "../items/state-records.ts";
@@ -38,6 +38,10 @@ export function restoreRecords(
     else if (record.state === "schedule") schedules.restore(restored);
     else restoreItem(state, restored, nowMs);
   }
+  // A hold changes no position, because ordering keys follow those.
+  const held = [...store.all()].filter((it) => it instanceof Item).filter((it) => it.holds > 0);
+  held.sort((one, other) => one.readySinceMs - other.readySinceMs);
+  for (const item of held) if (item.state === "ready") store.moveToBack(item);
 }
 
 function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number): void {
@@ -50,8 +54,8 @@ function restoreItem(state: DemandState, restored: RestoredRecord, nowMs: number
   }
   if (isDetached || store.sequenceOfForeign(record.ticket) !== undefined) return;
   const item = itemFromRecord(record, sequence, recordedAtMs);
-  store.add(item, recordedAtMs + Math.min(record.readyInMs, maxDurationMs), nowMs);
-  // Priority aging continues from the previous primary.
+  store.add(item, recordedAtMs + Math.min(record.readyInMs, maxDelayMs), nowMs);
+  // The waiting time continues from the previous primary.
   if (item.state === "ready") item.readySinceMs = readySinceOf(record, recordedAtMs);
   continueItem(state, item, restored, nowMs);
 }

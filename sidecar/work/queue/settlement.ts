@@ -2,7 +2,14 @@ import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import type { DemandOptions } from "../items/demand-options.ts";
-import type { ApplicationErrorInfo, Item, ItemLease, LeaseEnd, SystemCode } from "../core/item.ts";
+import {
+  type ApplicationErrorInfo,
+  type Item,
+  type ItemLease,
+  laneOf,
+  type LeaseEnd,
+  type SystemCode,
+} from "../core/item.ts";
 import type { EndState, ItemStore } from "../items/item-store.ts";
 
 export interface SettlerListener {
@@ -68,6 +75,17 @@ export class Settler {
     this.#store.requeue(item, nowMs + delayMs, nowMs);
   }
 
+  /** Requeues an item that has held its fairness key, behind the others of that key. */
+  hold(item: Item, lease: ItemLease, readyAtMs: number, nowMs: number): void {
+    // A duplicate of the Fail is recognized by the way in which the lease ended.
+    lease.end = "fail";
+    item.holds += 1;
+    item.order = 0;
+    const { key } = laneOf(item);
+    key.owesTurn = key.lanes.length > 1;
+    this.#store.requeue(item, readyAtMs, nowMs);
+  }
+
   /** Counts a failed attempt: a Fail, or a lapse after the start. The item is retried or dies. */
   fail(
     item: Item,
@@ -84,6 +102,7 @@ export class Settler {
     const final = attempt.error?.retryable === false || item.failed >= retry.maxAttempts;
     if (!final) {
       const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, item.failed, this.#random);
+      item.isRetryDelay = true;
       this.#store.requeue(item, at.nowMs + waitMs, at.nowMs);
       return;
     }

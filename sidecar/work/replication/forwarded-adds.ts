@@ -184,6 +184,7 @@ function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefi
     ...(orderingKey !== undefined && { orderingKey }),
     ...(priority !== undefined && { priority }),
     ...(delayMs !== undefined && { delayMs }),
+    ...(add.runAtEpochMs !== undefined && { runAtEpochMs: add.runAtEpochMs }),
     ...(deadlineMs !== undefined && { deadlineMs }),
     ...(traceparent !== undefined && { traceparent }),
     ...(add.fairnessKey !== undefined && { fairnessKey: add.fairnessKey }),

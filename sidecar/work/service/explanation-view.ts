@@ -102,10 +102,12 @@ function messageOf(
       return `it waits for ${reason.ticket}, which has the same unique key`;
     case "MAX_RUNNING":
       return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "item")} at once`;
+    case "LOWER_PRIORITY":
+      return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} items that start`;
     case "TAKING_TURNS":
       return `its fairness key takes turns with ${formatCount(reason.otherKeys, "other key")}`;
     case "SCHEDULED":
-      return `the schedule ${reason.schedule} has added it, and adds no other until it has ended`;
+      return `the schedule ${reason.schedule} has added it, and adds no other until it has ended or waits for a retry`;
     case "PAUSED":
       return "the Demand is paused. Set spec.paused to false to continue";
     case "DRAINING":

@@ -12,9 +12,11 @@ export const reasonCodes = [
   "MAX_RUNNING",
   /** `rateLimit` allows no item yet, for the Demand or for the item's fairness key. */
   "RATE_LIMITED",
+  /** Items of a higher priority wait too. The item's priority gets only its share. */
+  "LOWER_PRIORITY",
   /** Other fairness keys have waiting items too. Each key gets one item in a round. */
   "TAKING_TURNS",
-  /** A schedule has added the item. It skips its times until the item has ended. */
+  /** A schedule has added the item. It skips times until the item ends or waits for a retry. */
   "SCHEDULED",
   /** The Demand was removed, or no longer selects the program. Its items are deleted later. */
   "DEMAND_REMOVED",

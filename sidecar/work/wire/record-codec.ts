@@ -1,6 +1,7 @@
 /** Encodes and validates the records of items. */
 import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import {
+  type Debounce,
   type Item,
   type ItemInfo,
   type Record as QueueRecord,
@@ -36,6 +37,10 @@ export function isCounter(value: number): boolean {
 function isValidLease({ nodeId, incarnation, capability, runningMs = 0 }: RunningLease): boolean {
   const isShort = Math.max(nodeId.length, capability.length) <= workMessageLimits.nameLength;
   return isShort && isCounter(Number(incarnation)) && isTime(runningMs);
+}
+
+function isValidDebounce({ longestMs, firstMsAgo, delayMs, changedMsAgo }: Debounce): boolean {
+  return [longestMs, firstMsAgo, delayMs, changedMsAgo].every(isTime);
 }
 
 function hasValidTimes(attempt: Pick<Item, "startedMsAgo" | "durationMs">): boolean {
@@ -77,7 +82,10 @@ function isValidItem(item: Item): boolean {
     hasValidTimes(item) &&
     item.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
+    (item.holds ?? 0) < maxCount &&
     isTime(item.scheduleEpochMs ?? 0) &&
+    isTime(item.rewoundFromEpochMs ?? 0) &&
+    (item.debounce === undefined || isValidDebounce(item.debounce)) &&
     isTime(item.endedMsAgo ?? 0) &&
     isCounter(item.outcomeNumber ?? 0) &&
     (item.lease === undefined || isValidLease(item.lease)) &&

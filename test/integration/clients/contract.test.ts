@@ -168,6 +168,29 @@ for (const { name, start, suite } of clients) {
       await Promise.all([first, second].map((ticket) => driver.cancel(ticket)));
     });
 
+    test("a worker sees how often its item was held", async () => {
+      const ticket = await add({ holdKeyMs: 1 }, { fairnessKey: "often" });
+      const third = await eventually(() => eventsOf("started", ticket)[2], { what: "two holds" });
+      await driver.cancel(ticket);
+      expect(third).toMatchObject({ attempt: 1, holds: 2 });
+    });
+
+    test("a worker learns the runAt of its item", async () => {
+      const ticket = await add({}, { runAt: "2020-01-31T09:00:00.123+01:00" });
+      expect((await seen("started", ticket)).scheduledAt).toBe("2020-01-31T08:00:00.123Z");
+    });
+
+    test("an item can wait for a year, by a delay or by runAt", async () => {
+      const delayMs = 365 * 24 * hourMs;
+      const runAt = new Date(Date.now() + delayMs).toISOString();
+      for (const options of [{ delayMs, deadlineMs: delayMs + hourMs }, { runAt }]) {
+        const ticket = await add({}, options);
+        const { until } = (await read(`/v1/items/${ticket}/explain`)).reasons[0];
+        expect(Math.round((Date.parse(until) - Date.parse(runAt)) / hourMs)).toBeCloseTo(0);
+        await driver.cancel(ticket);
+      }
+    });
+
     test("an item expires at its deadline", async () => {
       const ticket = await add({ hang: true }, { deadlineMs: 200 });
       expect(await driver.outcome(ticket)).toEqual({ system: "DEADLINE_EXCEEDED" });
@@ -207,7 +230,8 @@ for (const { name, start, suite } of clients) {
       ["an empty fairness key", { fairnessKey: "" }],
       ["a unique key that is too long", { uniqueKey: "k".repeat(257) }],
       ["a unique key beside an ordering key", { uniqueKey: "a", orderingKey: "b" }],
-      ["a delay of 8 days", { delayMs: 8 * 24 * hourMs }],
+      ["a delay of 367 days", { delayMs: 367 * 24 * hourMs }],
+      ["a runAt in more than a year", { runAt: "2200-01-01T00:00:00Z" }],
       ["a deadline before the delay", { delayMs: 2_000, deadlineMs: 1_000 }],
     ])("an invalid option is refused: %s", async (_what, options) => {
       expect(await driver.add(name, {}, options)).toEqual({ refused: "INVALID_ARGUMENT" });

@@ -25,6 +25,8 @@ export interface ItemOptions {
   readonly uniqueKey?: string;
   readonly priority?: number;
   readonly delayMs?: number;
+  /** A string, which each driver turns into the type of its client. */
+  readonly runAt?: string;
   readonly deadlineMs?: number;
   readonly traceparent?: string;
 }
@@ -43,6 +45,8 @@ export interface DriverEvent {
   readonly type: "started" | "cancelled" | "outcome";
   readonly ticket: string;
   readonly attempt?: number;
+  readonly holds?: number;
+  readonly scheduledAt?: string | null | undefined;
   readonly traceparent?: string | undefined;
 }
 

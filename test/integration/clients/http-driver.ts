@@ -15,7 +15,15 @@ export async function startHttpDriver(setup: DriverSetup): Promise<Driver> {
   return {
     async add(demand, task, options) {
       const request = post(`/v1/demands/${demand}/items`, task, headersOf(options));
-      const { ticket, code } = await call(socket, request);
+      // Only the JSON of a batch has `runAt`.
+      const items = [{ request: task, options: { runAt: options.runAt, submitter: "suite" } }];
+      const {
+        ticket,
+        problem,
+        code = problem?.code,
+      } = options.runAt
+        ? (await call(socket, post(`/v1/demands/${demand}/items/batch`, { items }))).items[0]
+        : await call(socket, request);
       return code === undefined ? { ticket } : { refused: code };
     },
     async outcome(ticket) {
@@ -48,11 +56,12 @@ async function startWorker(setup: DriverSetup): Promise<() => Promise<void>> {
     if (type === "lease-ended") endOf(data.lease).resolve();
   });
   const headers = { "spillway-presence": await presence.promise };
-  const work = async ({ ticket, lease, attempt, traceparent, request }: Json): Promise<void> => {
+  const work = async (item: Json): Promise<void> => {
+    const { ticket, lease, attempt, holds = 0, scheduledAt, traceparent, request } = item;
     const { failures = 0, holdKeyMs, reject, hang, result = null } = request as Task;
     const settle = (verb: string, body: unknown): Promise<void> =>
       call(socket, post(`/v1/leases/${lease}/${verb}`, body));
-    report({ type: "started", ticket, attempt, traceparent });
+    report({ type: "started", ticket, attempt, holds, scheduledAt, traceparent });
     if (attempt <= failures) return settle("fail", { error: { code: "NOT_YET" } });
     if (holdKeyMs) return settle("fail", { holdKey: `${holdKeyMs}ms` });
     if (reject) return settle("reject", { error: reject });

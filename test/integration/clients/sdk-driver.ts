@@ -29,7 +29,8 @@ export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
   };
   const ticketOf = (id: string): Ticket<unknown> => tickets.get(id) as Ticket<unknown>;
   return {
-    async add(demand, task, options) {
+    async add(demand, task, { runAt, ...rest }) {
+      const options = runAt === undefined ? rest : { ...rest, runAt: new Date(runAt) };
       const ticket = (demands.get(demand) ?? open(demand)).addWorkItem(task, options);
       const id = await ticket.id.catch(() => undefined);
       if (id === undefined) {
@@ -50,10 +51,10 @@ export async function startSdkDriver(setup: DriverSetup): Promise<Driver> {
 
 async function work(
   { failures = 0, holdKeyMs, reject, hang, result = null }: Task,
-  { ticket, attempt, traceparent, signal }: WorkContext,
+  { ticket, attempt, holds, scheduledAt: at, traceparent, signal }: WorkContext,
   report: DriverSetup["report"],
 ): Promise<unknown> {
-  report({ type: "started", ticket, attempt, traceparent });
+  report({ type: "started", ticket, attempt, holds, scheduledAt: at?.toISOString(), traceparent });
   if (attempt <= failures) throw new RetryableError("NOT_YET", "Try again.");
   if (holdKeyMs) throw new RetryableError("TOO_FAST", "Wait.", { holdKeyMs });
   if (reject) throw new RejectError(reject.code, reject.message, { details: reject.details });

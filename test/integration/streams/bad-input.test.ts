@@ -135,7 +135,7 @@ test("each add and watch gets one response and one outcome, for any command sequ
   rig.completeAll();
   const tickets = fc.oneof(texts, fc.constantFrom(ticket, `${ticket}0`, ticket.slice(0, -1)));
   const fields = { repeat: fc.boolean(), confirmedThrough: uint64, traceparent: texts };
-  const times = { priority: uint32, delayMs: uint32, deadlineMs: uint32 };
+  const times = { priority: uint32, delayMs: uint64, deadlineMs: uint64, runAtEpochMs: uint64 };
   const keys = { idempotencyKey: texts, orderingKey: texts };
   const anyAdd = fc.record(
     { number: uint64, request: payloads, ...fields, ...times, ...keys },

@@ -68,7 +68,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     checker: "key-order",
     firstSeed: 100,
     file: "sidecar/work/queue/restore.ts",
-    from: "  // Priority aging continues from the previous primary.\n",
+    from: "  // The waiting time continues from the previous primary.\n",
     to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
   },
   {

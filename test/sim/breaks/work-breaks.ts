@@ -20,7 +20,7 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "redriven-with-old-attempts",
     checker: "attempts",
     file: "sidecar/work/items/item-store.ts",
-    from: "    item.failed = 0;\n",
+    from: "  item.failed = 0;\n",
     to: "",
   },
   {

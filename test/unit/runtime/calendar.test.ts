@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextCronEpochMs, validateCronRule } from "../../../runtime/calendar.ts";
@@ -33,6 +34,14 @@ test("an hourly schedule fires in both occurrences of the hour that DST repeats"
   ]);
 });
 
+test("a schedule with a step in the hour that DST repeats goes on through both", () => {
+  expect(times("*/30 2 * * *", "2027-10-31T00:10Z")).toEqual([
+    "10-31T00:30",
+    "10-31T01:00",
+    "10-31T01:30",
+  ]);
+});
+
 test("around a DST change, the next cron time is the same from any moment before it", () => {
   const changes = fc.constantFrom(
     ["Europe/Berlin", "2027-03-28T01:00Z"],
@@ -58,7 +67,19 @@ test("around a DST change, the next cron time is the same from any moment before
   fc.assert(property, { numRuns: 200 });
 });
 
+test("each example of the cron dialect in the docs first comes at the time shown", () => {
+  const page = readFileSync(new URL("../../../docs/keys-and-limits.md", import.meta.url), "utf8");
+  const rows = [...page.matchAll(/^\| `([^`]+)` \|.*\| (2027-[-\d]+) ([:\d]+) \|$/gm)];
+  expect(rows.length).toBeGreaterThan(5);
+  for (const [, cron = "", date, time] of rows) {
+    const nextEpochMs = nextCronEpochMs({ cron, timeZone: "UTC" }, nowEpochMs);
+    expect(nextEpochMs, cron).toBe(Date.parse(`${date}T${time}Z`));
+  }
+});
+
 test.each([
+  ["0/15 * * * *", "UTC", /^cron is /],
+  ["@every 5m", "UTC", /^cron is /],
   ["61 * * * *", "UTC", /^cron is "61 \* \* \* \*": .*minute: 61\. Use five/],
   ["* * * * * *", "UTC", /^cron is .*6 parts/],
   ["0 0 30 2 *", "UTC", /^cron is .*never comes/],

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any, Generic, Self, TypedDict, TypeVar, Unpack, cast
 
 from spillway._contract import Contract, Request, Result
@@ -32,14 +33,17 @@ class AddOptions(TypedDict, total=False):
     fairness_key: str | None
     """Within a priority, keys such as tenants take turns. At most 256 characters."""
     unique_key: str | None
-    """Replaces the request and delay of an item with this key that has not started, and gets its
-    ticket. If that item runs, one more may wait behind it. At most 256 characters."""
+    """Replaces the request and delay of an item with this key that waits, also for a retry, and
+    gets its ticket. If that item runs, one more may wait behind it. At most 256 characters."""
     priority: int | None
     """From 0 to 9, and 9 is the most urgent. Default: 4."""
     delay_seconds: float | None
-    """The item does not start before this time has passed. At most 7 days."""
+    """The item does not start before this time has passed. At most 366 days."""
+    run_at: datetime | None
+    """Instead of a delay: when the item starts, with a time zone. A past time means at once."""
     deadline_seconds: float | None
-    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days."""
+    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days more
+    than its delay."""
     traceparent: str | None
     """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
 
@@ -281,8 +285,9 @@ class _Demand(Generic[Request, Result]):
                 fairness_key=options.get("fairness_key"),
                 unique_key=options.get("unique_key"),
                 priority=options.get("priority"),
-                delay_ms=None if delay is None else to_ms("delay_seconds", delay),
-                deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline),
+                delay_ms=None if delay is None else to_ms("delay_seconds", delay, 366),
+                run_at_epoch_ms=_epoch_ms(options.get("run_at")),
+                deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),
                 traceparent=traceparent,
             )
         except (TypeError, ValueError) as cause:
@@ -294,6 +299,14 @@ class _Demand(Generic[Request, Result]):
                 f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
             )
         return Entry(add, len(payload))
+
+
+def _epoch_ms(run_at: datetime | None) -> int | None:
+    if run_at is None:
+        return None
+    if not isinstance(run_at, datetime) or run_at.utcoffset() is None or run_at.timestamp() < 0:
+        raise ValueError(f"run_at is {run_at!r}. It must be a datetime with tzinfo, from 1970 on")
+    return round(run_at.timestamp() * 1000)
 
 
 class Demand(_Demand[Request, Result]):

@@ -96,10 +96,10 @@ class RetryableError(_CodedError):
         )
 
 
-def to_ms(name: str, seconds: float) -> int:
+def to_ms(name: str, seconds: float, max_days: int = 7) -> int:
     """Converts a duration for the wire. The sidecar checks the limit of each option."""
-    if not 0 <= seconds * 1000 < 2**32 - 1:
-        raise ValueError(f"{name} is {seconds}. It must be from 0 to 7 days, in seconds")
+    if not 0 <= seconds * 1000 < max(2**32 - 1, max_days * 86_400_000 + 1):
+        raise ValueError(f"{name} is {seconds}. It must be from 0 to {max_days} days, in seconds")
     return round(seconds * 1000)
 
 

@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from datetime import UTC, datetime
 from functools import partial
 from queue import SimpleQueue
 from typing import Any, Protocol, TypeVar, overload
@@ -38,6 +39,8 @@ class Attempt:
     Attributes:
         ticket: The id of the item, the same in every attempt.
         number: From 1.
+        holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
+        scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
         deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
         traceparent: The W3C trace context of the add.
         cancelled: Set when the work is of no use any more, because the producer has cancelled
@@ -48,6 +51,12 @@ class Attempt:
     def __init__(self, stream: "_WorkStream", item: pb.Item) -> None:
         self.ticket = item.ticket
         self.number = item.attempt
+        self.holds = item.holds
+        self.scheduled_at = (
+            datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
+            if item.HasField("scheduled_epoch_ms")
+            else None
+        )
         self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
         self.traceparent = item.traceparent or None
         self.cancelled = threading.Event()

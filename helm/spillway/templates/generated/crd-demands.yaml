@@ -690,7 +690,7 @@ spec:
                 schedules:
                   maxItems: 32
                   type: array
-                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it is unfinished. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`."
+                  description: "Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs `durability: Replicated`."
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
                       message: has a name twice. Give each its own name.

@@ -243,8 +243,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       fairnessKey: add.fairnessKey,
       uniqueKey: add.uniqueKey,
       priority: add.priority,
-      delayMs: add.delayMs,
-      deadlineMs: add.deadlineMs,
+      delayMs: numberOf(add.delayMs),
+      runAtEpochMs: numberOf(add.runAtEpochMs),
+      deadlineMs: numberOf(add.deadlineMs),
       traceparent: add.traceparent === undefined ? undefined : validTraceparent(add.traceparent),
       submitter: name || undefined,
       origin:
@@ -323,4 +324,8 @@ function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
         case: "system",
         value: { $typeName: "spillway.app.v1.Refusal", ...outcome.system, retryAfterMs: 0 },
       };
+}
+
+function numberOf(value: bigint | undefined): number | undefined {
+  return value === undefined ? undefined : Number(value);
 }

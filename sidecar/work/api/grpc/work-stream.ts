@@ -220,7 +220,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     }
     this.#suspension = undefined;
     this.#unusedCredit -= items.length;
-    for (const { lease, ticket, attempt, request, deadlineMs, traceparent } of items) {
+    for (const item of items) {
+      const { lease, ticket, attempt, request, deadlineMs, traceparent, scheduledEpochMs } = item;
       this.#lastDelivery += 1;
       const id = BigInt(this.#lastDelivery);
       const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
@@ -234,6 +235,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         request,
         deadlineMs,
         traceparent,
+        holds: item.holds ?? 0,
+        scheduledEpochMs: scheduledEpochMs === undefined ? undefined : BigInt(scheduledEpochMs),
       } as const;
       const kind = { case: "item", value } as const;
       this.#stream.send({ $typeName: "spillway.app.v1.WorkEvent", kind }, request.length);

@@ -22,7 +22,15 @@ const idempotency = {
 } as const;
 const delay = {
   ...duration,
-  description: "The item starts after this time, for example 250ms.",
+  description: "The item starts after this time, for example 250ms. At most 8784h, a year.",
+} as const;
+const runAt = {
+  type: "string",
+  format: "date-time",
+  maxLength: 64,
+  description:
+    "Instead of `delay`: the item starts at this time, for example 2030-01-31T09:00:00+01:00. " +
+    "At most 366 days from now. A time in the past means at once.",
 } as const;
 const deadline = {
   ...duration,
@@ -44,8 +52,8 @@ const fairness = {
 const unique = {
   ...key,
   description:
-    "If an item with this key has not started, the call replaces its request and its delay, and " +
-    "returns its ticket. If it runs, one more may wait behind it. With a delay this debounces: " +
+    "If an item with this key waits, also for a retry, the call replaces its request and its " +
+    "delay, and returns its ticket. If it runs, one more may wait behind it. A delay debounces: " +
     `the item starts after ten delays at the latest. ${ofQueue} each pod may have such an item.`,
 } as const;
 const submitter = {
@@ -99,6 +107,7 @@ export const addOptionsSchema = {
     idempotencyKey: idempotency,
     priority,
     delay,
+    runAt,
     deadline,
     orderingKey: ordering,
     fairnessKey: fairness,
@@ -113,6 +122,8 @@ export interface AddOptionsInput {
   readonly idempotencyKey?: string | undefined;
   readonly priority?: number | undefined;
   readonly delay?: string | undefined;
+  /** It has no header. */
+  readonly runAt?: string | undefined;
   readonly deadline?: string | undefined;
   readonly orderingKey?: string | undefined;
   readonly fairnessKey?: string | undefined;
@@ -136,7 +147,7 @@ export interface AddHeaders {
 }
 
 /** Maps an option to the field path that a refusal shows to the caller. */
-type FieldPathOf = (field: keyof AddOptionsInput) => string;
+type FieldPathOf = (field: keyof typeof headerNames) => string;
 
 /** Parses the options of one item from its headers. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
@@ -154,7 +165,7 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   return resolveAddOptions(input, (field) => `headers.${headerNames[field]}`);
 }
 
-const headerNames: Readonly<Record<keyof AddOptionsInput, string>> = {
+const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, string>> = {
   idempotencyKey: "Idempotency-Key",
   priority: "Spillway-Priority",
   delay: "Spillway-Delay",
@@ -208,6 +219,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     idempotencyKey: input.idempotencyKey,
     priority: input.priority,
     delayMs: delayMs.value,
+    runAtEpochMs: input.runAt === undefined ? undefined : Date.parse(input.runAt),
     deadlineMs: deadlineMs.value,
     orderingKey: input.orderingKey,
     fairnessKey: input.fairnessKey,

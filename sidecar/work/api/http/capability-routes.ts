@@ -1,6 +1,5 @@
 /** The routes with which a worker gets items: Capabilities, pull and presence. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { formatDuration } from "../../../../runtime/index.ts";
 import type { PayloadFailure, ResolvedContract } from "../../../contract/contract.ts";
 import { parseWait } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
@@ -39,6 +38,7 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
+import { deliveryFields, deliveryHeaders } from "../../service/delivery-fields.ts";
 
 const tag = { tags: ["Work, provider side"] } as const;
 const number = { type: "number" } as const;
@@ -154,8 +154,8 @@ const pullSchema = {
     "With `Accept: application/x-protobuf` you get one item at most, and cannot use `settle`. " +
     "The body is the request " +
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
-    "`Spillway-Deadline`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
-    "was no item.",
+    "`Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, `Spillway-Contract` and " +
+    "`traceparent`. Status 204 means that there was no item.",
   params: capabilityParams,
   headers: {
     type: "object",
@@ -186,6 +186,8 @@ const pullSchema = {
               attempt: number,
               request: { description: "The request message." },
               deadline: { ...text, description: "Time until the deadline." },
+              holds: { ...number, description: "How often it was failed with `holdKey`, if ever." },
+              scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },
               traceparent: text,
             },
           },
@@ -358,16 +360,8 @@ async function sendPulled(
   }
   const [item] = items;
   if (item === undefined) return reply.code(204).send();
-  const { deadlineMs, traceparent } = item;
   return reply
-    .headers({
-      "spillway-ticket": item.ticket,
-      "spillway-lease": item.lease,
-      "spillway-attempt": String(item.attempt),
-      "spillway-contract": versionOf(contract),
-      ...(deadlineMs === undefined ? {} : { "spillway-deadline": formatDuration(deadlineMs) }),
-      ...(traceparent === undefined ? {} : { traceparent }),
-    })
+    .headers({ ...deliveryHeaders(item), "spillway-contract": versionOf(contract) })
     .type(protobufType)
     .send(item.request);
 }
@@ -385,21 +379,11 @@ function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadF
 /** The item as JSON. An item whose payload has no JSON form is rejected and left out. */
 function pulledJson(context: WorkContext, contract: ResolvedContract, item: PulledItem): object[] {
   const decoded = contract.request.decodeToJson(item.request);
-  const { ticket, lease, attempt, deadlineMs, traceparent } = item;
   if (!decoded.ok) {
     rejectPayload(context, item, decoded.failure);
     return [];
   }
-  return [
-    {
-      ticket,
-      lease,
-      attempt,
-      request: decoded.value,
-      ...(deadlineMs === undefined ? {} : { deadline: formatDuration(deadlineMs) }),
-      ...(traceparent === undefined ? {} : { traceparent }),
-    },
-  ];
+  return [{ ...deliveryFields(item), request: decoded.value }];
 }
 
 function presenceRoute(

@@ -37,8 +37,8 @@ const scheduleSchema = {
     skipped: {
       ...number,
       description:
-        "The times that added none, because the item before was unfinished or a later time was " +
-        "due too. After more than 100 missed times in a row, this is a lower bound.",
+        "The times that added none, because the item before was waiting or running, or a later " +
+        "time was due too. After more than 100 missed times in a row, this is a lower bound.",
     },
     last: {
       ...time,

@@ -26,12 +26,7 @@
  */
 import { ByteBudget } from "../../../../runtime/byte-budget.ts";
 import type { Random } from "../../../../runtime/pure/ports.ts";
-import {
-  formatDuration,
-  type Logger,
-  type Timers,
-  type WallClock,
-} from "../../../../runtime/index.ts";
+import { type Logger, type Timers, type WallClock } from "../../../../runtime/index.ts";
 import type { PayloadCodec } from "../../../contract/contract.ts";
 import type { ApiMetrics } from "../../../http/metrics.ts";
 import { contractOf, type WorkContext } from "../http/work-context.ts";
@@ -43,6 +38,7 @@ import { exchange, type PushResponse, type PushMemory, type PushRequest } from "
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
 import { isMissingRoute, settlementOfResponse } from "./push-settlement.ts";
 import { backoffCeilingMs } from "../../../../runtime/pure/backoff.ts";
+import { deliveryHeaders } from "../../service/delivery-fields.ts";
 
 /** Where the items of a Capability are posted. */
 export interface PushTarget {
@@ -402,17 +398,12 @@ export class PushDelivery {
     context: ExchangeContext,
   ): Promise<PushResponse> {
     const { port, path } = this.#target;
-    const { ticket, lease, attempt, deadlineMs, traceparent } = item;
     const headers = {
       "content-type": jsonMediaType,
       "content-length": String(body.length),
       accept: codec.encoding === "json" ? jsonMediaType : `${jsonMediaType}, ${protobufMediaType}`,
       connection: "close",
-      "spillway-ticket": ticket,
-      "spillway-lease": lease,
-      "spillway-attempt": String(attempt),
-      ...(deadlineMs === undefined ? {} : { "spillway-deadline": formatDuration(deadlineMs) }),
-      ...(traceparent === undefined ? {} : { traceparent }),
+      ...deliveryHeaders(item),
     };
     const push = {
       method: "POST",

@@ -133,6 +133,7 @@ describe("the items of a Demand", () => {
   test.each([
     { priority: -1 },
     { delayMs: NaN },
+    { runAt: new Date(NaN) },
     { deadlineMs: Infinity },
     { orderingKey: "\ud800" },
   ])(

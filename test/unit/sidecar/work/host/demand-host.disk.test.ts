@@ -138,6 +138,20 @@ describe("after a restart", () => {
     await cluster.time.elapse(600_000);
     expect(entries()).toBe(before - 1);
   });
+
+  test("an item still has its holds and its runAt, and a long delay goes on", async () => {
+    const pod = await podWith({});
+    const { cluster, worker } = pod;
+    const later = await pod.add({ delayMs: 365 * 86_400_000 });
+    await pod.add({ runAtEpochMs: 1_234 });
+    const { lease } = await cluster.pull(worker, "echo");
+    const failed = { kind: "fail", error, holdKeyMs: 10 } as const;
+    await cluster.after(worker.node.capabilities.settle(lease, failed), 100);
+    await pod.restart();
+    const item = await cluster.pull(worker, "echo");
+    expect(item).toMatchObject({ attempt: 1, holds: 1, scheduledEpochMs: 1_234 });
+    expect(pod.lookUp(later)).toBe("delayed");
+  });
 });
 
 test("neither a reply nor a delivery leaves before the disk has its change", async () => {

@@ -55,6 +55,15 @@ describe("a worker", () => {
   });
 });
 
+test("the primary judges the runAt of a forwarded add", async () => {
+  const pods = await ReplicatedPods.start();
+  const { work } = pods.role("forwarder");
+  const added = pods.add(pods.role("forwarder"), { runAtEpochMs: 9e12 });
+  await expect(added).rejects.toThrow(/INVALID_ARGUMENT/);
+  const ticket = await pods.add(pods.role("forwarder"), { runAtEpochMs: 5 });
+  expect(await pods.value(work.item(ticket))).toMatchObject({ state: "ready" });
+});
+
 describe("an outcome", () => {
   test("goes to the pod that added the item, whose stream resumes across a failover", async () => {
     const pods = await ReplicatedPods.start();

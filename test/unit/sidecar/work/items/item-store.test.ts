@@ -20,8 +20,6 @@ interface ModelItem {
   state: string;
   failed: number;
   acquired: number;
-  /** When it first became ready, which is its place; Infinity before. */
-  readyMs: number;
   order: number;
   untilMs: number;
   runtimeMs: number;
@@ -33,6 +31,7 @@ class Model {
   readonly items: ModelItem[] = [];
   credit = 0;
   #order = 0;
+  readonly #passedOver = new Map<number, number>();
 
   pending(): number {
     return this.items.filter(({ state }) => ["ready", "leased", "delayed"].includes(state)).length;
@@ -46,7 +45,6 @@ class Model {
       state: "delayed",
       failed: 0,
       acquired: 0,
-      readyMs: Infinity,
       order: 0,
       untilMs: nowMs + fields.delayMs,
       runtimeMs: Infinity,
@@ -69,12 +67,16 @@ class Model {
 
   grant(nowMs: number): void {
     while (this.credit > 0) {
-      const rank = (item: ModelItem): number =>
-        item.priority + Math.floor((nowMs - item.readyMs) / 30_000);
-      const [best] = this.items
+      const ready = this.items
         .filter(({ state }) => state === "ready")
-        .sort((left, right) => rank(right) - rank(left) || left.order - right.order);
+        .sort((left, right) => right.priority - left.priority || left.order - right.order);
+      const due = ready.find(({ priority }) => (this.#passedOver.get(priority) ?? 0) >= 9);
+      const best = due ?? ready[0];
       if (best === undefined) return;
+      for (const priority of new Set(due ? [] : ready.map((it) => it.priority))) {
+        this.#passedOver.set(priority, (this.#passedOver.get(priority) ?? 0) + 1);
+      }
+      this.#passedOver.delete(best.priority);
       this.credit -= 1;
       best.state = "leased";
       best.acquired += 1;
@@ -114,7 +116,6 @@ class Model {
     if (item.order > 0) return;
     this.#order += 1;
     item.order = this.#order;
-    item.readyMs = nowMs;
   }
 }
 

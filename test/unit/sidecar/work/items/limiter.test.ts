@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Rate } from "../../../../../runtime/pure/token-bucket.ts";
 import { maxIdleKeys } from "../../../../../sidecar/work/items/limiter.ts";
+import type { AddOptions } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import {
@@ -178,7 +179,7 @@ describe("fail with holdKey", () => {
     return { rig, worker };
   }
 
-  test("blocks only its key, counts no attempt, and retains the order", () => {
+  test("blocks only its key, counts no attempt, and sends the item to the back of its key", () => {
     const { rig, worker } = held();
     expect(worker.fail(worker.lease(), { holdKeyMs: 10_000 }).status).toBe(SettledStatus.ACCEPTED);
     worker.credit(9);
@@ -190,8 +191,36 @@ describe("fail with holdKey", () => {
     const granted = worker
       .deliveries()
       .map(({ lease, attempt }) => `${lease?.sequence}/${attempt}`);
-    expect(granted).toEqual(["1/1", "3/1", "1/1", "2/1"]);
+    expect(granted).toEqual(["1/1", "3/1", "2/1", "1/1"]);
     expect(rig.queue.sequences().length).toBe(3);
+  });
+
+  /** The first item is always held, and the others are done. @returns sequence/holds by grant. */
+  function grantsOf(adds: readonly AddOptions[], failsOver: boolean): string[] {
+    const player = new QueuePlayer({ maxRunning: { perKey: 1 } });
+    for (const options of adds) player.play({ is: "add", options });
+    return Array.from({ length: 5 }, () => {
+      player.play({ is: "pull" });
+      const { lease, holds = 0 } = player.worker.deliveries()[0] ?? {};
+      if (lease?.sequence === 1n) player.worker.fail(lease, { holdKeyMs: 100 });
+      else player.worker.complete(lease);
+      if (failsOver) player.play({ is: "failover" });
+      player.rig.elapse(100);
+      return `${lease?.sequence}/${holds}`;
+    });
+  }
+
+  test.each([false, true])("lets the others run, and counts holds (failovers: %s)", (failsOver) => {
+    expect(grantsOf([{}, {}, {}], failsOver)).toEqual(["1/0", "2/0", "3/0", "1/1", "1/2"]);
+  });
+
+  test.each([false, true])("retains the order of an ordering key (failovers: %s)", (failsOver) => {
+    const adds = [{ orderingKey: "o" }, { orderingKey: "o" }, {}];
+    expect(grantsOf(adds, failsOver)).toEqual(["1/0", "3/0", "1/1", "1/2", "1/3"]);
+  });
+
+  test("gives the key's lower priorities a turn after each hold", () => {
+    expect(grantsOf([{ priority: 9 }, {}, {}], false)).toEqual(["1/0", "2/0", "1/1", "3/0", "1/2"]);
   });
 
   test("does not retry an item whose error is not retryable", () => {

@@ -1,4 +1,5 @@
 /** "Priority" and "Ordering key". */
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
@@ -16,17 +17,44 @@ describe("priority", () => {
     expect(order(rig, 6)).toEqual([4, 6, 5, 2, 3, 1]);
   });
 
-  test("30 s of waiting add one point, so that no item starves", () => {
-    const rig = new DemandRig();
-    rig.add({ priority: 3 });
-    rig.elapse(29_999);
-    rig.add({ priority: 4 });
-    expect(order(rig, 1)).toEqual([2]);
-    const later = new DemandRig();
-    later.add({ priority: 3 });
-    later.elapse(30_000);
-    later.add({ priority: 4 });
-    expect(order(later, 2)).toEqual([1, 2]);
+  test("an urgent item goes before a backlog of any age, also one that is being worked on", () => {
+    const rig = new DemandRig({ lease: { durationMs: 1e9 } });
+    for (let count = 0; count < 100; count++) rig.add();
+    const worker = rig.provider("worker-0");
+    for (let round = 0; round < 20; round++) {
+      rig.elapse(3_600_000);
+      const urgent = rig.add({ priority: 5 });
+      worker.credit(1);
+      expect(Number(worker.lease().sequence)).toBe(urgent);
+      worker.credit(1);
+    }
+  });
+
+  test("each of k lower priorities gets one of every 9 + k grants, as explain says", () => {
+    const property = fc.property(fc.uniqueArray(fc.nat(9), { minLength: 2 }), (priorities) => {
+      const rig = new DemandRig();
+      for (let count = 0; count < 30; count++)
+        for (const priority of priorities) rig.add({ priority });
+      const [highest, ...lower] = priorities.toSorted((one, other) => other - one);
+      const oneIn = 9 + lower.length;
+      for (const [index, priority] of priorities.entries()) {
+        const notes = priority === highest ? [] : [{ code: "LOWER_PRIORITY", priority, oneIn }];
+        expect(rig.queue.explain(index + 1, rig.nowMs)?.reasons.slice(1)).toEqual(notes);
+      }
+      const round = [...Array.from({ length: 9 }, () => highest), ...lower];
+      const granted = order(rig, 3 * oneIn).map((sequence) => rig.item(sequence).priority);
+      expect(granted).toEqual([...round, ...round, ...round]);
+    });
+    fc.assert(property, { numRuns: 30 });
+  });
+
+  test("a lower priority gets its share also if each grant blocks their common key", () => {
+    const rig = new DemandRig({ maxRunning: { perKey: 1 } });
+    const low = rig.add({ priority: 0, fairnessKey: "a" });
+    for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
+    const worker = rig.provider("worker-0", 99);
+    for (let count = 0; count < 9; count++) worker.complete();
+    expect(Number(worker.lease().sequence)).toBe(low);
   });
 
   test("a requeued item keeps its priority and its original order", () => {

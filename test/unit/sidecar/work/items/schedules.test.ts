@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { nextCronEpochMs } from "../../../../../runtime/calendar.ts";
 import type { Calendar } from "../../../../../sidecar/work/core/ports.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
@@ -134,4 +134,89 @@ test("a draining queue leaves due runs to the next start", () => {
   rig.queue.advance(rig.nowMs);
   restoreQueue(rig, next);
   expect([added(rig), added(next)]).toEqual([0, 1]);
+});
+
+/** A schedule whose items are done at once, and the minutes that they were scheduled for. */
+function worked(cron: string, startMinute: number) {
+  const over = { schedules: [{ ...schedule, cron }] };
+  const clock = { offsetMs: startMinute * minuteMs };
+  let rig = rigOf(over, clock);
+  rig.elapse(0);
+  const minutes: number[] = [];
+  const pass = (count: number): void => {
+    for (let minute = 0; minute < count; minute++) {
+      rig.elapse(minuteMs);
+      if (rig.queue.openItems === 0) continue;
+      const worker = rig.provider("worker-0", 1);
+      minutes.push((worker.deliveries()[0]?.scheduledEpochMs ?? NaN) / minuteMs);
+      worker.complete();
+    }
+  };
+  const setClock = (byMinutes: number, failsOver: boolean): void => {
+    clock.offsetMs += byMinutes * minuteMs;
+    if (failsOver) rig = restoreQueue(rig, rigOf(over, clock));
+  };
+  return { minutes, pass, setClock };
+}
+
+const day = 1_440;
+
+describe.each([false, true])("with a wrong date (at a failover: %s)", (failsOver) => {
+  test("a schedule continues at once after a date in the future", () => {
+    const { minutes, pass, setClock } = worked("1", 0);
+    setClock(day, failsOver);
+    pass(1);
+    setClock(-day, failsOver);
+    pass(3);
+    expect(minutes.slice(-2)).toEqual([3, 4]);
+  });
+
+  test("a nightly time that a future date has used comes again on its day", () => {
+    const { minutes, pass, setClock } = worked(String(day), 600);
+    setClock(day, failsOver);
+    pass(1);
+    setClock(-day, failsOver);
+    pass(day);
+    expect(minutes).toEqual([day, day]);
+  });
+
+  test("no time is repeated after a date in the past", () => {
+    const { minutes, pass, setClock } = worked(String(day), 3 * day - 1);
+    pass(2);
+    setClock(-2 * day, failsOver);
+    pass(1);
+    setClock(2 * day, failsOver);
+    pass(day);
+    expect(minutes).toEqual([3 * day, 4 * day]);
+  });
+
+  test.each([
+    ["1", 5],
+    [String(day), 120],
+  ])("a period of %s minutes repeats no time after a step of %d back", (cron, stepMinutes) => {
+    const { minutes, pass, setClock } = worked(cron, day - 1);
+    pass(1);
+    setClock(-stepMinutes, failsOver);
+    pass(stepMinutes);
+    expect(minutes).toEqual([day]);
+  });
+});
+
+test("the next time replaces an item that waits for a retry, but not one that runs", () => {
+  const rig = rigOf({ ...options, lease: { durationMs: 1e9 } });
+  const worker = rig.provider("worker-0", 9);
+  rig.elapse(minuteMs);
+  worker.fail(worker.lease(), { delayMs: 1_000 });
+  rig.elapse(minuteMs);
+  const failing = Number(worker.lease().sequence);
+  worker.fail(worker.lease(), { delayMs: 10 * minuteMs });
+  rig.elapse(minuteMs);
+  const runs = worker.deliveries().map((it) => [it.scheduledEpochMs, it.attempt]);
+  expect(runs).toEqual([
+    [minuteMs, 1],
+    [minuteMs, 2],
+    [3 * minuteMs, 1],
+  ]);
+  expect(rig.item(failing).outcome).toMatchObject({ system: { code: "SUPERSEDED" } });
+  expect(rig.queue.schedules()).toMatchObject([{ added: 2, skipped: 1 }]);
 });

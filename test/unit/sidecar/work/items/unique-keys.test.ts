@@ -1,46 +1,76 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import type { ItemState } from "../../../../../sidecar/work/core/item.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { mixedAdds, QueuePlayer, restoreQueue, stepsOf } from "../../../../support/queue-steps.ts";
+import {
+  mixedAdds,
+  QueuePlayer,
+  restoreQueue,
+  type Step,
+  stepsOf,
+} from "../../../../support/queue-steps.ts";
 
 const adds = fc
   .tuple(mixedAdds, fc.constantFrom("x", "y", "z"))
   .map(([{ orderingKey: _orderingKey, ...options }, uniqueKey]) => ({ ...options, uniqueKey }));
 
-test("a unique key has one running item and one waiting item, with the latest request", () => {
-  const property = fc.property(stepsOf(adds), (steps) => {
-    const player = new QueuePlayer();
-    const open = (key: string | undefined) =>
-      player.inState("ready", "delayed", "leased").filter((it) => it.options.uniqueKey === key);
-    const pull = () => {
-      const item = player.play({ is: "pull" });
-      if (item === undefined) return;
-      expect(open(item.options.uniqueKey)[0]).toBe(item);
-      const last = player.adds.findLastIndex(({ ticket }) => ticket === item.ticket);
-      expect(new Set(item.granted)).toEqual(new Set([last]));
-    };
-    const redriven = new Set<object>();
-    for (const step of steps) {
-      for (const item of player.inState("dead")) redriven.add(item);
-      const last = step.is === "add" ? open(step.options.uniqueKey).at(-1) : undefined;
-      if (step.is === "pull") pull();
-      else player.play(step);
-      if (last !== undefined) {
-        const isReplaced = player.adds.at(-1)?.ticket === last.ticket;
-        expect(isReplaced).toBe(last.granted.length === 0 && !redriven.has(last));
-      }
-      for (const key of ["x", "y", "z"]) expect(open(key).length).toBeLessThanOrEqual(2);
+/** One list of steps is too short to let an item die, be overtaken and be redriven. */
+const histories = fc.array(stepsOf(adds), { minLength: 8, maxLength: 8 }).map((it) => it.flat());
+
+/** The requests of one key, by the indexes of their adds. */
+interface KeyModel {
+  lastGranted: number;
+  /** The newest request, unless its item was cancelled. */
+  newest: { readonly request: number; readonly ticket: string } | undefined;
+}
+
+function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
+  const models = new Map<string | undefined, KeyModel>(
+    ["x", "y", "z"].map((key) => [key, { lastGranted: -1, newest: undefined }]),
+  );
+  const ofKey = (key: string | undefined, ...states: ItemState[]) =>
+    player.inState(...states).filter((it) => it.options.uniqueKey === key);
+  const play = (step: Step): void => {
+    const open = player.inState("ready", "delayed", "leased").map((it) => it.ticket);
+    const item = player.play(step);
+    const model = models.get(step.is === "add" ? step.options.uniqueKey : item?.options.uniqueKey);
+    const ticket = player.adds.at(-1)?.ticket ?? "";
+    if (model && step.is === "add") model.newest = { request: player.adds.length - 1, ticket };
+    if (model && item) {
+      const request = item.granted.at(-1) ?? -1;
+      expect(request).toBe(player.adds.findLastIndex((it) => it.ticket === item.ticket));
+      expect(request).toBeGreaterThanOrEqual(model.lastGranted);
+      model.lastGranted = request;
     }
-    // No item stays blocked.
-    for (let round = 0; round < 7; round++) {
-      player.rig.elapse(600_000);
-      pull();
-      player.play({ is: "complete", pick: 0 });
+    for (const [key, it] of models) {
+      const line = ofKey(key, "ready", "delayed", "leased");
+      const isGone = !line.some(({ ticket }) => ticket === it.newest?.ticket);
+      if (step.is === "cancel" && isGone && open.includes(it.newest?.ticket ?? ""))
+        it.newest = undefined;
+      expect(line.length).toBeLessThanOrEqual(2);
+      expect(ofKey(key, "leased").length).toBeLessThanOrEqual(1);
+      // No retry holds up a newer request.
+      const [first, second] = line.map((seen) => player.rig.item(player.sequenceOf(seen)));
+      if (second?.state === "ready" && first?.state !== "leased") expect(first?.failed).toBe(0);
     }
-    expect(player.inState("ready", "delayed", "leased")).toEqual([]);
-    expect(player.rig.queue.snapshot(player.rig.nowMs)).toMatchObject({ blockedItems: 0 });
+  };
+  for (const step of steps) play(step);
+  for (let round = 0; round < 12; round++) {
+    play({ is: "redrive", pick: round });
+    play({ is: "pass", ms: 600_000 });
+    play({ is: "pull" });
+    play({ is: "complete", pick: 0 });
+  }
+  for (const { newest, lastGranted } of models.values()) {
+    if (newest !== undefined) expect(lastGranted).toBe(newest.request);
+  }
+}
+
+test("a unique key runs one request at a time, never an older one, and at last the newest", () => {
+  const property = fc.property(histories, fc.constantFrom(0, 100), (steps, maxItems) => {
+    checkPromises(new QueuePlayer({ retention: { maxItems }, retry: { maxAttempts: 2 } }), steps);
   });
-  fc.assert(property, { numRuns: 150 });
+  fc.assert(property, { numRuns: 25 });
 });
 
 test("a debounced item starts one delay after the last add, and at most after ten delays", () => {
@@ -115,4 +145,113 @@ test("an item behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is re
     { code: "UNIQUE_KEY_BLOCKED", ticket },
   ]);
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });
+});
+
+const x = { uniqueKey: "x" };
+const hourMs = 3_600_000;
+
+test("an add with another delay is not limited by the time that has passed", () => {
+  const rig = new DemandRig();
+  for (const hours of [24, 1, 24, 2]) {
+    const item = rig.item(rig.add({ ...x, delayMs: hours * hourMs }));
+    expect(item).toMatchObject({ sequence: 1, delayedUntilMs: rig.nowMs + hours * hourMs });
+    rig.elapse(hours * hourMs - 1);
+  }
+});
+
+test.each([
+  ["delays that keep changing", 200, (count: number) => 100 + (count % 2) * 100, 2_000],
+  ["short delays after a long one", hourMs, () => 100, 1_050],
+])("a debounced item starts in spite of %s", (_what, firstMs, delayOf, afterMs) => {
+  let rig = new DemandRig();
+  const latestMs = rig.nowMs + afterMs;
+  rig.add({ ...x, delayMs: firstMs });
+  for (let count = 0; rig.nowMs < latestMs; count++) {
+    expect(rig.item(1).state).toBe("delayed");
+    rig.elapse(50);
+    rig = restoreQueue(rig, new DemandRig());
+    rig.add({ ...x, delayMs: delayOf(count) });
+  }
+  expect(rig.item(1).state).toBe("ready");
+});
+
+test("an add replaces an item that waits for its retry, with its attempts and errors", () => {
+  const rig = new DemandRig();
+  const worker = rig.provider("worker-0", 9);
+  rig.add({ ...x, delayMs: 100 });
+  rig.elapse(100);
+  worker.fail(worker.lease(), { delayMs: 2 * hourMs });
+  rig.elapse(hourMs);
+  expect(rig.add({ ...x, delayMs: 100 }, Uint8Array.of(2))).toBe(1);
+  expect(rig.queue.details(1, rig.nowMs)).toMatchObject({ attempts: [], failure: undefined });
+  rig.elapse(99);
+  expect(rig.queue.record(1, rig.nowMs)).toMatchObject({ readyInMs: 1, isRetryDelay: undefined });
+  rig.elapse(1);
+  expect(worker.deliveries()[1]).toMatchObject({ attempt: 1, request: Uint8Array.of(2) });
+});
+
+test("the late result of a replaced request does not complete the new one", () => {
+  const rig = new DemandRig({ lease: { durationMs: 1_000 } });
+  const worker = rig.provider("worker-0", 1);
+  rig.add(x);
+  worker.started();
+  rig.elapse(1_000);
+  expect(rig.add(x)).toBe(1);
+  expect(worker.complete().state).toBe("ready");
+});
+
+test("an item that fails gives way to a newer request that is ready", () => {
+  const rig = new DemandRig();
+  const worker = rig.provider("worker-0", 9);
+  const [older, newer] = [rig.add(x), rig.add(x)];
+  worker.fail(worker.lease(), { delayMs: hourMs });
+  expect(rig.item(older).outcome).toMatchObject({ system: { code: "SUPERSEDED" } });
+  expect(rig.item(newer).state).toBe("leased");
+});
+
+test("a job that adds its next run first is retried until then, and never forks or ends", () => {
+  const calendar = { nowEpochMs: (): number => rig.nowMs, nextEpochMs: () => Infinity };
+  const rig: DemandRig = new DemandRig({}, { calendar });
+  const worker = rig.provider("worker-0", 99);
+  rig.add({ ...x, runAtEpochMs: 0 });
+  const runs = Array.from({ length: 5 }, () => {
+    const { scheduledEpochMs = NaN, attempt } = worker.deliveries().at(-1) ?? {};
+    rig.add({ ...x, runAtEpochMs: scheduledEpochMs + hourMs });
+    worker.fail(worker.lease(), { delayMs: 0.75 * hourMs });
+    const { length } = worker.deliveries();
+    while (worker.deliveries().length === length) rig.elapse(5_000);
+    return `${scheduledEpochMs / hourMs}/${attempt}`;
+  });
+  expect(runs).toEqual(["0/1", "0/2", "1/1", "1/2", "2/1"]);
+  expect(rig.queue.openItems).toBe(2);
+});
+
+test("no redrive undoes a newer request, even after its outcome is gone and a failover", () => {
+  const options = { retention: { maxItems: 0 } };
+  let rig = new DemandRig(options);
+  const worker = rig.provider("worker-0", 9);
+  const older = rig.add(x);
+  worker.reject();
+  rig.queue.trackChanges(true);
+  const newer = rig.add(x);
+  expect(rig.queue.takeChanges()).toContain(older);
+  worker.complete();
+  const other = rig.add();
+  worker.reject();
+  rig = restoreQueue(rig, new DemandRig(options));
+  expect(rig.queue.item(newer)).toBeUndefined();
+  expect(rig.redrive(older)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
+  const selection = { limit: 9 };
+  expect(rig.handle({ type: "deadItems", call: 99, action: "redrive", selection })).toMatchObject([
+    { reply: { sequences: [other] } },
+  ]);
+});
+
+test("a dead item can be redriven if the newer request was cancelled before it started", () => {
+  const rig = new DemandRig();
+  const worker = rig.provider("worker-0", 1);
+  const older = rig.add(x);
+  worker.reject();
+  rig.cancel(rig.add(x));
+  expect(rig.redrive(older)?.kind).toBe("redriven");
 });

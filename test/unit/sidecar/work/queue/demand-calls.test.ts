@@ -1,6 +1,7 @@
 /** "Backpressure to the producer", "Idempotency key"; bounds of what is added. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, rigTickets } from "../../../../support/demand-rig.ts";
+import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 test("a queue reports the program's keys for 5 minutes", () => {
   const usesKeysAfter = (options: Parameters<DemandRig["add"]>[0], afterMs = 0) => {
@@ -159,6 +160,11 @@ describe("an invalid add", () => {
     [{ priority: 10 }, "priority is 10"],
     [{ priority: 1.5 }, "priority is 1.5"],
     [{ delayMs: -1 }, "delay in ms is -1"],
+    [{ delayMs: 367 * 86_400_000 }, "delay is 8808h. It may be 8784h at most"],
+    [{ runAtEpochMs: 367 * 86_400_000 }, "runAt is 8808h. It may be 8784h at most"],
+    [{ runAtEpochMs: NaN }, "runAt in ms since 1970 is NaN"],
+    [{ runAtEpochMs: 5, delayMs: 5 }, "both runAt and delay"],
+    [{ runAtEpochMs: 2_000, deadlineMs: 1_000 }, "runAt is 2s and deadline is 1s"],
     [{ deadlineMs: 0 }, "deadline in ms is 0"],
     [{ deadlineMs: 8 * 86_400_000 }, "deadline is 192h. It may be 168h at most"],
     [{ delayMs: 1_000, deadlineMs: 1_000 }, "delay is 1s and deadline is 1s"],
@@ -186,4 +192,45 @@ test("a ticket names node, incarnation and sequence", () => {
   const reply = rig.tryAdd();
   if (reply?.kind !== "added") throw new Error("not added");
   expect(rigTickets("web-0", 7).resolve(reply.ticket)).toEqual({ ok: true, value: 1 });
+});
+
+describe("a long wait", () => {
+  const [yearMs, epochMs] = [366 * 86_400_000, Date.parse("2027-01-01T00:00Z")];
+
+  function rigWithDate(): DemandRig {
+    const calendar = { nowEpochMs: () => epochMs + rig.nowMs - 1_000, nextEpochMs: () => Infinity };
+    const rig: DemandRig = new DemandRig({}, { calendar });
+    return rig;
+  }
+
+  test.each([{ delayMs: yearMs }, { runAtEpochMs: epochMs + yearMs }])(
+    "lasts a year, through a failover and with its deadline: %o",
+    (options) => {
+      const first = rigWithDate();
+      first.add({ ...options, deadlineMs: yearMs + 5_000 });
+      first.elapse(1_000);
+      const rig = restoreQueue(first, rigWithDate());
+      const worker = rig.provider("worker-0", 1);
+      rig.elapse(yearMs - 1_001);
+      expect(worker.deliveries()).toEqual([]);
+      rig.elapse(1);
+      expect(worker.deliveries()).toMatchObject([{ deadlineMs: 5_000 }]);
+      expect(worker.deliveries()[0]?.scheduledEpochMs).toBe(options.runAtEpochMs);
+    },
+  );
+
+  test("is none if runAt has passed", () => {
+    const rig = rigWithDate();
+    expect(rig.item(rig.add({ runAtEpochMs: epochMs - yearMs })).state).toBe("ready");
+  });
+
+  test("leaves a redriven item a deadline that a delivery can carry", () => {
+    const rig = rigWithDate();
+    const worker = rig.provider("worker-0", 2);
+    rig.add({ delayMs: yearMs, deadlineMs: yearMs + 5_000 });
+    rig.elapse(yearMs);
+    worker.reject();
+    rig.redrive(1);
+    expect(worker.deliveries()[1]?.deadlineMs).toBeLessThan(2 ** 31);
+  });
 });

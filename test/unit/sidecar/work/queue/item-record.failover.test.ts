@@ -33,7 +33,7 @@ const localFields: readonly string[] = [
 /** These fields are only compared in some states. */
 const onlyIn: Readonly<Record<string, readonly ItemState[]>> = {
   delayedUntilMs: ["delayed"],
-  // An item that fails over during its backoff starts its priority aging again.
+  // An item that fails over during its backoff starts its waiting time again.
   readySinceMs: ["ready", "leased"],
   position: ["ready", "leased", "delayed"],
   outcomeNumber: ["done", "dead", "cancelled", "expired"],
@@ -47,6 +47,7 @@ const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> }
   idempotencyKey: key,
   priority: fc.integer({ min: 0, max: 9 }),
   delayMs: fc.integer({ min: 0, max: 3_000 }),
+  runAtEpochMs: fc.integer({ min: 0, max: 3_000 }),
   deadlineMs: fc.integer({ min: 5_000, max: 200_000 }),
   orderingKey: key,
   fairnessKey: key,
@@ -62,7 +63,7 @@ const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> }
 };
 
 const settlements = ["complete", "fail", "reject", "release"] as const;
-const actions = [...settlements, "grant", "start", "cancel", "redrive"] as const;
+const actions = [...settlements, "grant", "start", "hold", "add", "cancel", "redrive"] as const;
 
 interface History {
   readonly adds: { options: AddOptions; request: Uint8Array; contractTag: number }[];
@@ -90,6 +91,7 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   const sequences = rig.queue.sequences();
   if (action === "cancel") return void rig.cancel(Math.max(0, ...sequences));
   if (action === "redrive") return sequences.forEach((it) => rig.redrive(it));
+  if (action === "add") return void rig.add({ uniqueKey: "u", priority: 9 });
   const worker = rig.provider(workerId, 1);
   worker.credit(-1);
   if (action === "grant" || worker.deliveries().length === 0) return;
@@ -97,6 +99,7 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   rig.elapse(3);
   const settlement = settlements.find((it) => it === action);
   if (settlement !== undefined) worker[settlement]();
+  if (action === "hold") worker.fail(worker.lease(), { holdKeyMs: 1 });
 }
 
 /** The next primary has another clock, and gets the records as bytes. */
@@ -170,9 +173,10 @@ const options = { ...keys, deadlineMs: 900_000, priority: 7, traceparent: "t", s
 /** The property always runs this history, so that no seed misses a field. */
 const example: History = {
   adds: [
-    { options: {}, request: Uint8Array.of(1), contractTag: 0 },
+    { options: { runAtEpochMs: 0 }, request: Uint8Array.of(1), contractTag: 0 },
     { options, request: Uint8Array.of(2), contractTag: 5 },
     { options: { orderingKey: "o", delayMs: 800_000 }, request: Uint8Array.of(3), contractTag: 0 },
+    { options: { uniqueKey: "d", delayMs: 800_000 }, request: Uint8Array.of(4), contractTag: 0 },
   ],
   steps: [
     { action: "start", thenMs: 0 },
@@ -180,6 +184,10 @@ const example: History = {
     { action: "fail", thenMs: 0 },
     { action: "reject", thenMs: 70_000 },
     { action: "redrive", thenMs: 0 },
+    { action: "hold", thenMs: 7 },
+    { action: "reject", thenMs: 7 },
+    { action: "cancel", thenMs: 7 },
+    { action: "add", thenMs: 7 },
     { action: "complete", thenMs: 7 },
     { action: "cancel", thenMs: 7 },
     { action: "complete", thenMs: 0 },

@@ -66,7 +66,7 @@ class OpenProducer(_message.Message):
     def __init__(self, demand: _Optional[str] = ..., contract: _Optional[_Union[Contract, _Mapping]] = ..., producer_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class Add(_message.Message):
-    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key")
+    __slots__ = ("number", "request", "repeat", "confirmed_through", "idempotency_key", "ordering_key", "priority", "delay_ms", "deadline_ms", "traceparent", "fairness_key", "unique_key", "run_at_epoch_ms")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     REPEAT_FIELD_NUMBER: _ClassVar[int]
@@ -79,6 +79,7 @@ class Add(_message.Message):
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
     UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
+    RUN_AT_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     number: int
     request: bytes
     repeat: bool
@@ -91,7 +92,8 @@ class Add(_message.Message):
     traceparent: str
     fairness_key: str
     unique_key: str
-    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ...) -> None: ...
+    run_at_epoch_ms: int
+    def __init__(self, number: _Optional[int] = ..., request: _Optional[bytes] = ..., repeat: bool = ..., confirmed_through: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[int] = ...) -> None: ...
 
 class Watch(_message.Message):
     __slots__ = ("number", "ticket")
@@ -254,20 +256,24 @@ class WorkerOpened(_message.Message):
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent")
+    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    HOLDS_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     delivery: int
     ticket: str
     attempt: int
     request: bytes
     deadline_ms: int
     traceparent: str
-    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    holds: int
+    scheduled_epoch_ms: int
+    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ...) -> None: ...
 
 class Cancellation(_message.Message):
     __slots__ = ("delivery", "reason")
