@@ -185,7 +185,7 @@ for (const { name, start, suite } of clients) {
       const runAt = new Date(Date.now() + delayMs).toISOString();
       for (const options of [{ delayMs, deadlineMs: delayMs + hourMs }, { runAt }]) {
         const ticket = await add({}, options);
-        const { until } = (await read(`/v1/items/${ticket}/explain`)).reasons[0];
+        const { until } = (await read(`/v1/items/${ticket}/explain`)).reasons[0].facts;
         expect(Math.round((Date.parse(until) - Date.parse(runAt)) / hourMs)).toBeCloseTo(0);
         await driver.cancel(ticket);
       }

@@ -56,6 +56,13 @@ export const mutations: readonly SourceBreak[] = [
     to: "Infinity",
   },
   {
+    name: "redrive-undoes-a-newer-request",
+    checker: "test/unit/sidecar/work/items/unique-keys.test.ts",
+    file: "sidecar/work/items/unique-keys.ts",
+    from: "dead.isSuperseded = true;",
+    to: "",
+  },
+  {
     name: "seqlock-has-no-read-barrier",
     checker: "test/unit/sidecar/sessions/table/set-locks.memory-order.test.ts",
     file: "sidecar/sessions/table/set-locks.ts",
