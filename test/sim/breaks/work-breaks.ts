@@ -154,8 +154,8 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "granted-stays-ready",
     checker: "no-throw",
     file: "sidecar/work/items/item-store.ts",
-    from: "    this.ready.remove(item, false);\n",
-    to: "",
+    from: "    this.ready.remove(item, false);\n    this.limiter.countRunning(",
+    to: "    this.limiter.countRunning(",
   },
   {
     name: "settled-before-recorded",
