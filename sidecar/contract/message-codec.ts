@@ -20,7 +20,7 @@ export interface MessageCodec<M> {
   readonly typeName: string;
   /** Turns a plain object into a message. A message is returned unchanged. */
   create(input: MessageInput<M>): M;
-  /** @throws {Error} naming the field whose value its type cannot hold. */
+  /** @throws {Error} naming the field whose value its type cannot hold, or another type. */
   toBinary(message: M): Uint8Array;
   /** @throws {Error} if the bytes are not a valid message of this type. */
   fromBinary(bytes: Uint8Array): M;
@@ -42,10 +42,21 @@ export function messageCodec<M>(
   const shapeOf = (shape: unknown): M => shape as M;
   const registry = createRegistry(...filesOf(contract).flatMap((file) => [...nestedTypes(file)]));
   const layout = new WireLayouts(registry).of(schema);
+  // protobuf-es would take the fields that happen to have the same names, and drop the rest.
+  const otherTypeOf = (value: unknown = {}): string | undefined => {
+    if (typeof value !== "object" || value === null)
+      return value === null ? undefined : typeof value;
+    const { $typeName = schema.typeName } = value as Partial<Message>;
+    return $typeName === schema.typeName ? undefined : $typeName;
+  };
   return {
     typeName: schema.typeName,
-    create: (input) => shapeOf(create(schema, input as never)),
-    toBinary: (message) => toBinary(schema, message as never),
+    create: (input) => shapeOf(otherTypeOf(input) ? input : create(schema, input as never)),
+    toBinary: (message) => {
+      const other = otherTypeOf(message);
+      if (other !== undefined) throw new Error(`it has the type ${other}`);
+      return toBinary(schema, message as never);
+    },
     fromBinary: (bytes) => {
       // protobuf-es reads a field of another wire type as garbage.
       const { excess } = countValues(layout, bytes, payloadLimits);

@@ -1,3 +1,4 @@
+import { checkOptions } from "./option-types.ts";
 import { SdkError } from "./sdk-error.ts";
 
 /** Options of `close`. */
@@ -8,6 +9,7 @@ export interface CloseOptions {
 
 /** Validates `graceMs` and applies its default. @throws {SdkError} `INVALID_OPTION`. */
 export function resolveGraceMs(options: CloseOptions): number {
+  checkOptions("close", options, { graceMs: "number" });
   const graceMs = options.graceMs ?? 25_000;
   if (!(graceMs >= 0 && graceMs <= 3_600_000)) {
     throw new SdkError(

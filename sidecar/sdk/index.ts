@@ -14,6 +14,7 @@ export { RejectError, RetryableError } from "./work/work-error.ts";
 export type {
   CapabilityFunction,
   CapabilityOptions,
+  Middleware,
   WorkContext,
 } from "./work/capability-options.ts";
 export type { CloseOptions } from "./close-options.ts";
@@ -25,6 +26,7 @@ export type {
 } from "./work/contract-options.ts";
 export type { HandlerContext, OutcomeHandler, WorkItemOptions } from "./work/demand.ts";
 export type { DemandOptions } from "./work/demand-options.ts";
+export type { ItemStatus } from "./work/lookups.ts";
 export type { ApplicationError, Outcome, SystemError } from "./work/outcome.ts";
 export type { SessionEntry, SessionVersion } from "./sessions/session-cache-manager.ts";
 export type { SessionEvent, SessionListener, SessionSubject } from "./sessions/session-events.ts";

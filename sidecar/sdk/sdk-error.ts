@@ -1,6 +1,6 @@
 /** Why the SDK refused. A closed list. */
 export type SdkErrorCode =
-  /** An option is missing or out of range. The message names it. */
+  /** An option is unknown, missing or out of range. The message names it. */
   | "INVALID_OPTION"
   /** `CML.Config` was called too late: after the first Demand or Capability was created. */
   | "CONFIG_IN_USE"
@@ -8,6 +8,8 @@ export type SdkErrorCode =
   | "NOT_CONFIGURED"
   /** The item was refused. `refusal` says why. Only the promise `id` of a ticket rejects so. */
   | "ITEM_REFUSED"
+  /** An item could not be looked up. `refusal` says why, for example `QUEUE_AWAY`. */
+  | "LOOKUP_FAILED"
   /** The Demand or the SessionCacheManager is already closed. */
   | "CLOSED"
   /** The SDK could not start without a sidecar. The message says why. */
@@ -55,7 +57,7 @@ export interface ItemRefusal {
 export class SdkError extends Error {
   override readonly name = "SdkError";
   readonly code: SdkErrorCode;
-  /** With `ITEM_REFUSED`: why the item was refused. */
+  /** With `ITEM_REFUSED` and `LOOKUP_FAILED`: the reason. */
   readonly refusal: ItemRefusal | undefined;
 
   constructor(

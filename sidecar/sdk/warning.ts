@@ -18,8 +18,10 @@ export type WarningCode =
   | "CONTRACT_MISMATCH"
   /** The handler of a Demand, or a listener, threw an error. The outcome counts as handled. */
   | "HANDLER_FAILED"
-  /** The function of a Capability threw an unexpected error. */
+  /** The function of a Capability threw an unexpected error, or returned an invalid result. */
   | "ATTEMPT_FAILED"
+  /** The function of a Capability still holds its slot, although its `signal` has aborted. */
+  | "ATTEMPT_STUCK"
   /** The result of an attempt could not be sent, because its lease had ended. */
   | "RESULT_LOST"
   /** There is no space for a session table of the requested size. The existing one is used. */

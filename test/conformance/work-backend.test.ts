@@ -74,6 +74,22 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
   });
 
+  test("looks up an item by its ticket, without waiting", async () => {
+    const queue = demand();
+    const { id, outcome } = queue.addWorkItem({ value: "a" });
+    const ticket = await id;
+    expect(await queue.lookup(ticket)).toMatchObject({ state: "ready", outcome: undefined });
+    capability(({ value }) => ({ value: `${value}!` }));
+    const done = { state: "done", attempts: 1, failedAttempts: 0, outcome: await outcome };
+    const found = await Promise.all(Array.from({ length: 100 }, () => queue.lookup(ticket)));
+    expect(found).toEqual(Array(100).fill(done));
+    expect([await queue.lookup("?"), await queue.lookup("x".repeat(2 ** 25))]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    await expect(queue.lookup("far")).rejects.toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+  });
+
   test("sends and receives empty and large messages", async () => {
     capability((item) => item);
     const queue = demand();
@@ -131,6 +147,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
         message: `${"m".repeat(4_095)}\ufffd`,
         retryable: true,
         details: "",
+        stack: expect.stringMatching(/^.{1,4096}$/s),
       },
     });
     const error = { code: "N".repeat(64), message: expect.stringMatching(/mm .*20002 .*16384/) };

@@ -2,6 +2,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,
+  type Lookup,
   type OutcomeSchema,
   type ProduceCommand,
   type ProduceEvent,
@@ -51,6 +52,7 @@ abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> 
 /** The sidecar's end of a Demand. */
 export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEvent> {
   readonly adds: Add[] = [];
+  readonly lookups: Lookup[] = [];
   readonly watched: string[] = [];
   readonly cancelled: string[] = [];
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
@@ -81,6 +83,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   protected handleCommand({ kind }: ProduceCommand): void {
     if (kind.case === "open") this.send({ case: "opened", value: this.window });
     if (kind.case === "cancel") this.cancelled.push(kind.value);
+    if (kind.case === "lookup") this.lookups.push(kind.value);
     if (kind.case === "watch") {
       this.watched.push(kind.value.ticket);
       this.accept(kind.value.number, kind.value.ticket);

@@ -73,6 +73,7 @@ export function readProduceRequest(from: WireReader, end: number): pb.ProduceReq
 
 export function writeProduceCommand(to: WireWriter, it: Init<pb.ProduceCommand>): number {
   const end = to.size;
+  if (it.kind?.case === "lookup") to.uint32(282, writeLookup(to, it.kind.value));
   if (it.kind?.case === "acknowledge") to.string(42, it.kind.value);
   if (it.kind?.case === "cancel") to.string(34, it.kind.value);
   if (it.kind?.case === "watch") to.uint32(26, writeWatch(to, it.kind.value));
@@ -90,6 +91,7 @@ export function readProduceCommand(from: WireReader, end: number): pb.ProduceCom
     case 26: it.kind = { case: "watch", value: readWatch(from, from.end()) }; break;
     case 34: it.kind = { case: "cancel", value: from.string() }; break;
     case 42: it.kind = { case: "acknowledge", value: from.string() }; break;
+    case 282: it.kind = { case: "lookup", value: readLookup(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;
@@ -175,6 +177,68 @@ export function readWatch(from: WireReader, end: number): pb.Watch {
   return it;
 }
 
+export function writeLookup(to: WireWriter, it: Init<pb.Lookup>): number {
+  const end = to.size;
+  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
+  return to.size - end;
+}
+
+export function readLookup(from: WireReader, end: number): pb.Lookup {
+  from.count(2);
+  const it: pb.Lookup = { $typeName: "spillway.app.v1.Lookup", number: 0n, ticket: "" };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.number = from.uint64(); break;
+    case 18: it.ticket = from.string(); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeLookedUp(to: WireWriter, it: Init<pb.LookedUp>): number {
+  const end = to.size;
+  if (it.kind?.case === "refusal") to.uint32(26, app_refusal.writeRefusal(to, it.kind.value));
+  if (it.kind?.case === "item") to.uint32(18, writeItemStatus(to, it.kind.value));
+  if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
+  return to.size - end;
+}
+
+export function readLookedUp(from: WireReader, end: number): pb.LookedUp {
+  from.count(2);
+  const it: pb.LookedUp = { $typeName: "spillway.app.v1.LookedUp", number: 0n, kind: noCase };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 8: it.number = from.uint64(); break;
+    case 18: it.kind = { case: "item", value: readItemStatus(from, from.end()) }; break;
+    case 26: it.kind = { case: "refusal", value: app_refusal.readRefusal(from, from.end()) }; break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
+export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number {
+  const end = to.size;
+  if (it.outcome !== undefined) to.uint32(42, writeOutcome(to, it.outcome));
+  if (it.progress !== undefined) to.string(34, it.progress);
+  if (it.failedAttempts !== undefined && it.failedAttempts !== 0) to.uint32(24, it.failedAttempts);
+  if (it.attempts !== undefined && it.attempts !== 0) to.uint32(16, it.attempts);
+  if (it.state !== undefined && it.state !== "") to.string(10, it.state);
+  return to.size - end;
+}
+
+export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
+  from.count(5);
+  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined };
+  for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
+    case 10: it.state = from.string(); break;
+    case 16: it.attempts = from.uint32(); break;
+    case 24: it.failedAttempts = from.uint32(); break;
+    case 34: it.progress = from.string(); break;
+    case 42: it.outcome = readOutcome(from, from.end()); break;
+    default: from.skip(tag);
+  }
+  return it;
+}
+
 export function writeProduceResponse(to: WireWriter, it: Init<pb.ProduceResponse>): number {
   const end = to.size;
   for (let at = it.events?.length ?? 0; at-- > 0; ) to.uint32(10, writeProduceEvent(to, it.events![at]!));
@@ -193,6 +257,7 @@ export function readProduceResponse(from: WireReader, end: number): pb.ProduceRe
 
 export function writeProduceEvent(to: WireWriter, it: Init<pb.ProduceEvent>): number {
   const end = to.size;
+  if (it.kind?.case === "lookedUp") to.uint32(282, writeLookedUp(to, it.kind.value));
   if (it.kind?.case === "outcome") to.uint32(34, writeOutcome(to, it.kind.value));
   if (it.kind?.case === "refused") to.uint32(26, writeAddRefused(to, it.kind.value));
   if (it.kind?.case === "added") to.uint32(18, writeAdded(to, it.kind.value));
@@ -208,6 +273,7 @@ export function readProduceEvent(from: WireReader, end: number): pb.ProduceEvent
     case 18: it.kind = { case: "added", value: readAdded(from, from.end()) }; break;
     case 26: it.kind = { case: "refused", value: readAddRefused(from, from.end()) }; break;
     case 34: it.kind = { case: "outcome", value: readOutcome(from, from.end()) }; break;
+    case 282: it.kind = { case: "lookedUp", value: readLookedUp(from, from.end()) }; break;
     default: from.skip(tag);
   }
   return it;

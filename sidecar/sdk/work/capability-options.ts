@@ -8,7 +8,25 @@ import type { Optional } from "./demand-options.ts";
  * `concurrency`.
  */
 export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> &
-  Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">>;
+  Optional<Pick<CapabilitySettings, "concurrency" | "maxDemands">> & {
+    /** Runs around each attempt. @default none */
+    readonly middleware?: Middleware<NoInfer<Req>, NoInfer<Res>>;
+    /**
+     * Ends the process with exit code 1, so that it is restarted, once functions that ignore their
+     * aborted `signal` have held all slots for this long, in ms. @default never
+     */
+    readonly exitWhenStuckMs?: number;
+  };
+
+/**
+ * Runs around each attempt. `next` calls the function of the Capability. What the middleware
+ * returns or throws is the attempt's result or error.
+ */
+export type Middleware<Req, Res> = (
+  item: Req,
+  context: WorkContext,
+  next: () => Promise<MessageInput<Res>>,
+) => MessageInput<Res> | Promise<MessageInput<Res>>;
 
 /** The context that the function of a Capability gets besides the request. */
 export interface WorkContext {

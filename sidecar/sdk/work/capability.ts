@@ -2,20 +2,35 @@
  * The provider's API. It takes an item whenever a slot is free, and runs the program's function.
  */
 import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { MessageCodec } from "../../contract/message-codec.ts";
+import type { MessageCodec, MessageInput } from "../../contract/message-codec.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { CapabilityFunction, CapabilityOptions, WorkContext } from "./capability-options.ts";
 import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
 import { resolveProgramContract } from "./contract-options.ts";
 import { resolveSettings } from "./demand-options.ts";
 import { capabilitySettings } from "../../../resources/settings/index.ts";
+import { checkFunction, checkOptions, type OptionTypes } from "../option-types.ts";
 import { thisProgram, type BackendHold, type Host } from "../program.ts";
 import { truncate } from "../error-chain.ts";
 import { SdkError } from "../sdk-error.ts";
+import { StuckAttempts } from "./stuck-attempts.ts";
 import { startSpan } from "./tracing.ts";
 import { validatePayloadSize } from "./work-backend.ts";
 import { toApplicationError, RejectError, RetryableError } from "./work-error.ts";
 import { type Attempt, type Settlement, Worker } from "./worker.ts";
+
+const optionTypes: OptionTypes<CapabilityOptions<unknown, unknown>> = {
+  json: "string",
+  request: "unchecked",
+  response: "unchecked",
+  name: "string",
+  concurrency: "unchecked",
+  maxDemands: "unchecked",
+  middleware: "function",
+  exitWhenStuckMs: "number",
+};
+
+const dayMs = 86_400_000;
 
 /** Does work for every Demand with the same contract. It starts at once. */
 export class Capability<Req = unknown, Res = unknown> {
@@ -41,15 +56,20 @@ export class Capability<Req = unknown, Res = unknown> {
     host: Host = thisProgram,
   ) {
     const contract = resolveProgramContract(options);
-    if (typeof work !== "function") {
-      throw new SdkError(
-        "INVALID_OPTION",
-        `The second argument has the type ${typeof work}. Pass the function that does one item.`,
-      );
+    const { middleware, exitWhenStuckMs } = options;
+    checkOptions("new Capability", options, optionTypes);
+    checkFunction("The second argument", work);
+    if (middleware !== undefined) checkFunction("middleware", middleware);
+    if (exitWhenStuckMs !== undefined && !(exitWhenStuckMs >= 0 && exitWhenStuckMs <= dayMs)) {
+      const message = `exitWhenStuckMs is ${exitWhenStuckMs}. It must be from 0 to ${dayMs}.`;
+      throw new SdkError("INVALID_OPTION", message);
     }
     this.#request = contract.request;
     this.#response = contract.response;
-    this.#function = work;
+    this.#function =
+      middleware === undefined
+        ? work
+        : (item, context) => middleware(item, context, async () => work(item, context));
     this.name = contract.name;
     const spec = {
       name: this.name,
@@ -65,6 +85,7 @@ export class Capability<Req = unknown, Res = unknown> {
       endpoint: this.#hold.backend.openCapability(spec),
       run: (attempt) => this.#tracedAttempt(attempt),
       warn: host.warn,
+      stuck: new StuckAttempts(spec, host.warn, exitWhenStuckMs),
     });
   }
 
@@ -109,15 +130,33 @@ export class Capability<Req = unknown, Res = unknown> {
       return this.#failed(attempt, this.#unreadable(error));
     }
     try {
-      const result = this.#response.create(await this.#function(item, contextOf(attempt)));
-      const value = this.#response.toBinary(result);
-      const sizeError = validatePayloadSize(value);
-      // Another attempt would give the same result.
-      if (sizeError !== undefined) throw new RejectError("PAYLOAD_TOO_LARGE", sizeError);
-      return { case: "complete", value };
+      const work = this.#function;
+      return {
+        case: "complete",
+        value: this.#encode(attempt, await work(item, contextOf(attempt))),
+      };
     } catch (error) {
       return this.#failed(attempt, isInspectable(error) ? error : new Error("(no text)"));
     }
+  }
+
+  /** @throws {RejectError} because another attempt would repeat the work, and fail alike. */
+  #encode({ item }: Attempt, result: MessageInput<Res>): Uint8Array {
+    let code = "INVALID_PAYLOAD";
+    let problem: string | undefined;
+    try {
+      const bytes = this.#response.toBinary(this.#response.create(result));
+      problem = validatePayloadSize(bytes);
+      if (problem === undefined) return bytes;
+      code = "PAYLOAD_TOO_LARGE";
+    } catch (error) {
+      problem =
+        `The result is not a valid ${this.#response.typeName}: ` +
+        `${toApplicationError(error).message}. Return a value that the contract can encode.`;
+    }
+    const message = `Item ${item.ticket} of the Capability ${this.name} is given up. ${problem}`;
+    this.#host.warn({ code: "ATTEMPT_FAILED", message });
+    throw new RejectError(code, problem);
   }
 
   /** The item was validated when it was added, so this program is at fault. Others may read it. */

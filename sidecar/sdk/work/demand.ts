@@ -5,6 +5,8 @@ import { WaitGroup } from "./wait-group.ts";
 import { resolveGraceMs, type CloseOptions } from "../close-options.ts";
 import { resolveProgramContract } from "./contract-options.ts";
 import { resolveDemandSettings, type DemandOptions } from "./demand-options.ts";
+import { type ItemStatus, itemStatusOf } from "./lookups.ts";
+import { checkFunction, checkOptions, type OptionTypes } from "../option-types.ts";
 import { decodeOutcome, type Outcome, refusedOutcome, type SystemError } from "./outcome.ts";
 import { Producer, type WorkItemOptions } from "./producer.ts";
 import { thisProgram, type BackendHold, type Host } from "../program.ts";
@@ -38,6 +40,18 @@ const handlerGraceMs = 1_000;
 /** For how many items with an idempotency key the handled run is remembered. */
 const maxHandledKeyed = 10_000;
 
+const itemOptionTypes: OptionTypes<WorkItemOptions> = {
+  idempotencyKey: "string",
+  orderingKey: "string",
+  fairnessKey: "string",
+  uniqueKey: "string",
+  priority: "number",
+  delayMs: "number",
+  runAt: "unchecked",
+  deadlineMs: "number",
+  traceparent: "string",
+};
+
 const closedError: SystemError = {
   code: "DEMAND_CLOSED",
   message: "The program closed the Demand before the outcome arrived.",
@@ -61,6 +75,10 @@ export class Demand<Req = unknown, Res = unknown> {
   /** The last run that the handler has seen, by ticket. */
   readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
   readonly #inFlight = new WaitGroup();
+  /** Notices the tickets that the program has dropped without having read `outcome`. */
+  readonly #dropped = new FinalizationRegistry<number>((number) => {
+    this.#producer.forget(number, ({ isAwaited }) => !isAwaited);
+  });
   #handler: OutcomeHandler<Req, Res> | undefined;
   #hold: BackendHold | undefined;
   #accepting = true;
@@ -84,7 +102,8 @@ export class Demand<Req = unknown, Res = unknown> {
     this.#host = host;
     this.#producer = new Producer(this.#spec, {
       onOpened: this.#announced.resolve,
-      onAccepted: (entry, ticket) => entry.accept(ticket),
+      onAccepted: (entry, ticket) => this.#accept(entry, ticket),
+      onForgottenEnded: () => this.#inFlight.done(),
       onOutcome: (entry, outcome) => {
         this.#settle(entry, decodeOutcome(this.#response, outcome), outcome.ticket);
       },
@@ -97,6 +116,7 @@ export class Demand<Req = unknown, Res = unknown> {
 
   /** Sets one handler for all outcomes. Call it before you add the first item. */
   handler(handler: OutcomeHandler<Req, Res>): this {
+    checkFunction("The handler", handler);
     this.#handler = handler;
     return this;
   }
@@ -120,29 +140,43 @@ export class Demand<Req = unknown, Res = unknown> {
    * @param request a message, or a plain object with its fields. In a JSON contract, any value that
    *   `JSON.stringify` takes.
    * @returns a ticket, at once. If the item is refused, its outcome has the kind `system`.
+   * @throws {SdkError} `INVALID_OPTION` for an option that is unknown or has the wrong type.
    */
   addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
+    checkOptions("addWorkItem", options, itemOptionTypes);
     if (this.#hold === undefined) this.#scheduleAnnounceReminder();
     const isKeyed = options.idempotencyKey !== undefined;
-    const entry = new TicketEntry<Req, Res>(this.#request.create(request), isKeyed, () => {
-      if (typeof added === "number") this.#producer.cancel(added);
-    });
+    const message = this.#request.create(request);
+    const entry = new TicketEntry<Req, Res>(message, isKeyed);
+    const issued = entry.issue(() => this.#producer.cancel(entry.number));
     this.#inFlight.add();
     const span = startSpan("send", this.name, options.traceparent);
     if (span !== undefined) {
-      entry.ticket.id.then(
+      issued.id.then(
         (ticket) => span.end(ticket, undefined),
         (error: unknown) =>
           span.end(undefined, error instanceof SdkError ? error.refusal?.code : "INTERNAL"),
       );
     }
     const traced = span === undefined ? options : { ...options, traceparent: span.traceparent };
-    const added: number | SystemError = this.#add(entry, traced);
-    if (typeof added !== "number") {
+    const added: number | SystemError = this.#add(entry, message, traced);
+    if (typeof added === "number") entry.number = added;
+    else {
       // Deferred, or the handler would run before the caller has the ticket.
       queueMicrotask(() => this.#settle(entry, refusedOutcome(added), undefined));
     }
-    return entry.ticket;
+    return issued;
+  }
+
+  /**
+   * Looks up an item of this Demand by its ticket, whichever pod has added it. It does not wait for
+   * the outcome. It calls `announce`.
+   * @returns undefined if the ticket is unknown, or its outcome is no longer retained.
+   * @throws {SdkError} `LOOKUP_FAILED`, whose `refusal` has a code such as `QUEUE_AWAY`.
+   */
+  async lookup(ticket: string): Promise<ItemStatus<Res> | undefined> {
+    this.announce();
+    return itemStatusOf(this.#response, await this.#producer.lookups.lookup(ticket));
   }
 
   /**
@@ -182,11 +216,11 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /** @returns the number of the add, or why it is refused. */
-  #add(entry: TicketEntry<Req, Res>, options: WorkItemOptions): number | SystemError {
+  #add(entry: TicketEntry<Req, Res>, request: Req, options: WorkItemOptions): number | SystemError {
     if (!this.#accepting) return closedError;
     let bytes: Uint8Array;
     try {
-      bytes = this.#request.toBinary(entry.request);
+      bytes = this.#request.toBinary(request);
     } catch (error) {
       const message = `The item is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
       return { code: "INVALID_PAYLOAD", message };
@@ -194,11 +228,21 @@ export class Demand<Req = unknown, Res = unknown> {
     return this.#producer.add(entry, bytes, { ...options });
   }
 
+  #accept(entry: TicketEntry<Req, Res>, ticket: string): void {
+    const { cancel } = entry;
+    entry.cancel = undefined;
+    entry.accept(ticket);
+    if (this.#handler !== undefined) return;
+    entry.forHandler = undefined;
+    if (cancel !== undefined && !entry.isAwaited) this.#dropped.register(cancel, entry.number);
+  }
+
   #settle(entry: TicketEntry<Req, Res>, outcome: Outcome<Res>, ticket: string | undefined): void {
     entry.settle(outcome);
-    if (this.#handler === undefined || this.#wasHandled(entry, outcome, ticket)) {
+    const { forHandler } = entry;
+    if (!this.#handler || !forHandler || this.#wasHandled(entry, outcome, ticket)) {
       this.#inFlight.done();
-    } else void this.#callHandler(entry.request, outcome, ticket);
+    } else void this.#callHandler(forHandler.request, outcome, ticket);
   }
 
   /** Two calls with one idempotency key are one item, and the handler sees each run of it once. */

@@ -15,6 +15,9 @@
  * (work/items/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
  * in the order of their numbers, which also preserves the order within an ordering key.
  *
+ * **Dropped tickets.** An accepted add whose outcome nobody can read any more is forgotten. Only
+ * their number is counted, so that `close` still waits for them. They are not watched again.
+ *
  * **Failures.**
  * - No stream for 60 s: adds without a ticket fail with `SIDECAR_UNREACHABLE`. If one was sent, the
  *   message says that it may have been added. Accepted adds wait without a limit.
@@ -35,6 +38,7 @@ import type {
 import { validateKey } from "../../../runtime/pure/item-key.ts";
 import type { AddOptions } from "../../work/service/work-service.ts";
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "../client-stream.ts";
+import { Lookups } from "./lookups.ts";
 import type { SystemError } from "./outcome.ts";
 import type { WarningListener } from "../warning.ts";
 import { contractMessage, type DemandSpec, validatePayloadSize } from "./work-backend.ts";
@@ -52,6 +56,8 @@ export interface ProducerListener<Item> {
   onOutcome(item: Item, outcome: Outcome): void;
   /** The add has ended without an outcome. It has a ticket only if the producer was closed. */
   onRefused(item: Item, refusal: SystemError, ticket: string | undefined): void;
+  /** A forgotten add has its outcome, or its stream has ended. */
+  onForgottenEnded(): void;
   /** No stream will ever open. */
   onFailed(error: SystemError): void;
 }
@@ -66,6 +72,9 @@ interface Add<Item> {
   ticket: string | undefined;
   wasSent: boolean;
   isCancelled: boolean;
+  /** Whether the current stream has accepted it, and so will send its outcome. */
+  isWatched: boolean;
+  isDropped: boolean;
 }
 
 /** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
@@ -76,6 +85,7 @@ const noBytes = new Uint8Array(0);
 
 /** The adds of one Demand object, across all its streams. */
 export class Producer<Item> {
+  readonly lookups = new Lookups();
   readonly #spec: DemandSpec;
   readonly #listener: ProducerListener<Item>;
   /** Every add that has not ended, in the order of the numbers. */
@@ -89,6 +99,8 @@ export class Producer<Item> {
   #reconnector: Reconnector<ProduceCommand, ProduceEvent> | undefined;
   #lastNumber = 0;
   #confirmedThrough = 0;
+  /** The forgotten adds whose outcome the current stream has yet to send. */
+  #forgotten = 0;
   #lostAtMs = 0;
   /** Why the last stream was refused, until one opens. */
   #refusal: SystemError | undefined;
@@ -133,6 +145,8 @@ export class Producer<Item> {
       ticket: undefined,
       wasSent: false,
       isCancelled: false,
+      isWatched: false,
+      isDropped: false,
     };
     this.#adds.set(add.number, add);
     this.#backlog.push(add);
@@ -154,9 +168,31 @@ export class Producer<Item> {
     }
   }
 
+  /** Frees the memory of an accepted add, if the caller confirms that it needs no outcome. */
+  forget(number: number, isUnwanted: (item: Item) => boolean): void {
+    const add = this.#adds.get(number);
+    // A cancellation is sent again after a reconnect.
+    if (add === undefined || add.isCancelled || !isUnwanted(add.item)) return;
+    add.isDropped = true;
+    if (add.isWatched) this.#forget(add);
+  }
+
+  #forget({ number }: Add<Item>): void {
+    this.#adds.delete(number);
+    this.#forgotten += 1;
+  }
+
+  #endForgotten(count: number): void {
+    for (let left = Math.min(count, this.#forgotten); left > 0; left--) {
+      this.#forgotten -= 1;
+      this.#listener.onForgottenEnded();
+    }
+  }
+
   /** Fails every add with this refusal, and closes the stream. */
   async close(refusal: SystemError): Promise<void> {
     this.#refusal = refusal;
+    this.lookups.disconnect(refusal, true);
     // Cancellations from this tick must still be sent.
     const hasCancels = [...this.#adds.values()].some(({ isCancelled }) => isCancelled);
     for (const add of this.#adds.values()) this.#refuse(add, refusal);
@@ -236,7 +272,12 @@ export class Producer<Item> {
       this.#onOpened(kind.value);
       return;
     }
+    if (kind.case === "lookedUp") {
+      this.lookups.onResponse(kind.value);
+      return;
+    }
     const add = this.#adds.get(Number(kind.value.number));
+    if (add === undefined && kind.case === "outcome") this.#endForgotten(1);
     if (add === undefined) return;
     if (kind.case === "outcome") {
       this.#adds.delete(add.number);
@@ -265,11 +306,14 @@ export class Producer<Item> {
     this.#lostAtMs = Infinity;
     Object.assign(this.#credit, { commands: windowCommands, bytes: windowBytes, windowBytes });
     this.#sendBacklog();
+    this.lookups.connect((value) => this.#send({ case: "lookup", value }));
     this.#listener.onOpened();
   }
 
   #accept(add: Add<Item>, ticket: string): void {
     if (add.isCancelled) this.#send({ case: "cancel", value: ticket });
+    add.isWatched = true;
+    if (add.isDropped) this.#forget(add);
     if (add.ticket !== undefined) return;
     this.#dropRequest(add);
     add.ticket = ticket;
@@ -294,11 +338,14 @@ export class Producer<Item> {
     this.#lostAtMs = Math.min(this.#lostAtMs, nowMs);
     this.#refusal = kind === "refused" || kind === "failed" ? { code, message } : undefined;
     if (kind === "failed") this.#listener.onFailed({ code, message });
+    this.lookups.disconnect(this.#refusal);
+    this.#endForgotten(Infinity);
     const unreachable = {
       code: "SIDECAR_UNREACHABLE",
       message: `The sidecar could not be reached for ${unreachableTimeoutMs / 1_000} s (${message}).`,
     };
     for (const add of this.#adds.values()) {
+      add.isWatched = false;
       const isTimedOut = nowMs - Math.max(add.addedAtMs, this.#lostAtMs) >= unreachableTimeoutMs;
       // A sent add waits, because only the queue knows whether it was added.
       const refusal = add.wasSent && !isTimedOut ? undefined : this.#refusal;

@@ -18,25 +18,38 @@ export interface Ticket<Res> {
   cancel(): void;
 }
 
-/** The Demand's side of a Ticket, which settles its promises. */
+/** The Demand's side of a Ticket, which settles its promises. It does not refer to the ticket. */
 export class TicketEntry<Req, Res> {
-  readonly request: Req;
-  readonly ticket: Ticket<Res>;
+  /** Only the Demand's handler needs the request, so without one it is dropped on acceptance. */
+  forHandler: { readonly request: Req } | undefined;
   /** Whether the item has an idempotency key, so that other entries may have the same id. */
   readonly isKeyed: boolean;
+  /** Whether the program has read `outcome`, and so may be waiting for it without the ticket. */
+  isAwaited = false;
+  /** The number of its add. 0 if it was refused at once. */
+  number = 0;
+  /** The ticket's `cancel` until the item is accepted. A program may retain it without the ticket. */
+  cancel: (() => void) | undefined;
   readonly #id = Promise.withResolvers<string>();
   readonly #outcome = Promise.withResolvers<Outcome<Res>>();
 
-  constructor(request: Req, isKeyed: boolean, cancel: () => void) {
-    this.request = request;
+  constructor(request: Req, isKeyed: boolean) {
+    this.forHandler = { request };
     this.isKeyed = isKeyed;
     // A caller may use neither promise: a refused id must not become an unhandled rejection.
     this.#id.promise.catch(() => undefined);
-    this.ticket = Object.freeze({
-      id: this.#id.promise,
-      outcome: this.#outcome.promise,
-      cancel,
-    });
+  }
+
+  /** Creates the ticket. Call it once. */
+  issue(cancel: () => void): Ticket<Res> {
+    this.cancel = cancel;
+    return new IssuedTicket(this, this.#id.promise, cancel);
+  }
+
+  /** The program has read `outcome`. */
+  awaitOutcome(): Promise<Outcome<Res>> {
+    this.isAwaited = true;
+    return this.#outcome.promise;
   }
 
   /** The queue has accepted the item. */
@@ -54,3 +67,27 @@ export class TicketEntry<Req, Res> {
     this.#outcome.resolve(outcome);
   }
 }
+
+/** An object literal with a getter would be slow, and V8 would retain the first one's closure. */
+class IssuedTicket<Res> implements Ticket<Res> {
+  readonly id: Promise<string>;
+  readonly cancel: () => void;
+  readonly #entry: TicketEntry<unknown, Res>;
+
+  constructor(entry: TicketEntry<unknown, Res>, id: Promise<string>, cancel: () => void) {
+    this.id = id;
+    this.cancel = cancel;
+    this.#entry = entry;
+    Object.freeze(Object.defineProperty(this, "outcome", ownOutcome));
+  }
+
+  get outcome(): Promise<Outcome<Res>> {
+    return this.#entry.awaitOutcome();
+  }
+}
+
+/** A spread of a ticket copies only its own properties. */
+const ownOutcome = {
+  ...Object.getOwnPropertyDescriptor(IssuedTicket.prototype, "outcome"),
+  enumerable: true,
+};

@@ -10,6 +10,7 @@ import type {
   WorkCommand,
   WorkEvent,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { StuckAttempts } from "./stuck-attempts.ts";
 import { WaitGroup } from "./wait-group.ts";
 import { type ClientStream, type Endpoint, Reconnector } from "../client-stream.ts";
 import type { WarningListener } from "../warning.ts";
@@ -76,6 +77,7 @@ export interface WorkerComponents {
   /** Does one attempt. It must not reject. */
   readonly run: (attempt: Attempt) => Promise<Settlement>;
   readonly warn: WarningListener;
+  readonly stuck: StuckAttempts;
 }
 
 /** The attempts of one Capability object, across all its streams. */
@@ -116,6 +118,7 @@ export class Worker {
   async close(graceMs: number): Promise<void> {
     const reconnector = this.#reconnector;
     this.#phase = "draining";
+    this.#components.stuck.clear();
     reconnector.stopReconnecting();
     if (reconnector.stream === undefined) this.#drained.resolve();
     reconnector.stream?.send(
@@ -148,7 +151,7 @@ export class Worker {
         void this.#run(new Attempt(kind.value, this.#reconnector.stream));
         break;
       case "cancellation":
-        this.#attempts.get(kind.value.delivery)?.abort(kind.value.reason);
+        this.#abort(this.#attempts.get(kind.value.delivery), kind.value.reason);
         break;
       case "refused": {
         const { ticket, refusal } = kind.value;
@@ -177,8 +180,13 @@ export class Worker {
     this.#credit = 0;
     if (this.#phase !== "working") this.#drained.resolve();
     for (const attempt of attempts) {
-      attempt.abort("The connection to the sidecar was lost, so the lease has ended.");
+      this.#abort(attempt, "The connection to the sidecar was lost, so the lease has ended.");
     }
+  }
+
+  #abort(attempt: Attempt | undefined, reason: string): void {
+    if (attempt !== undefined && this.#phase === "working") this.#components.stuck.add(attempt);
+    attempt?.abort(reason);
   }
 
   async #run(attempt: Attempt): Promise<void> {
@@ -192,6 +200,7 @@ export class Worker {
     this.#inFlight.add();
     const settlement = await this.#components.run(attempt);
     if (this.#attempts.get(delivery) === attempt) this.#attempts.delete(delivery);
+    if (attempt.isAborted) this.#components.stuck.delete(attempt);
     this.#running -= 1;
     // Scheduled before the stream schedules its own flush, so that both travel in one message.
     if (!this.#isCreditDue) setImmediate(() => this.#grantCredit());

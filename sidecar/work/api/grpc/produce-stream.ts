@@ -4,11 +4,12 @@
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
  * After `added` its ticket is *open*, until the outcome is queued (open-tickets.ts). After a
- * half-close, the stream ends when no add is pending and no ticket is open.
+ * half-close, the stream ends when no add or lookup is pending and no ticket is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
- * buffers for a program that does not read.
+ * buffers for a program that does not read. Lookups have a limit of their own, so that a full queue
+ * does not hold them up.
  *
  * **Invariants.** Each add or watch gets one response. Each `added` is followed by one outcome, on
  * this stream or, after a `watch`, on a later one. No outcome precedes its `added`.
@@ -27,6 +28,8 @@
  */
 import {
   type Add,
+  type LookedUp,
+  type Lookup,
   type OpenProducer,
   type Outcome,
   type ProduceCommand,
@@ -46,6 +49,8 @@ import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
 import type { AddOptions, ItemInfo, WorkService } from "../../service/work-service.ts";
+import { parseTicket } from "../../core/ticket.ts";
+import { resultOf } from "../../service/item-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
 import { ProgramContract } from "./program-contract.ts";
@@ -86,6 +91,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   /** The queued events with large results. */
   readonly #unread = new Map<ProduceEvent, ItemInfo>();
   readonly #window = new CommandWindow();
+  #pendingLookups = 0;
   #isHalfClosed = false;
   #isClosed = false;
 
@@ -138,6 +144,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         // The item's outcome shows whether the cancel came in time.
         void this.#tickets.cancel(kind.value);
         return undefined;
+      case "lookup":
+        return this.#lookUp(kind.value);
       case "acknowledge":
         this.#context.work.acknowledge(this.#open.demand, kind.value);
         return undefined;
@@ -151,6 +159,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     for (const event of events) {
       if (event.kind.case === "added" || event.kind.case === "refused")
         this.#window.releaseCommand();
+      else if (event.kind.case === "lookedUp") this.#pendingLookups -= 1;
       else if (this.#unread.size > 0) this.#markRead(event);
     }
     this.#tickets.resume();
@@ -266,22 +275,30 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
+  #lookUp({ number, ticket }: Lookup): Refusal | undefined {
+    this.#pendingLookups += 1;
+    if (this.#pendingLookups > apiLimits.pendingLookups) return tooManyLookups;
+    const { demand } = this.#open;
+    const unknown = refusal("UNKNOWN_TICKET", `The Demand ${demand} has no item with this ticket.`);
+    // The program would decode the result of another Demand with the wrong contract.
+    const isForeign = (parseTicket(ticket)?.demand ?? demand) !== demand;
+    void (isForeign ? Promise.resolve(unknown) : this.#context.work.item(ticket)).then((found) => {
+      if (this.#isClosed) return;
+      const value = {
+        $typeName: "spillway.app.v1.LookedUp",
+        number,
+        kind: statusOf(found),
+      } as const;
+      this.#send({ case: "lookedUp", value }, outcomeBytes(found));
+    });
+    return undefined;
+  }
+
   #sendOutcome(number: bigint, ticket: string, found: Result<ItemInfo>): void {
     const item = found.ok ? found.value : undefined;
-    const outcome = item?.outcome;
-    const value: Outcome = {
-      $typeName: "spillway.app.v1.Outcome",
-      number,
-      ticket,
-      run: outcome?.run ?? 1,
-      provider: item?.provider ?? "",
-      kind: kindOf(found),
-    };
-    const resultBytes = outcome?.kind === "result" ? outcome.result.length : 0;
-    const textBytes =
-      outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
-    const event = this.#send({ case: "outcome", value }, resultBytes + textBytes);
-    if (item === undefined || resultBytes <= smallResultBytes) return;
+    const value = outcomeOf(number, ticket, found);
+    const event = this.#send({ case: "outcome", value }, outcomeBytes(found));
+    if (item === undefined || resultOf(item).length <= smallResultBytes) return;
     this.#unread.set(event, item);
     this.#context.work.countReader(item, 1);
   }
@@ -300,7 +317,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #endIfDone(): void {
-    if (this.#isHalfClosed && this.#window.isEmpty && this.#tickets.size === 0) this.#stream.end();
+    const isIdle = this.#window.isEmpty && this.#tickets.size + this.#pendingLookups === 0;
+    if (this.#isHalfClosed && isIdle) this.#stream.end();
   }
 }
 
@@ -312,6 +330,43 @@ const invalidTicket: Refusal = {
   code: "INVALID_ARGUMENT",
   detail: "The ticket of a watch is too long. Send the ticket of `added`.",
 };
+
+const tooManyLookups: Refusal = {
+  code: "TOO_MANY_WAITERS",
+  detail: `More than ${apiLimits.pendingLookups} lookups are pending. Read their responses first.`,
+};
+
+function statusOf(found: Result<ItemInfo>): LookedUp["kind"] {
+  if (!found.ok) return { case: "refusal", value: refusalMessage(found.refusal) };
+  const { ticket, state, acquired, failed, progress, outcome } = found.value;
+  const value = {
+    $typeName: "spillway.app.v1.ItemStatus",
+    state,
+    attempts: acquired,
+    failedAttempts: failed,
+    progress: progress?.text,
+    outcome: outcome && outcomeOf(0n, ticket, found),
+  } as const;
+  return { case: "item", value };
+}
+
+function outcomeOf(number: bigint, ticket: string, found: Result<ItemInfo>): Outcome {
+  const item = found.ok ? found.value : undefined;
+  return {
+    $typeName: "spillway.app.v1.Outcome",
+    number,
+    ticket,
+    run: item?.outcome?.run ?? 1,
+    provider: item?.provider ?? "",
+    kind: kindOf(found),
+  };
+}
+
+function outcomeBytes(found: Result<ItemInfo>): number {
+  const outcome = found.ok ? found.value.outcome : undefined;
+  if (outcome?.kind === "result") return outcome.result.length;
+  return outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
+}
 
 function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
   if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };

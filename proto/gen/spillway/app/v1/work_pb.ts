@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgjIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCK+AQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAQgYKBGtpbmQibgoMT3BlblByb2R1Y2VyEg4KBmRlbWFuZBgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdBITCgtwcm9kdWNlcl9pZBgDIAEoCRIMCgRuYW1lGAQgASgJItEDCgNBZGQSDgoGbnVtYmVyGAEgASgEEg8KB3JlcXVlc3QYAiABKAwSDgoGcmVwZWF0GAMgASgIEhkKEWNvbmZpcm1lZF90aHJvdWdoGAQgASgEEhwKD2lkZW1wb3RlbmN5X2tleRgFIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgGIAEoCUgBiAEBEhUKCHByaW9yaXR5GAcgASgNSAKIAQESFQoIZGVsYXlfbXMYCCABKARIA4gBARIYCgtkZWFkbGluZV9tcxgJIAEoBEgEiAEBEhgKC3RyYWNlcGFyZW50GAogASgJSAWIAQESGQoMZmFpcm5lc3Nfa2V5GAsgASgJSAaIAQESFwoKdW5pcXVlX2tleRgMIAEoCUgHiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgNIAEoBEgIiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zIicKBVdhdGNoEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQizwEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kItkBCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QipQEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAQgYKBGtpbmQihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJBCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBAUILCglfcHJvZ3Jlc3MiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQisQIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0i5QEKBEl0ZW0SEAoIZGVsaXZlcnkYASABKAQSDgoGdGlja2V0GAIgASgJEg8KB2F0dGVtcHQYAyABKA0SDwoHcmVxdWVzdBgEIAEoDBIYCgtkZWFkbGluZV9tcxgFIAEoDUgAiAEBEhgKC3RyYWNlcGFyZW50GAYgASgJSAGIAQESDQoFaG9sZHMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zIjAKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkiSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSJzChBBcHBsaWNhdGlvbkVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCglyZXRyeWFibGUYAyABKAgSDwoHZGV0YWlscxgEIAEoCRISCgVzdGFjaxgjIAEoCUgAiAEBQggKBl9zdGFjayJDCg5Qcm9kdWNlUmVxdWVzdBIxCghjb21tYW5kcxgBIAMoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlQ29tbWFuZCLpAQoOUHJvZHVjZUNvbW1hbmQSLQoEb3BlbhgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5PcGVuUHJvZHVjZXJIABIjCgNhZGQYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkSAASJwoFd2F0Y2gYAyABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIQCgZjYW5jZWwYBCABKAlIABIVCgthY2tub3dsZWRnZRgFIAEoCUgAEikKBmxvb2t1cBgjIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5Mb29rdXBIAEIGCgRraW5kIm4KDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkSDAoEbmFtZRgEIAEoCSLRAwoDQWRkEg4KBm51bWJlchgBIAEoBBIPCgdyZXF1ZXN0GAIgASgMEg4KBnJlcGVhdBgDIAEoCBIZChFjb25maXJtZWRfdGhyb3VnaBgEIAEoBBIcCg9pZGVtcG90ZW5jeV9rZXkYBSABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYBiABKAlIAYgBARIVCghwcmlvcml0eRgHIAEoDUgCiAEBEhUKCGRlbGF5X21zGAggASgESAOIAQESGAoLZGVhZGxpbmVfbXMYCSABKARIBIgBARIYCgt0cmFjZXBhcmVudBgKIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgLIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYDCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYDSABKARICIgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50Qg8KDV9mYWlybmVzc19rZXlCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tcyInCgVXYXRjaBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIigKBkxvb2t1cBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJInwKCExvb2tlZFVwEg4KBm51bWJlchgBIAEoBBIrCgRpdGVtGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIpUBCgpJdGVtU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUILCglfcHJvZ3Jlc3MiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi/wEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEi4KCWxvb2tlZF91cBgjIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Mb29rZWRVcEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kItkBCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QipQEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAQgYKBGtpbmQihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJBCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBAUILCglfcHJvZ3Jlc3MiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQisQIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0i5QEKBEl0ZW0SEAoIZGVsaXZlcnkYASABKAQSDgoGdGlja2V0GAIgASgJEg8KB2F0dGVtcHQYAyABKA0SDwoHcmVxdWVzdBgEIAEoDBIYCgtkZWFkbGluZV9tcxgFIAEoDUgAiAEBEhgKC3RyYWNlcGFyZW50GAYgASgJSAGIAQESDQoFaG9sZHMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zIjAKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkiSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -200,6 +200,14 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
      */
     value: string;
     case: "acknowledge";
+  } | {
+    /**
+     * Reads an item, without waiting for its outcome.
+     *
+     * @generated from field: spillway.app.v1.Lookup lookup = 35;
+     */
+    value: Lookup;
+    case: "lookup";
   } | { case: undefined; value?: undefined };
 };
 
@@ -395,6 +403,128 @@ export const WatchSchema: GenMessage<Watch> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 6);
 
 /**
+ * Reads an item of the stream's Demand, whichever pod has added it. Each lookup gets one
+ * `looked_up`, in any order. At most 32 may be without it. They do not count against the window.
+ *
+ * @generated from message spillway.app.v1.Lookup
+ */
+export type Lookup = Message<"spillway.app.v1.Lookup"> & {
+  /**
+   * Identifies the lookup in its event. It has nothing to do with the numbers of adds.
+   *
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * Any text. It need not be a valid ticket.
+   *
+   * @generated from field: string ticket = 2;
+   */
+  ticket: string;
+};
+
+/**
+ * Describes the message spillway.app.v1.Lookup.
+ * Use `create(LookupSchema)` to create a new message.
+ */
+export const LookupSchema: GenMessage<Lookup> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 7);
+
+/**
+ * The response to a `lookup`.
+ *
+ * @generated from message spillway.app.v1.LookedUp
+ */
+export type LookedUp = Message<"spillway.app.v1.LookedUp"> & {
+  /**
+   * The number of the lookup.
+   *
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * The item, or why there is none.
+   *
+   * @generated from oneof spillway.app.v1.LookedUp.kind
+   */
+  kind: {
+    /**
+     * The item as it is now.
+     *
+     * @generated from field: spillway.app.v1.ItemStatus item = 2;
+     */
+    value: ItemStatus;
+    case: "item";
+  } | {
+    /**
+     * For example `UNKNOWN_TICKET`, `OUTCOME_DROPPED`, `QUEUE_AWAY` or `QUEUE_LOST`.
+     *
+     * @generated from field: spillway.app.v1.Refusal refusal = 3;
+     */
+    value: Refusal;
+    case: "refusal";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message spillway.app.v1.LookedUp.
+ * Use `create(LookedUpSchema)` to create a new message.
+ */
+export const LookedUpSchema: GenMessage<LookedUp> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 8);
+
+/**
+ * An item at the moment of its lookup.
+ *
+ * @generated from message spillway.app.v1.ItemStatus
+ */
+export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
+  /**
+   * `ready`, `delayed`, `leased`, `done`, `dead`, `cancelled` or `expired`.
+   *
+   * @generated from field: string state = 1;
+   */
+  state: string;
+
+  /**
+   * The attempts of this run that have begun.
+   *
+   * @generated from field: uint32 attempts = 2;
+   */
+  attempts: number;
+
+  /**
+   * How many of them have failed.
+   *
+   * @generated from field: uint32 failed_attempts = 3;
+   */
+  failedAttempts: number;
+
+  /**
+   * The last progress of the running attempt.
+   *
+   * @generated from field: optional string progress = 4;
+   */
+  progress?: string | undefined;
+
+  /**
+   * Absent until the item has finished. Its `number` is 0.
+   *
+   * @generated from field: spillway.app.v1.Outcome outcome = 5;
+   */
+  outcome?: Outcome | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.ItemStatus.
+ * Use `create(ItemStatusSchema)` to create a new message.
+ */
+export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 9);
+
+/**
  * A batch of events for a producer.
  *
  * @generated from message spillway.app.v1.ProduceResponse
@@ -413,7 +543,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 7);
+  messageDesc(file_spillway_app_v1_work, 10);
 
 /**
  * One event for a producer.
@@ -458,6 +588,14 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
      */
     value: Outcome;
     case: "outcome";
+  } | {
+    /**
+     * The response to a `lookup`.
+     *
+     * @generated from field: spillway.app.v1.LookedUp looked_up = 35;
+     */
+    value: LookedUp;
+    case: "lookedUp";
   } | { case: undefined; value?: undefined };
 };
 
@@ -466,7 +604,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 8);
+  messageDesc(file_spillway_app_v1_work, 11);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -494,7 +632,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 9);
+  messageDesc(file_spillway_app_v1_work, 12);
 
 /**
  * The response to an `add` or a `watch`.
@@ -522,7 +660,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 10);
+  messageDesc(file_spillway_app_v1_work, 13);
 
 /**
  * The response to an `add` that was refused.
@@ -550,7 +688,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 11);
+  messageDesc(file_spillway_app_v1_work, 14);
 
 /**
  * How an item finished.
@@ -623,7 +761,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 12);
+  messageDesc(file_spillway_app_v1_work, 15);
 
 /**
  * A batch of a worker's commands.
@@ -644,7 +782,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 13);
+  messageDesc(file_spillway_app_v1_work, 16);
 
 /**
  * One command of a worker.
@@ -706,7 +844,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 14);
+  messageDesc(file_spillway_app_v1_work, 17);
 
 /**
  * Names the Capability.
@@ -734,7 +872,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 15);
+  messageDesc(file_spillway_app_v1_work, 18);
 
 /**
  * The settlement of an attempt.
@@ -794,7 +932,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 16);
+  messageDesc(file_spillway_app_v1_work, 19);
 
 /**
  * A failed attempt.
@@ -830,7 +968,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 17);
+  messageDesc(file_spillway_app_v1_work, 20);
 
 /**
  * Reports the progress of an attempt.
@@ -858,7 +996,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 21);
 
 /**
  * Stops the delivery of items.
@@ -873,7 +1011,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 22);
 
 /**
  * A batch of events for a worker.
@@ -894,7 +1032,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 23);
 
 /**
  * One event for a worker.
@@ -963,7 +1101,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 24);
 
 /**
  * The stream is open.
@@ -984,7 +1122,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 25);
 
 /**
  * An attempt at an item.
@@ -1054,7 +1192,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 26);
 
 /**
  * The producer has cancelled the item, or its lease was lost.
@@ -1082,7 +1220,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * Why a `settle` did not take effect.
@@ -1110,7 +1248,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 28);
 
 /**
  * No item follows.
@@ -1125,7 +1263,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 29);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

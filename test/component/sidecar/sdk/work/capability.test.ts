@@ -60,15 +60,15 @@ describe("an attempt", () => {
     });
   });
 
-  test("fails when the result does not match the response type", async () => {
+  test("is rejected when the result does not match the response type", async () => {
     const host = new FakeHost();
     const work = () => ({ value: -1 });
     await using capability = new Capability({ request: Text, response: Count }, work, host);
     const [link] = host.capabilityEndpoints;
     await link?.deliver(bytes("a"));
     await eventually(() => expect(link?.settled).toHaveLength(1));
-    const error = { retryable: true, message: expect.stringContaining("value") };
-    expect(link?.settled[0]).toMatchObject({ case: "fail", value: { error } });
+    const error = { code: "INVALID_PAYLOAD", message: expect.stringContaining("value") };
+    expect(link?.settled[0]).toMatchObject({ case: "reject", value: error });
     expect(capability.name).toBe("string-value");
   });
 

@@ -40,18 +40,20 @@ class ProduceRequest(_message.Message):
     def __init__(self, commands: _Optional[_Iterable[_Union[ProduceCommand, _Mapping]]] = ...) -> None: ...
 
 class ProduceCommand(_message.Message):
-    __slots__ = ("open", "add", "watch", "cancel", "acknowledge")
+    __slots__ = ("open", "add", "watch", "cancel", "acknowledge", "lookup")
     OPEN_FIELD_NUMBER: _ClassVar[int]
     ADD_FIELD_NUMBER: _ClassVar[int]
     WATCH_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
+    LOOKUP_FIELD_NUMBER: _ClassVar[int]
     open: OpenProducer
     add: Add
     watch: Watch
     cancel: str
     acknowledge: str
-    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ...) -> None: ...
+    lookup: Lookup
+    def __init__(self, open: _Optional[_Union[OpenProducer, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., watch: _Optional[_Union[Watch, _Mapping]] = ..., cancel: _Optional[str] = ..., acknowledge: _Optional[str] = ..., lookup: _Optional[_Union[Lookup, _Mapping]] = ...) -> None: ...
 
 class OpenProducer(_message.Message):
     __slots__ = ("demand", "contract", "producer_id", "name")
@@ -103,6 +105,38 @@ class Watch(_message.Message):
     ticket: str
     def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
 
+class Lookup(_message.Message):
+    __slots__ = ("number", "ticket")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    ticket: str
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+
+class LookedUp(_message.Message):
+    __slots__ = ("number", "item", "refusal")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    item: ItemStatus
+    refusal: _refusal_pb2.Refusal
+    def __init__(self, number: _Optional[int] = ..., item: _Optional[_Union[ItemStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+
+class ItemStatus(_message.Message):
+    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome")
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    state: str
+    attempts: int
+    failed_attempts: int
+    progress: str
+    outcome: Outcome
+    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ...) -> None: ...
+
 class ProduceResponse(_message.Message):
     __slots__ = ("events",)
     EVENTS_FIELD_NUMBER: _ClassVar[int]
@@ -110,16 +144,18 @@ class ProduceResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[ProduceEvent, _Mapping]]] = ...) -> None: ...
 
 class ProduceEvent(_message.Message):
-    __slots__ = ("opened", "added", "refused", "outcome")
+    __slots__ = ("opened", "added", "refused", "outcome", "looked_up")
     OPENED_FIELD_NUMBER: _ClassVar[int]
     ADDED_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    LOOKED_UP_FIELD_NUMBER: _ClassVar[int]
     opened: ProducerOpened
     added: Added
     refused: AddRefused
     outcome: Outcome
-    def __init__(self, opened: _Optional[_Union[ProducerOpened, _Mapping]] = ..., added: _Optional[_Union[Added, _Mapping]] = ..., refused: _Optional[_Union[AddRefused, _Mapping]] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ...) -> None: ...
+    looked_up: LookedUp
+    def __init__(self, opened: _Optional[_Union[ProducerOpened, _Mapping]] = ..., added: _Optional[_Union[Added, _Mapping]] = ..., refused: _Optional[_Union[AddRefused, _Mapping]] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., looked_up: _Optional[_Union[LookedUp, _Mapping]] = ...) -> None: ...
 
 class ProducerOpened(_message.Message):
     __slots__ = ("window_commands", "window_bytes")

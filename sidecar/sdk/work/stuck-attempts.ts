@@ -1,0 +1,66 @@
+/**
+ * Watches the attempts whose `signal` has aborted while their function continues. Nothing can stop
+ * a function, so it holds its slot, and the retries of one item that hangs can take all slots.
+ */
+import type { WarningListener } from "../warning.ts";
+import type { CapabilitySpec } from "./work-backend.ts";
+
+/** A function has this long to notice its signal. */
+const warnAfterMs = 5_000;
+
+/** An attempt, as far as a warning names it. */
+type Named = { readonly item: { readonly ticket: string } };
+
+/** The aborted attempts of one Capability that still run. */
+export class StuckAttempts {
+  readonly #spec: CapabilitySpec;
+  readonly #warn: WarningListener;
+  readonly #exitAfterMs: number | undefined;
+  /** Each attempt has the timer of its warning. */
+  readonly #attempts = new Map<Named, NodeJS.Timeout>();
+  #exit: NodeJS.Timeout | undefined;
+
+  constructor(spec: CapabilitySpec, warn: WarningListener, exitAfterMs: number | undefined) {
+    this.#spec = spec;
+    this.#warn = warn;
+    this.#exitAfterMs = exitAfterMs;
+  }
+
+  /** The signal of a running attempt has aborted. */
+  add(attempt: Named): void {
+    if (this.#attempts.has(attempt)) return;
+    this.#attempts.set(attempt, setTimeout(() => this.#warnOf(attempt), warnAfterMs).unref());
+    if (this.#exitAfterMs === undefined || this.#attempts.size < this.#spec.settings.concurrency)
+      return;
+    this.#exit = setTimeout(() => this.#exitProcess(), this.#exitAfterMs).unref();
+  }
+
+  /** The function of an attempt has returned. */
+  delete(attempt: Named): void {
+    clearTimeout(this.#attempts.get(attempt));
+    if (this.#attempts.delete(attempt)) clearTimeout(this.#exit);
+  }
+
+  /** A Capability that closes needs no slots. */
+  clear(): void {
+    for (const attempt of this.#attempts.keys()) this.delete(attempt);
+  }
+
+  #warnOf({ item }: Named): void {
+    const { name, settings } = this.#spec;
+    const message =
+      `The function of the Capability ${name} still works on item ${item.ticket}, although its ` +
+      `signal aborted ${warnAfterMs / 1_000} s ago. Such attempts hold ${this.#attempts.size} of ` +
+      `${settings.concurrency} slots. Pass the signal on, or give its calls a timeout.`;
+    this.#warn({ code: "ATTEMPT_STUCK", message });
+  }
+
+  #exitProcess(): void {
+    const message =
+      `Aborted attempts have held all slots of the Capability ${this.#spec.name} for ` +
+      `${this.#exitAfterMs} ms. The process exits, as exitWhenStuckMs asks.`;
+    this.#warn({ code: "ATTEMPT_STUCK", message });
+    // Node prints a warning in the next tick.
+    setImmediate(() => process.exit(1));
+  }
+}
