@@ -282,6 +282,11 @@ export interface TierRow {
   readonly name: string;
   /** If true, the tables are caches, and an eviction signs nobody out. */
   readonly isShared: boolean;
+  /** If it is shared, an estimate that includes the tombstones of sign-outs. */
+  readonly sessions: number | null;
+  readonly reliefs: readonly ReliefRow[];
+  /** The number of relief pods that it should have. */
+  readonly desiredReliefs: number;
   readonly fronts: number | null;
   readonly entries: number | null;
   readonly capacity: number | null;
@@ -290,6 +295,17 @@ export interface TierRow {
   readonly evictions: number | null;
   /** The names of its search indexes. */
   readonly indexes: readonly string[];
+}
+
+/** One relief pod of a shared tier. */
+export interface ReliefRow {
+  readonly pod: string;
+  readonly state: "ready" | "notReady" | "silent";
+  /** Why it is not ready or does not respond, as a clause. */
+  readonly reason?: string;
+  /** Each session has a replica on three pods. */
+  readonly replicas: number | null;
+  readonly capacity: number | null;
 }
 
 /** It has either `tag`, or `index` and `query`. */

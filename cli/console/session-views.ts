@@ -6,8 +6,10 @@ import {
   listSessions,
   searchSessions,
   sentence,
+  sumTier,
 } from "../inspect/index.ts";
 import type { ChangeResult, Coverage, SessionList, TierList, TierRow } from "./api.ts";
+import { type ObservedRelief, observeRelief, sumReliefs } from "./relief-rows.ts";
 import type { ConsoleSource, SourceEndpoints, SourceStatus } from "./source.ts";
 
 const maxRows = 100;
@@ -23,14 +25,25 @@ export const sessionFilter = z.union(
 type SessionFilter = z.output<typeof sessionFilter>;
 
 export async function readTiers(source: ConsoleSource): Promise<TierList> {
-  const [status, { endpoints }] = await Promise.all([source.status(), source.endpoints()]);
-  const tiers = status.tiers.map(async (it): Promise<TierRow> => {
+  const [status, reachable] = await Promise.all([source.status(), source.endpoints()]);
+  const { endpoints } = reachable;
+  const observed = await observeReliefs(status, reachable);
+  // A node of `spillway run` may have any role, so only its report shows that it is a relief node.
+  const reliefs = observed.filter((it) => source.target.kind !== "node" || it.tiers?.length);
+  const tiers = withReliefTiers(status.tiers, reliefs).map(async (it): Promise<TierRow> => {
     const [pod] = podsOfTier(status, it.name);
     const endpoint = endpoints.find(({ name }) => name === pod);
     const known = (count: number): number | null => (pod === undefined ? null : count);
+    const stores = ({ tier, tiers = [] }: ObservedRelief): boolean =>
+      tier === it.name || tiers.some((report) => report.tier === it.name);
+    const isShared = it.shared === true || reliefs.some(stores);
+    const stored = sumReliefs(it.name, isShared ? reliefs : []);
+    const counted = isShared ? stored.sessions : known(it.entries);
     return {
+      ...stored,
       name: it.name,
-      isShared: it.shared === true,
+      isShared,
+      sessions: counted ?? status.storedSessions?.get(it.name) ?? null,
       fronts: known(it.fronts),
       entries: known(it.entries),
       capacity: known(it.capacity),
@@ -41,6 +54,23 @@ export async function readTiers(source: ConsoleSource): Promise<TierList> {
     };
   });
   return { readAtMs: status.readAtMs, silent: status.silent, tiers: await Promise.all(tiers) };
+}
+
+function observeReliefs({ reliefs }: SourceStatus, { endpoints, silent }: SourceEndpoints) {
+  return Promise.all(
+    reliefs.map(async (found): Promise<ObservedRelief> => {
+      const endpoint = endpoints.find(({ name }) => name === found.pod);
+      if (endpoint !== undefined) return observeRelief(found, endpoint);
+      return { ...found, reason: silent.find(({ pod }) => pod === found.pod)?.reason };
+    }),
+  );
+}
+
+/** Outside a cluster, a tier without a front that responds is known only to its relief nodes. */
+function withReliefTiers(tiers: SourceStatus["tiers"], reliefs: readonly ObservedRelief[]) {
+  const names = new Set(reliefs.flatMap((it) => it.tiers?.map(({ tier }) => tier) ?? []));
+  for (const { name } of tiers) names.delete(name);
+  return [...tiers, ...[...names].map((name) => sumTier(name, []))];
 }
 
 function podsOfTier({ sidecars }: SourceStatus, tierName: string): string[] {

@@ -49,7 +49,7 @@ export interface SourceEndpoints extends Pick<Coverage, "silent"> {
   readonly endpoints: readonly SidecarEndpoint[];
 }
 
-export interface SourceStatus extends Coverage {
+export interface SourceStatus extends Coverage, Pick<Survey, "reliefs" | "storedSessions"> {
   /** The problems of `spillway status`. `NOT_LIVE` names the missing right to query pods. */
   readonly problems: readonly Problem[];
   readonly demands: readonly SourceDemand[];
@@ -154,6 +154,8 @@ class CachingSource implements ConsoleSource {
       demands: sourceDemands(status.demands, survey, all),
       capabilities: status.capabilities,
       tiers: status.tiers,
+      reliefs: survey.reliefs,
+      storedSessions: survey.storedSessions,
       sidecars: all.map(({ tracked: { endpoint }, report, reason }) => ({
         name: endpoint.name,
         nodeId: endpoint.nodeId,

@@ -1,5 +1,6 @@
 /** Finds the sidecars of a folder, a node or a namespace, without asking them for reports. */
 import { basename, resolve } from "node:path";
+import { labels } from "../../operator/manifests/index.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import {
   type ClusterError,
@@ -28,11 +29,23 @@ export interface Survey {
   readonly sidecars: readonly FoundSidecar[];
   /** By name. Only a cluster has resources to read them from. */
   readonly demands?: ReadonlyMap<string, DeclaredDemand>;
+  readonly reliefs: readonly FoundRelief[];
+  /** The sessions of each tier, as the operator has counted them. */
+  readonly storedSessions?: ReadonlyMap<string, number | undefined>;
   /** The status that `spillway status` derives from the reports, which are keyed by pod name. */
   status(
     reports: ReadonlyMap<string, SidecarReport>,
     queryError: ClusterError | undefined,
   ): Promise<Omit<WorkStatus, "problems"> & ProblemLists>;
+}
+
+/** A pod that is meant to store shared sessions. */
+export interface FoundRelief {
+  readonly pod: string;
+  /** Absent if it stores those of every shared tier. */
+  readonly tier?: string;
+  /** Its readiness in Kubernetes. */
+  readonly isReady?: boolean;
 }
 
 export interface FoundSidecar {
@@ -83,6 +96,9 @@ async function folderSurvey(folder: string, host: HostEnvironment): Promise<Surv
       endpoint: localEndpoint(program),
       address: `${record.runId} ${program.nodeId} ${program.sidecar.opsSocketPath ?? ""}`,
     })),
+    reliefs: record.programs
+      .filter(({ role }) => role === "relief")
+      .map(({ name, replica }) => ({ pod: `${name}-${replica}` })),
     status: (reports) =>
       runStatus(record, ({ name, replica }) => reports.get(`${name}-${replica}`) ?? noResponseYet),
   };
@@ -92,6 +108,7 @@ async function nodeSurvey(file: string, host: HostEnvironment): Promise<Survey> 
   const endpoint = await nodeEndpoint(file, host.ownCommand);
   return {
     sidecars: [{ endpoint, address: file }],
+    reliefs: [{ pod: endpoint.name }],
     status: (reports) =>
       reportedNodeStatus(file, endpoint, reports.get(endpoint.name) ?? noResponseYet),
   };
@@ -120,6 +137,16 @@ function namespaceSurvey(namespace: ClusterNamespace, listed: ListedNamespace): 
       unreachableReason: whyUnreachable(pod),
     })),
     demands: new Map(demands),
+    reliefs: pods.flatMap(({ metadata, status }) => {
+      const tier = metadata.labels?.[labels.relief];
+      const ready = status?.conditions?.find(({ type }) => type === "Ready");
+      return tier === undefined
+        ? []
+        : { pod: metadata.name, tier, isReady: ready?.status === "True" };
+    }),
+    storedSessions: new Map(
+      listed.tiers.map(({ resource }) => [resource.metadata.name, resource.status?.entries]),
+    ),
     status: async (reports, queryError) => {
       const observed = listed.pods.map((pod) => ({ pod, report: reports.get(pod.metadata.name) }));
       return clusterStatus({ ...listed, pods: observed, queryError, nowEpochMs: Date.now() });

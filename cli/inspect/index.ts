@@ -64,7 +64,7 @@ export { withQueue } from "./replication-status.ts";
 export { fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
 export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";
-export type { TierStatus } from "./tier-status.ts";
+export { sumTier, type TierStatus } from "./tier-status.ts";
 export {
   type CapabilityStatus,
   type DemandCounts,

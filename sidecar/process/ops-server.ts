@@ -56,6 +56,7 @@ export class OpsServer {
     this.#peers();
     this.app.get("/v1/version", async () => ({ version: components.version }));
     this.app.get("/v1/readiness", async () => components.node.readiness());
+    this.app.get("/v1/reliefs", async () => ({ reliefs: components.node.reliefs?.() ?? [] }));
     this.app.post("/v1/drain", async (request, reply) => {
       const drained = components.node.drain();
       // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.

@@ -221,6 +221,7 @@ function nodeProxy(current: () => NodeService): NodeService {
     },
     peers: () => current().peers(),
     rings: () => current().rings?.() ?? [],
+    reliefs: () => current().reliefs?.() ?? [],
     readiness: () => current().readiness(),
     isSettled: () => current().isSettled?.() ?? false,
     drain: () => current().drain(),

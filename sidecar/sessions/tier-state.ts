@@ -40,6 +40,19 @@ export interface TierState {
   readonly forwardedChannels?: number;
 }
 
+/** A tier as one of its relief pods sees it. */
+export interface ReliefView {
+  readonly tier: string;
+  /** The number of the tier's relief pods. */
+  readonly members: number;
+  /** Sessions and tombstones. Undefined if the store is closed, or on an external server. */
+  readonly records: number | undefined;
+  /** An estimate from the size of the records, and so 0 without any. */
+  readonly capacity: number | undefined;
+  /** Why the pod is not ready, as a clause. */
+  readonly problem: string | undefined;
+}
+
 /** The participants of a shared tier. */
 export interface Participants {
   /** The nodes whose programs use the tier. Only relief pods and relays know them. */

@@ -14,6 +14,7 @@ import {
   isServer,
   type RedisAddressOf,
   relaysFor,
+  type ReliefView,
   type SharedTierResource,
   type TierResource,
   type TierState,
@@ -63,6 +64,10 @@ export class Tiers implements SessionService {
   /** The states of the tiers of which this node is a relief pod. */
   get reliefStates(): readonly TierState[] {
     return this.#reliefs.states();
+  }
+
+  get reliefViews(): readonly ReliefView[] {
+    return this.#reliefs.views();
   }
 
   /** The states of the tiers of which this node is a relay. */

@@ -210,6 +210,11 @@ export const opsRoutes = [
   { method: "GET", path: "/v1/readiness", what: "says whether it is ready, and why not" },
   {
     method: "GET",
+    path: "/v1/reliefs",
+    what: "shows, at a relief pod, how many records it has of each tier, and why it is not ready",
+  },
+  {
+    method: "GET",
     path: "/v1/rings",
     what: "lists the members, at a relief node of `spillway run`",
   },

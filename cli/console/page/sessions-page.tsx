@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { SessionFilter, SessionList, TierRow } from "../api.ts";
+import type { ReliefRow, SessionFilter, SessionList, TierRow } from "../api.ts";
 import { ActionButton } from "./actions.tsx";
 import { navigate, takeFields } from "./address.tsx";
 import { change, queryString, useRead } from "./client.ts";
@@ -24,6 +24,61 @@ function HitShare({ hits, misses }: TierRow) {
   return hits + misses === 0 ? <None /> : <>{formatShare(hits / (hits + misses))}</>;
 }
 
+function SessionCount({
+  sessions,
+  isShared,
+  isPartial,
+}: TierRow & { readonly isPartial: boolean }) {
+  if (!isShared) return <Value of={sessions} isPartial={isPartial} />;
+  return <Value of={sessions} format={(it) => (it === 0 ? "0" : `≈ ${formatNumber(it)}`)} />;
+}
+
+function ReliefHealth({ reliefs, desiredReliefs }: TierRow) {
+  if (desiredReliefs === 0) return <None />;
+  const ready = reliefs.filter(({ state }) => state === "ready").length;
+  return (
+    <span class={ready < desiredReliefs ? "bad" : undefined}>
+      {ready} of {desiredReliefs} ready
+    </span>
+  );
+}
+
+const reliefStates = {
+  ready: <span class="badge done">Ready</span>,
+  notReady: <span class="badge delayed">Not ready</span>,
+  silent: <span class="badge dead">No response</span>,
+} as const;
+
+const reliefColumns: readonly Column<ReliefRow>[] = [
+  { title: "Pod", cell: ({ pod }) => <span class="name">{pod}</span> },
+  { title: "State", cell: ({ state }) => reliefStates[state] },
+  { title: "Replicas", kind: "number", cell: ({ replicas }) => <Value of={replicas} /> },
+  {
+    title: "Storage in use",
+    kind: "number",
+    cell: ({ replicas, capacity }) => {
+      if (replicas === null) return <Value of={null} />;
+      const share = capacity === null ? 0 : replicas / capacity;
+      return (
+        <>
+          {share < 0.01 ? "below 1 %" : formatShare(share)} <Meter share={share} />
+        </>
+      );
+    },
+  },
+  { title: "Problem", kind: "text", cell: ({ reason }) => reason ?? <None /> },
+];
+
+function ReliefPods({ name, reliefs }: TierRow) {
+  if (reliefs.length === 0) return null;
+  const title = `Relief pods of ${name}`;
+  return (
+    <Section title={title}>
+      <Table label={title} columns={reliefColumns} rows={reliefs} keyOf={({ pod }) => pod} />
+    </Section>
+  );
+}
+
 const tierColumns = (isPartial: boolean): readonly Column<TierRow>[] => [
   {
     title: "SessionTier",
@@ -33,6 +88,12 @@ const tierColumns = (isPartial: boolean): readonly Column<TierRow>[] => [
       </>
     ),
   },
+  {
+    title: "Sessions",
+    kind: "number",
+    cell: (row) => <SessionCount {...row} isPartial={isPartial} />,
+  },
+  { title: "Relief pods", kind: "number", cell: (row) => <ReliefHealth {...row} /> },
   { title: "Pods", kind: "number", cell: (row) => <Value of={row.fronts} isPartial={isPartial} /> },
   {
     title: "Entries in their tables",
@@ -73,9 +134,14 @@ export function SessionsPage({ query: address }: { readonly query: URLSearchPara
             />
             {tiers.some(({ isShared }) => isShared) && (
               <p class="footnote">
-                The tables of a shared tier are caches. An eviction there signs nobody out.
+                The tables of a shared tier are caches. An eviction there signs nobody out. Its
+                sessions are estimated from its relief pods, which retain a tombstone for each
+                sign-out until the maximum age, and count it too.
               </p>
             )}
+            {tiers.map((row) => (
+              <ReliefPods key={row.name} {...row} />
+            ))}
             <Section title="Find sessions">
               <SearchForm tiers={tiers} filter={filter} />
               {filter === undefined ? (

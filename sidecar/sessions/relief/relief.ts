@@ -5,7 +5,12 @@ import type { Health } from "../../../runtime/index.ts";
 import type { OwnerState } from "../ring/index.ts";
 import { RecordFile } from "../store/record-file.ts";
 import { storePathOf } from "./store-path.ts";
-import { memberAt, type SharedTierResource, type TierState } from "../tier-state.ts";
+import {
+  type ReliefView,
+  memberAt,
+  type SharedTierResource,
+  type TierState,
+} from "../tier-state.ts";
 import { ReliefHost, type ReliefHostComponents } from "./relief-host.ts";
 
 /** The node, and its state folder. */
@@ -64,6 +69,15 @@ export class Relief {
       stats: host?.stats,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
+  }
+
+  get view(): ReliefView {
+    const { name: tier, participants } = this.#tier;
+    const { host, file } = this.#running ?? {};
+    const { entries: records, capacity } =
+      (host?.hasServer === false ? file?.stats : undefined) ?? {};
+    const members = participants.epoch.members.length;
+    return { tier, members, records, capacity, problem: this.#problem };
   }
 
   /** Hands its partitions over to the other pods. */

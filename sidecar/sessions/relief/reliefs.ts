@@ -12,6 +12,7 @@ import type { PrimaryListener } from "../session-values.ts";
 import {
   relaysFor,
   reliefNodesOf,
+  type ReliefView,
   type SharedTierResource,
   type TierState,
 } from "../tier-state.ts";
@@ -82,6 +83,10 @@ export class Reliefs {
   /** The state of each tier's store. */
   states(): readonly TierState[] {
     return [...this.#reliefs.values()].map(({ state }) => state);
+  }
+
+  views(): readonly ReliefView[] {
+    return [...this.#reliefs.values()].map(({ view }) => view);
   }
 
   /** Hands all partitions over, before this node shuts down. */

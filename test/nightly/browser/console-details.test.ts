@@ -197,6 +197,13 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     }
   });
 
+  test("the Sessions page counts the sessions, and shows each relief pod's health", async () => {
+    await (await shop.redis()).send("SET", "sess:counted", "{}");
+    const page = await openAt("/sessions");
+    await expectText(rows(page, "Tiers").first(), /≈ \d+\s+(\d) of \1 ready/);
+    await expectText(rows(page, "Relief pods of logins").first(), /Ready/);
+  });
+
   test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
     const pages = await fillPages("order-4710");
     const page = await shop.open();
